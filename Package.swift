@@ -237,6 +237,14 @@ for target in package.targets where target.type != .system {
     }
 }
 
+// The build of the tests optimises what touches every byte, and keeps its assertions: scripts/lib.sh.
+if let names = Context.environment["CHARD_OPTIMISED"]?.split(separator: ",") {
+    let flags = ["-O", "-assert-config", "Debug"]
+    for target in package.targets where names.contains(target.name[...]) {
+        target.swiftSettings?.append(.unsafeFlags(flags, .when(configuration: .debug)))
+    }
+}
+
 // Some tests alone, with what they rest on: scripts/test.
 if let names = Context.environment["CHARD_TEST_TARGETS"]?.split(separator: ",") {
     package.targets.removeAll { $0.type == .test && !names.contains($0.name[...]) }
