@@ -62,13 +62,7 @@ enum BrokerUnderTest {
             case rpc:call(node(), rabbit_networking, connection_info, [P, [client_properties]], 5000) of \
             [{_, T}] -> lists:member({<<"connection_name">>, longstr, <<"\(name)">>}, T); _ -> false end]).
             """
-        var output = ""
-        // On a machine under load rabbitmqctl may give up finding its node.
-        for _ in 0..<3 {
-            let status: Int32
-            (status, output) = try await control(["ctl", "--quiet", "eval", script])
-            if status == 0 { break }
-        }
+        let output = try await control(["eval", script]).output
         return try #require(Int(output.trimmingCharacters(in: .whitespacesAndNewlines)), "\(output)")
     }
 
