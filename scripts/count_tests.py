@@ -19,6 +19,10 @@ def outcome(case):
     return "skipped" if case.find("skipped") is not None else "passed"
 
 
+def seconds(element: ElementTree.Element) -> float:
+    return float(element.get("time") or 0)
+
+
 def why(case):
     """The first line that says why, short enough for a summary."""
     for part in case.findall("failure") + case.findall("error"):
@@ -33,16 +37,20 @@ def main(folder, *steps):
     failed_in, ran, times = set(), set(), []
     for report in sorted(pathlib.Path(folder).glob("*.xml")):
         try:
-            cases = list(ElementTree.parse(report).iter("testcase"))
+            tree = ElementTree.parse(report)
         except ElementTree.ParseError:
             continue                                          # cut off: its step has failed, and says so below
         step = report.name.split("-")[0].removesuffix(".xml")
+        cases = list(tree.iter("testcase"))
         if cases:
             ran.add(step)
+        if step == "swift":                                   # their own times include the wait for their turn
+            times.append((sum(map(seconds, tree.iter("testsuite"))), f"the {len(cases)} Swift tests together"))
+        else:
+            times += [(seconds(case), f"{case.get('classname')}.{case.get('name')}") for case in cases]
         for case in cases:
             result = outcome(case)
             counts[result] += 1
-            times.append((float(case.get("time") or 0), f"{case.get('classname')}.{case.get('name')}"))
             if result == "failed":
                 failed_in.add(step)
                 print(f"failed: {case.get('classname')}.{case.get('name')}{why(case)}")
@@ -55,7 +63,7 @@ def main(folder, *steps):
             counts["failed"] += 1
             print(f"failed: {name}: it ran no test")
     if len(times) > SLOWEST:
-        print("the slowest tests:", *(f"{seconds:7.1f} s  {name}" for seconds, name in sorted(times)[-SLOWEST:][::-1]), sep="\n")
+        print("the slowest tests:", *(f"{time:7.1f} s  {name}" for time, name in sorted(times)[-SLOWEST:][::-1]), sep="\n")
     skipped = f", {counts['skipped']} skipped" if counts["skipped"] else ""
     print(f"{counts['passed']} passed, {counts['failed']} failed{skipped}")
     return 0 if counts["passed"] and not counts["failed"] else 1
