@@ -5,15 +5,19 @@ Celery worker (tests marked `chard` are skipped then). Servers: CHARD_TEST_SERVI
 `scripts/services NAME up` prints them; without them the instance CHARD_INSTANCE (default `interop`) is started and
 stopped. With pytest-xdist (-n) each process beyond the first has an instance of its own. CHARD_TEST_SEED repeats a run of the random faults, CHARD_TEST_SECONDS is the time limit of a test (300).
 """
+import gc
 import os
 import signal
 import subprocess
 import sys
 import threading
 import uuid
+from collections.abc import Iterator
 from pathlib import Path
 
-sys.dont_write_bytecode = True
+# Each lane reads all tests: compiled once, and not beside the sources.
+sys.pycache_prefix = str(Path(__file__).resolve().parents[2] / ".run" / "pycache")
+sys.dont_write_bytecode = False
 
 import pytest
 import redis as redis_client
@@ -21,6 +25,7 @@ from celery import Celery
 
 from support import catalogue, zstd
 from support.broker import Bare
+from support.browser import Browser
 from support.management import Management
 from support.monitor import Monitor
 from support.process import WorkerProcess
@@ -37,18 +42,23 @@ BUILD = ROOT / ".build" / os.environ.get("CHARD_BUILD", "debug")
 EXAMPLE_WORKER = os.environ.get("CHARD_WORKER", str(BUILD / "example-worker"))
 CHARD = os.environ.get("CHARD", str(BUILD / "chard"))
 SECONDS = float(os.environ.get("CHARD_TEST_SECONDS", "300"))
+SERVICES = pytest.StashKey[Services]()
 
 
 # --- which tests run, how long, and what is told at the end -----------------------------------------------------------
 
 #: The files that take longest begin, so that processes beside each other end at about the same time; of these, first those that
-#: mostly wait, for the tests marked `load` keep the processors busy meanwhile.
-LONGEST = ("test_monitor_alerts", "test_processes", "test_partitions", "test_troubles", "test_flow", "test_beat", "test_delays",
-           "test_consul_leaders", "test_faults", "test_monitor_access", "test_bad_input", "test_monitor_broker",
-           "test_monitor_pages_broker", "test_monitor_pages_alerts", "test_monitor_pages_actions", "test_monitor_pages",
-           "test_training", "test_events", "test_redis_servers", "test_process_pool", "test_chard_client", "test_consul",
-           "test_inference", "test_monitor_pages_dead", "test_monitor_clicks", "test_redis_tls", "test_monitor_conditions",
-           "test_external_tasks", "test_health", "test_rate_limits", "test_monitor_history")
+#: mostly wait, for the tests marked `load` keep the processors busy meanwhile. Then such files take turns with busy ones.
+LONGEST = ("test_monitor_alerts", "test_processes", "test_partitions", "test_troubles", "test_monitor_access", "test_flow",
+           "test_beat", "test_delays", "test_consul_leaders", "test_faults", "test_monitor_broker", "test_bad_input",
+           "test_monitor_pages_broker", "test_events", "test_monitor_pages_alerts", "test_redis_servers",
+           "test_monitor_pages_actions", "test_training", "test_monitor_pages", "test_process_pool", "test_chard_client",
+           "test_monitor_pages_dead", "test_consul", "test_monitor_clicks", "test_inference", "test_monitor_pages_processes",
+           "test_redis_tls", "test_monitor_pages_empty", "test_monitor_conditions", "test_docs_examples",
+           "test_external_tasks", "test_monitor_pages_services", "test_health", "test_monitor_pages_jobs", "test_rate_limits",
+           "test_processing", "test_monitor_history", "test_workflows", "test_returned_messages", "test_vector_stores",
+           "test_beat_overlap", "test_monitor_live", "test_control_plane", "test_outbox", "test_traces", "test_time",
+           "test_processes_alerts", "test_once", "test_revocation")
 
 
 def pytest_collection_modifyitems(items):
@@ -56,6 +66,10 @@ def pytest_collection_modifyitems(items):
     for item in items:
         if KIND == "python" and "CHARD_TEST_ALL" not in os.environ and item.get_closest_marker("chard"):
             item.add_marker(pytest.mark.skip(reason="only a Chard worker can pass it; CHARD_TEST_WORKER=python"))
+
+
+def pytest_collection_finish() -> None:
+    gc.freeze()                                           # modules and tests stay; no need to look through them again
 
 
 @pytest.fixture(autouse=True)
@@ -103,10 +117,17 @@ def pytest_terminal_summary(terminalreporter):
 # --- servers ----------------------------------------------------------------------------------------------------------
 
 @pytest.fixture(scope="session")
-def services():
-    servers = Services()
+def services(request):
+    servers = request.session.stash[SERVICES] = Services()
     yield servers
     servers.close()
+
+
+@pytest.fixture(scope="module", autouse=True)
+def restless_servers_stop(request: pytest.FixtureRequest) -> Iterator[None]:
+    yield
+    if SERVICES in request.session.stash:
+        request.session.stash[SERVICES].stop_restless()
 
 
 @pytest.fixture(autouse=True)
@@ -376,6 +397,14 @@ def chard_on(services, tmp_path):
 
 
 # --- the monitor ------------------------------------------------------------------------------------------------------
+
+@pytest.fixture(scope="session")
+def chromium(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Browser]:
+    """One for all tests of a lane; support.page_fixtures gives each a window that shares nothing with the others."""
+    browser = Browser(tmp_path_factory.mktemp("browser"), clean_environment())
+    yield browser
+    browser.close()
+
 
 @pytest.fixture
 def new_monitor(request, services, tmp_path):

@@ -31,9 +31,7 @@ NOWHERE = "127.0.0.1:9"
 
 @pytest.fixture
 def consul(services):
-    agent = consuls.Consul(services.environment["CHARD_TEST_CONSUL"])
-    services("start", "consul")
-    return agent
+    return consuls.Consul(services.url("consul"))
 
 
 @pytest.fixture
@@ -273,18 +271,18 @@ def test_sentinels_are_found(member, consul, watched):
 
 def test_stores_and_model_servers_are_found(member, consul, services, make_app, queue):
     """PostgreSQL, a vector store and the model servers, each at an address that the settings do not have."""
-    environment, names = services.environment, {}
-    if "CHARD_TEST_MODELS_1" not in environment:
-        pytest.skip("no stores: scripts/install stores, then scripts/services NAME up all")
-    for kind in ("POSTGRES_1", "CHROMA_1", "MODELS_1"):
-        names[kind] = f"{kind.lower().replace('_', '-')}-{uuid.uuid4().hex[:6]}"
-        consul.register(names[kind], "127.0.0.1", port_of(environment[f"CHARD_TEST_{kind}"]))
+    names = {}
+    if not services.store("models1"):
+        pytest.skip("no stores: scripts/install stores")
+    for kind in ("postgres1", "chroma1", "models1"):
+        names[kind] = f"{kind}-{uuid.uuid4().hex[:6]}"
+        consul.register(names[kind], "127.0.0.1", port_of(services.url(kind)))
     top = {
         "shards": {"servers": {"a": {"url": f"postgres://postgres@{NOWHERE}/chard", "tenants": "0..9"}}},
         "vectors": {"stores": {"one": {"url": f"chroma://{NOWHERE}"}}},
         "inference": {"instances": [f"http://{NOWHERE}"]},
     }
-    discover = {"shards": {"a": names["POSTGRES_1"]}, "vectors": {"one": names["CHROMA_1"]}, "inference": names["MODELS_1"]}
+    discover = {"shards": {"a": names["postgres1"]}, "vectors": {"one": names["chroma1"]}, "inference": names["models1"]}
     process = member(program=[CHARD, "worker"], consul={"discover": discover}, top=top,
                      routes=["system.*", "ai.*"])
     app = make_app(queue)

@@ -80,8 +80,7 @@ def patient(tmp_path_factory, broker_url, backend_url):
 
 @pytest.fixture
 def consul(services):
-    services("start", "consul")
-    return consuls.Consul(services.environment["CHARD_TEST_CONSUL"])
+    return consuls.Consul(services.url("consul"))
 
 
 def asked(process, path):

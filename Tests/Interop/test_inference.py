@@ -21,8 +21,8 @@ QUICK = {"timeout": "20s", "health_interval": "200ms", "progress_interval": "50m
 @pytest.fixture
 def models(services):
     """Both servers, well and with nothing counted, before and after."""
-    if "CHARD_TEST_MODELS_1" not in services.environment:
-        pytest.skip("no model servers: CHARD_TEST_MODELS_1 is not set; scripts/services NAME up all starts them")
+    if not services.store("models1"):
+        pytest.skip("no model servers: scripts/install stores")
     servers = [ModelServer(services, 1), ModelServer(services, 2)]
     for server in servers:
         server.mend()

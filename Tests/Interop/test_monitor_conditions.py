@@ -257,12 +257,11 @@ def test_who_may_only_listen_hears_the_workers(place: Any, new_monitor: Callable
 
 def test_the_stores_are_told_by_the_api(place, services, chard, tmp_path):
     """Real shards: what the API tells is what `chard shards status` prints, and a server that is down is named."""
-    at = services.environment.get
-    if not at("CHARD_TEST_POSTGRES_1"):
-        pytest.skip("no PostgreSQL: scripts/services INSTANCE up all")
-    secret = at("CHARD_TEST_POSTGRES_2").replace("postgres@", "postgres:hidden-word@")
+    if not services.store("postgres1"):
+        pytest.skip("no PostgreSQL: scripts/install stores")
+    secret = services.store("postgres2").replace("postgres@", "postgres:hidden-word@")
     top = {"shards": {"partition_width": 10, "servers": {
-        "a": {"url": at("CHARD_TEST_POSTGRES_1"), "tenants": "0..99999"},
+        "a": {"url": services.store("postgres1"), "tenants": "0..99999"},
         "b": {"url": secret.rsplit(":", 1)[0] + ":9/nothing", "tenants": "100000..199999"}}}}
     only = {"shards": {**top["shards"], "servers": {"a": top["shards"]["servers"]["a"]}}}
     chard("shards", "migrate", "--config", str(catalogue.write(tmp_path / "a.yaml", {"q": catalogue.queue(["q.*"])}, **only)))

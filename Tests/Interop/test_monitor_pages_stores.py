@@ -81,7 +81,7 @@ def test_vectors_are_where_chroma_has_them(house, services, browser):
     browser.open(f"{house.url}/shards")
     shown = [row for row in browser.rows("section:has(h2:text-is('Collections of vectors')) table")]
     for store, number in (("one", 1), ("two", 2)):
-        truth = Chroma(services.environment[f"CHARD_TEST_CHROMA_{number}"], main=True).everything()
+        truth = Chroma(services.url(f"chroma{number}"), main=True).everything()
         found = {row[0]: int(row[2].replace(",", "")) for row in shown if row[1] == store}
         assert found == {name: len(points) for name, points in truth.items()}
         browser.wait_text(f"section[data-key='{store}'] .state.good", "answers")

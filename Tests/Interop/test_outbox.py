@@ -44,9 +44,9 @@ class Outbox:
 @pytest.fixture
 def outbox(request: pytest.FixtureRequest, services: object, tmp_path: Path, chard: Command, broker_url: str,
            backend_url: str) -> Iterator[Outbox]:
-    admin, name = services.environment.get("CHARD_TEST_POSTGRES_1"), f"outbox_{uuid.uuid4().hex[:8]}"
+    admin, name = services.store("postgres1"), f"outbox_{uuid.uuid4().hex[:8]}"
     if not admin:
-        pytest.skip("no PostgreSQL: scripts/services INSTANCE up all")
+        pytest.skip("no PostgreSQL: scripts/install stores")
     with psycopg.connect(admin, autocommit=True) as connection:
         connection.execute(f"CREATE DATABASE {name}")
     made = Outbox(admin.rpartition("/")[0] + f"/{name}", tmp_path, broker_url, backend_url)

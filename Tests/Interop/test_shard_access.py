@@ -26,7 +26,7 @@ Command = Callable[..., Any]
 @pytest.fixture
 def postgres(services: Services) -> str:
     """A server's URL, up to the database's name."""
-    url = services.environment.get("CHARD_TEST_POSTGRES_1")
+    url = services.store("postgres1")
     return url.rpartition("/")[0] if url else pytest.skip("no PostgreSQL: scripts/services INSTANCE up postgres1")
 
 

@@ -18,9 +18,9 @@ POINTS = 150
 
 @pytest.fixture
 def stores(services):
-    if "CHARD_TEST_CHROMA_1" not in services.environment:
-        pytest.skip("no Chroma: scripts/install stores, then scripts/services NAME up all")
-    return {name: Chroma(services.environment[f"CHARD_TEST_CHROMA_{number}"]) for number, name in ((1, "one"), (2, "two"))}
+    if not services.store("chroma1"):
+        pytest.skip("no Chroma: scripts/install stores")
+    return {name: Chroma(services.url(f"chroma{number}")) for number, name in ((1, "one"), (2, "two"))}
 
 
 @pytest.fixture

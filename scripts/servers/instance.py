@@ -15,6 +15,7 @@ from servers.postgres import Postgres
 from servers.process import Failure, Process, say
 from servers.rabbit import Member, Rabbit
 from servers.redis import Redis
+from servers.server import variable
 from servers.stores import Chroma, Models, Qdrant
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -112,6 +113,12 @@ class Instance:
         for service in self.services.values():
             self.stop(service)
 
+    def stop_named(self, names: list[str]) -> None:
+        """Of a set the last go first: replicas and sentinels would take over from a master that has gone."""
+        for name in names:
+            for member in reversed(redis_sets.SETS[name][0]) if name in redis_sets.SETS else [name]:
+                self.stop(self.services[member])
+
     def wipe(self):
         self.down()
         for path in self.folder.iterdir():
@@ -133,9 +140,9 @@ class Instance:
             "CHARD_TEST_MANAGEMENT_URL": f"http://guest:guest@{ports.LOOPBACK}:{self.ports['management']}",
             "CHARD_TEST_REDIS_URL": backend,
             "CHARD_TEST_REDIS_SOCKET": str(self.services["redis"].socket),
-            **{service.variable: service.describe() for name, service in self.services.items()
+            **{variable(name): service.describe() for name, service in self.services.items()
                if name not in (*USUAL, *GROUPED) and service.folder.exists()},
-            **{f"CHARD_TEST_{name.upper().replace('-', '_')}": kind.url(self.services)
+            **{variable(name): kind.url(self.services)
                for name, (members, kind) in redis_sets.SETS.items() if self.services[members[0]].folder.exists()},
             **self.cluster_environment(),
             "CELERY_BROKER_URL": broker,

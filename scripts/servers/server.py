@@ -6,6 +6,11 @@ from servers.ports import LOOPBACK
 from servers.process import Account, Failure, Process, last_lines, wait_for
 
 
+def variable(name: str) -> str:
+    """By which tests learn where a server or a set of them is, e.g. CHARD_TEST_POSTGRES_1."""
+    return "CHARD_TEST_" + re.sub(r"(\d)$", r"_\1", name).upper().replace("-", "_")
+
+
 class Server:
     """A server that runs in the foreground; a subclass says how it is started and when it is ready."""
 
@@ -36,11 +41,6 @@ class Server:
         wait_for(lambda: self.answers() or child.poll() is not None, self.seconds, f"{self.name} answers")
         if child.poll() is not None:
             raise Failure(f"{self.name} ended while starting, {self.log} ends with:{last_lines(self.log)}")
-
-    @property
-    def variable(self):
-        """The name by which tests learn where it is, e.g. CHARD_TEST_POSTGRES_1."""
-        return "CHARD_TEST_" + re.sub(r"(\d)$", r"_\1", self.name).upper()
 
     @property
     def log(self):

@@ -22,7 +22,7 @@ class Browser:
     """One page. Every method waits for what it names and fails after thirty seconds with Playwright's reason."""
 
     def __init__(self, folder, environment):
-        self.log_path = folder / "browser.log"
+        self.log_path, self.unanswered = folder / "browser.log", 0
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(
                 [VENV / "bin" / "python", HERE / "chromium.py", CHROMIUM], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
@@ -31,7 +31,10 @@ class Browser:
     def _do(self, name, *arguments):
         self.process.stdin.write(json.dumps([name, *arguments]) + "\n")
         self.process.stdin.flush()
-        line = self.process.stdout.readline()
+        self.unanswered += 1
+        while self.unanswered:                            # a test that ran out of time has left its answer behind
+            line = self.process.stdout.readline()
+            self.unanswered -= 1
         assert line, f"the browser is gone:\n{self.log_path.read_text()[-2000:]}"
         answer = json.loads(line)
         assert "error" not in answer, f"{name} {' '.join(map(str, arguments))}: {answer['error']}"

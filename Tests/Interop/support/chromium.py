@@ -13,20 +13,32 @@ ROWS = r"rows => rows.map(row => [...row.cells].map(cell => cell.innerText.repla
 
 PAIRS = "rows => rows.map(row => ['dt', 'dd'].map(part => row.querySelector(part).innerText.trim()))"
 
+# Otherwise the processors imitate one.
+WITHOUT_GPU = ["--disable-gpu", "--disable-software-rasterizer"]
+
 
 class Page:
     def __init__(self, browser):
-        self.browser, self.page, self.found = browser, None, []
+        self.browser, self.window, self.found = browser, None, []
         # Without motion, a tab is there as soon as it is clicked, also in a picture.
         self.look(1280, 800, "light", True, "UTC")
 
     def look(self, width, height, scheme, scripts, zone):
-        """A new window."""
-        if self.page:
-            self.page.context.close()
-        context = self.browser.new_context(viewport={"width": width, "height": height}, color_scheme=scheme,
-                                           java_script_enabled=scripts, reduced_motion="reduce", timezone_id=zone)
-        self.page = page = context.new_page()
+        """A new window, which opens when it is first used: each is a process."""
+        if self.window:
+            self.window.context.close()
+        self.window = None
+        self.options = {"viewport": {"width": width, "height": height}, "color_scheme": scheme,
+                        "java_script_enabled": scripts, "reduced_motion": "reduce", "timezone_id": zone}
+
+    @property
+    def page(self):
+        if not self.window:
+            self.open_window()
+        return self.window
+
+    def open_window(self) -> None:
+        self.window = page = self.browser.new_context(**self.options).new_page()
         page.set_default_timeout(30_000)
         page.on("pageerror", lambda error: self.found.append(f"script: {error}"))
         page.on("requestfailed", lambda request: self.found.append(f"request: {request.url} {request.failure}"))
@@ -90,7 +102,8 @@ class Page:
 def main():
     with sync_playwright() as playwright:
         # Chromium's sandbox does not work for root.
-        browser = playwright.chromium.launch(executable_path=sys.argv[1], chromium_sandbox=os.getuid() != 0)
+        browser = playwright.chromium.launch(executable_path=sys.argv[1], chromium_sandbox=os.getuid() != 0,
+                                             args=WITHOUT_GPU)
         page = Page(browser)
         for line in sys.stdin:
             name, *arguments = json.loads(line)

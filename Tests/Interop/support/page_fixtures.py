@@ -1,4 +1,4 @@
-"""The fixtures of the tests that look at the monitor's pages, for import by them: a house and a browser a module.
+"""The fixtures of the tests that look at the monitor's pages, for import by them: a house a module, a window a test.
 
 CHARD_TEST_SHOTS names a folder for pictures of every page in every look.
 """
@@ -8,13 +8,15 @@ import uuid
 from pathlib import Path
 
 import pytest
-from conftest import clean_environment
 
 from . import browser as browser_module
 from .looking import House
 
 SHOTS = os.environ.get("CHARD_TEST_SHOTS")
 FLAWS = (Path(__file__).parent / "accessible.js").read_text()
+# Not by a selector, for which Playwright puts a large script into each page.
+HEADING = """[document.querySelector('h1')].every(one =>
+    one?.checkVisibility({visibilityProperty: true}) && one.offsetWidth > 0 && one.offsetHeight > 0)"""
 LOOKS = {"desk": {}, "phone": {"width": 390, "height": 844}}
 MARKS = [pytest.mark.chard,
          pytest.mark.skipif(browser_module.missing() is not None, reason=str(browser_module.missing()))]
@@ -39,10 +41,10 @@ def house(place, services, tmp_path_factory, request):
 
 
 @pytest.fixture(scope="module")
-def _browser(tmp_path_factory):
-    browser = browser_module.Browser(tmp_path_factory.mktemp("browser"), clean_environment())
-    yield browser
-    browser.close()
+def _browser(chromium):
+    chromium.problems()
+    yield chromium
+    chromium.look()                                       # closes the window, whose page would go on asking
 
 
 @pytest.fixture
@@ -91,7 +93,7 @@ def flaws(browser, url, pages, look, enter=None):
     for name, path in pages.items():
         browser.scheme("light")
         browser.open(url + path)
-        browser.wait_text("h1", "")
+        browser.wait_for(HEADING)
         for scheme in ("light", "dark"):
             browser.scheme(scheme)
             lines = browser.evaluate(FLAWS)

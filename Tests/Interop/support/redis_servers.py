@@ -1,5 +1,4 @@
 """A real Redis Cluster and a real master under sentinels, as the tests see them."""
-import shlex
 import subprocess
 import time
 import uuid
@@ -12,13 +11,6 @@ from redis.sentinel import Sentinel
 from .waiting import eventually
 
 WAIT = 60
-
-
-def start(services, name):
-    """Starts a set of servers unless it runs; its URL."""
-    variable = f"CHARD_TEST_{name.upper().replace('-', '_')}="
-    lines = [line.removeprefix("export ") for line in services.output("up", name).splitlines()]
-    return [shlex.split(line.removeprefix(variable))[0] for line in lines if line.startswith(variable)][0]
 
 
 class Failing:
@@ -35,7 +27,7 @@ class Cluster(Failing):
     """`url`, `client` (redis-py's), and the servers redis1 to redis6 of scripts/services."""
 
     def __init__(self, services):
-        self.services, self.url = services, start(services, "redis-cluster")
+        self.services, self.url = services, services.url("redis-cluster")
         self.ports = [int(node.rpartition(":")[2]) for node in self.url.split("/")[2].split(",")]
         self.client = RedisCluster(host="127.0.0.1", port=self.ports[0], decode_responses=True)
 
@@ -105,7 +97,7 @@ class Watched(Failing):
     """`url`, and the servers watched1 to watched3 under the sentinels."""
 
     def __init__(self, services):
-        self.services, self.url = services, start(services, "redis-sentinel")
+        self.services, self.url = services, services.url("redis-sentinel")
         hosts = self.url.partition("/0?")[0].split(";")
         self.sentinels = Sentinel([("127.0.0.1", int(host.rpartition(":")[2])) for host in hosts])
         self.first = self.sentinels.discover_master("main")[1]

@@ -5,6 +5,8 @@ import shlex
 import subprocess
 from pathlib import Path
 
+from servers.server import variable
+
 ROOT = Path(__file__).resolve().parents[3]
 SCRIPT = ROOT / "scripts" / "services"
 
@@ -18,24 +20,46 @@ ALARMS = {
 #: What undoes a command.
 BACK = {"stop": "start", "kill": "start", "freeze": "thaw"}
 
+#: These take processor time while nobody uses them.
+RESTLESS = {"consul", "redis-cluster", "redis-sentinel"}
+
 
 class Services:
     def __init__(self, name=None):
         """`name`: of an instance that only the caller uses, with the usual servers."""
         self.command = [] if name else shlex.split(os.environ.get("CHARD_TEST_SERVICES", ""))
         self.environment = {key: value for key, value in os.environ.items() if key.startswith("CHARD_TEST_")}
-        self._ours, self._away = False, {}
-        own, name = name, name or os.environ.get("CHARD_INSTANCE", "interop")
+        self._ours, self._away, self._asked = False, {}, set()
+        name = name or os.environ.get("CHARD_INSTANCE", "interop")
         lane = os.environ.get("PYTEST_XDIST_WORKER", "gw0")
         if lane != "gw0":
             name, self.command = f"{name}-{int(lane[2:]) + 1}", []
         if not self.command:
             self.command = [str(SCRIPT), name]
             self._ours = self("status", check=False) != 0
-            stores = ["all"] if not own and (ROOT / ".run" / "stores-venv").exists() else []
-            for line in self.output("up", *stores).splitlines():
-                key, _, value = line.removeprefix("export ").partition("=")
-                self.environment[key] = shlex.split(value)[0]
+            self._up()
+
+    def _up(self, *names: str) -> None:
+        for line in self.output("up", *names).splitlines():
+            key, _, value = line.removeprefix("export ").partition("=")
+            self.environment[key] = shlex.split(value)[0]
+
+    def url(self, name: str) -> str:
+        """Where a server is, or a set of them, by its name in scripts/services. It starts when it is first asked for."""
+        if name not in self._asked:
+            self._up(name)
+            self._asked.add(name)
+        return self.environment[variable(name)]
+
+    def store(self, name: str) -> str | None:
+        """The `url` of one that needs `scripts/install stores`; None without that."""
+        is_installed = variable(name) in self.environment or (ROOT / ".run" / "stores-venv").exists()
+        return self.url(name) if is_installed else None
+
+    def stop_restless(self) -> None:
+        if names := self._asked & RESTLESS:
+            self._asked -= names
+            self("down", *names)
 
     def __call__(self, *words, check=True, timeout=240):
         """Runs one command of scripts/services, e.g. ("restart", "rabbit"), and returns its exit status."""

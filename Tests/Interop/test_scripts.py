@@ -1,0 +1,54 @@
+"""What `make test` itself stands on: its servers, its build and its report."""
+import shutil
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import pytest
+from support import consul
+from support.services import ROOT, Services
+
+
+def test_several_ask_the_broker_at_once(services: Services) -> None:
+    with ThreadPoolExecutor(4) as pool:
+        answers = pool.map(lambda number: services.output("eval", f"timer:sleep(500), {number}."), range(4))
+    assert [int(answer) for answer in answers] == [0, 1, 2, 3]
+
+
+@pytest.mark.skipif(consul.program() is None, reason="no consul: scripts/install tests")
+def test_a_restless_server_runs_only_while_it_is_needed(services: Services) -> None:
+    for _ in range(2):
+        address = urlsplit(services.url("consul")).netloc
+        assert address in services.output("status")
+        services.stop_restless()
+        assert address not in services.output("status")
+
+
+def test_objects_are_kept_until_the_manifest_changes(tmp_path: Path) -> None:
+    (tmp_path / "scripts").mkdir()
+    library = shutil.copy(ROOT / "scripts" / "lib.sh", tmp_path / "scripts")
+    compiled = tmp_path / ".build" / "debug" / "One.build" / "One.o"
+
+    def before_a_build(manifest: str) -> None:
+        (tmp_path / "Package.swift").write_text(manifest)
+        subprocess.run(["bash", "-c", '. "$1"; forget_objects debug', "bash", library], check=True, timeout=60)
+
+    before_a_build('.target(name: "One")')
+    compiled.parent.mkdir(parents=True)
+    compiled.touch()
+    before_a_build('.target(name: "One")')
+    assert compiled.exists()
+    before_a_build('.target(name: "One", swiftSettings: [])')
+    assert not compiled.exists()
+
+
+def test_swift_tests_that_waited_for_their_turn_are_not_the_slowest(tmp_path: Path) -> None:
+    for step, least in (("swift", 80), ("interop", 1)):
+        cases = "".join(f'<testcase classname="{step}" name="t{n}" time="{least + n}"/>' for n in range(12))
+        (tmp_path / f"{step}.xml").write_text(f'<testsuites><testsuite time="95">{cases}</testsuite></testsuites>')
+    told = subprocess.check_output([sys.executable, ROOT / "scripts" / "count_tests.py", tmp_path], text=True)
+    lines = [line.strip() for line in told.splitlines()]
+    assert lines[1:3] == ["95.0 s  the 12 Swift tests together", "12.0 s  interop.t11"]
+    assert lines[-1] == "24 passed, 0 failed"
