@@ -67,7 +67,7 @@ def settled(house, agent, browser):
     def is_complete():
         rows = shown(browser)
         states = [rows.get(f"chard-worker-{name}", {}).get("State", "").split(" ")[0] for name in (house.well, house.lost)]
-        return states == ["passing", "critical"] and "refused" in rows["cache-1"]["Checks"]
+        return states == ["passing", "critical"] and "refused" in rows.get("cache-1", {}).get("Checks", "")
     house.eventually(is_complete, "every check's word")
     return browser
 

@@ -62,13 +62,18 @@ struct PostgresPoolTests {
         }
     }
 
+    /// For calls that are counted while they wait: one that gave up on a busy machine would be missing for ever.
+    private static let patience = Duration.seconds(300)
+
     /// Ends with the test's time limit, and leaves the processor to others meanwhile.
     private static func until(_ condition: () -> Bool) async throws {
         while !condition() { try await Task.sleep(for: .milliseconds(1)) }
     }
 
     @Test func theOneWhoWaitsLongestComesFirst() async throws {
-        try await PostgresUnderTest.pool { pool async throws in
+        try await PostgresUnderTest.pool {
+            $0.acquireTimeout = Self.patience
+        } _: { pool async throws in
             let (turns, turn) = AsyncStream<Int>.makeStream()
             try await withThrowingTaskGroup(of: Void.self) { group in
                 try await pool.withConnection { _ in
@@ -88,7 +93,9 @@ struct PostgresPoolTests {
     }
 
     @Test func aWaitingCallCanBeCancelled() async throws {
-        try await PostgresUnderTest.pool { pool async throws in
+        try await PostgresUnderTest.pool {
+            $0.acquireTimeout = Self.patience
+        } _: { pool async throws in
             try await pool.withConnection { _ async throws in
                 let call = Task { try await pool.query("SELECT 1") }
                 try await Self.until { pool.waitingCalls >= 1 }
