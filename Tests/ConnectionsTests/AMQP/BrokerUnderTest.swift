@@ -62,11 +62,11 @@ enum BrokerUnderTest {
             case rpc:call(node(), rabbit_networking, connection_info, [P, [client_properties]], 5000) of \
             [{_, T}] -> lists:member({<<"connection_name">>, longstr, <<"\(name)">>}, T); _ -> false end]).
             """
-        let output = try await control(["eval", script]).output
+        let output = try await control(["eval", script])
         return try #require(Int(output.trimmingCharacters(in: .whitespacesAndNewlines)), "\(output)")
     }
 
-    private static func control(_ arguments: [String]) async throws -> (status: Int32, output: String) {
+    private static func control(_ arguments: [String]) async throws -> String {
         let process = Process()
         process.executableURL = URL(fileURLWithPath: "/bin/sh")
         let prefix = try #require(variable("CHARD_TEST_SERVICES"))
@@ -78,8 +78,7 @@ enum BrokerUnderTest {
         process.terminationHandler = { _ in continuation.finish() }
         try process.run()
         for await _ in ended {}
-        let text = String(decoding: try output.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)
-        return (process.terminationStatus, text)
+        return String(decoding: try output.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)
     }
 }
 

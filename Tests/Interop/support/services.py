@@ -6,6 +6,7 @@ import subprocess
 from pathlib import Path
 
 from servers.server import variable
+from servers.stores import VENV
 
 ROOT = Path(__file__).resolve().parents[3]
 SCRIPT = ROOT / "scripts" / "services"
@@ -53,7 +54,7 @@ class Services:
 
     def store(self, name: str) -> str | None:
         """The `url` of one that needs `scripts/install stores`; None without that."""
-        is_installed = variable(name) in self.environment or (ROOT / ".run" / "stores-venv").exists()
+        is_installed = variable(name) in self.environment or VENV.exists()
         return self.url(name) if is_installed else None
 
     def stop_restless(self) -> None:
