@@ -272,11 +272,9 @@ def test_sentinels_are_found(member, consul, watched):
 def test_stores_and_model_servers_are_found(member, consul, services, make_app, queue):
     """PostgreSQL, a vector store and the model servers, each at an address that the settings do not have."""
     names = {}
-    if not services.store("models1"):
-        pytest.skip("no stores: scripts/install stores")
     for kind in ("postgres1", "chroma1", "models1"):
         names[kind] = f"{kind}-{uuid.uuid4().hex[:6]}"
-        consul.register(names[kind], "127.0.0.1", port_of(services.url(kind)))
+        consul.register(names[kind], "127.0.0.1", port_of(services.store(kind)))
     top = {
         "shards": {"servers": {"a": {"url": f"postgres://postgres@{NOWHERE}/chard", "tenants": "0..9"}}},
         "vectors": {"stores": {"one": {"url": f"chroma://{NOWHERE}"}}},

@@ -151,8 +151,6 @@ def test_periodic_tasks_run(start: Start, prefix: str, tmp_path: Path) -> None:
 def test_rows_of_a_tenant_are_kept(worker: Start, queue: str, make_app: Callable[..., Celery], services: Services,
                                    chard: Callable[..., tuple[str, str]], tmp_path: Path) -> None:
     url = services.store("postgres1")
-    if not url:
-        pytest.skip("no PostgreSQL: scripts/services INSTANCE up postgres1")
     shards = {"partition_width": 10, "servers": {"a": {"url": url, "tenants": "0..99999"}}}
     worker({queue: QUEUES["processing"]}, program=[CHARD, "worker"], top={"shards": shards})
     chard("shards", "migrate", "--config", tmp_path / "queues-1.yaml")

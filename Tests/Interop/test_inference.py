@@ -21,8 +21,6 @@ QUICK = {"timeout": "20s", "health_interval": "200ms", "progress_interval": "50m
 @pytest.fixture
 def models(services):
     """Both servers, well and with nothing counted, before and after."""
-    if not services.store("models1"):
-        pytest.skip("no model servers: scripts/install stores")
     servers = [ModelServer(services, 1), ModelServer(services, 2)]
     for server in servers:
         server.mend()

@@ -257,8 +257,6 @@ def test_who_may_only_listen_hears_the_workers(place: Any, new_monitor: Callable
 
 def test_the_stores_are_told_by_the_api(place, services, chard, tmp_path):
     """Real shards: what the API tells is what `chard shards status` prints, and a server that is down is named."""
-    if not services.store("postgres1"):
-        pytest.skip("no PostgreSQL: scripts/install stores")
     secret = services.store("postgres2").replace("postgres@", "postgres:hidden-word@")
     top = {"shards": {"partition_width": 10, "servers": {
         "a": {"url": services.store("postgres1"), "tenants": "0..99999"},

@@ -32,8 +32,6 @@ ORDER = {"process": "order", "version": "1.0.0", "input": {"amount": "int"}, "ou
 @pytest.fixture(scope="module")
 def house(place: str, services: Thing, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Thing]:
     admin, name = services.store("postgres1"), f"pages_{uuid.uuid4().hex[:8]}"
-    if not admin:
-        pytest.skip("no PostgreSQL: scripts/install stores")
     with psycopg.connect(admin, autocommit=True) as connection:
         connection.execute(f"CREATE DATABASE {name}")
     url = admin.rpartition("/")[0] + f"/{name}"

@@ -45,8 +45,6 @@ class Outbox:
 def outbox(request: pytest.FixtureRequest, services: object, tmp_path: Path, chard: Command, broker_url: str,
            backend_url: str) -> Iterator[Outbox]:
     admin, name = services.store("postgres1"), f"outbox_{uuid.uuid4().hex[:8]}"
-    if not admin:
-        pytest.skip("no PostgreSQL: scripts/install stores")
     with psycopg.connect(admin, autocommit=True) as connection:
         connection.execute(f"CREATE DATABASE {name}")
     made = Outbox(admin.rpartition("/")[0] + f"/{name}", tmp_path, broker_url, backend_url)

@@ -90,8 +90,6 @@ class Processes:
 @pytest.fixture
 def processes(services: object, tmp_path: Path, chard: Command, worker: Workers) -> Iterator[Processes]:
     admin, name = services.store("postgres1"), f"processes_{uuid.uuid4().hex[:8]}"
-    if not admin:
-        pytest.skip("no PostgreSQL: scripts/install stores")
     with psycopg.connect(admin, autocommit=True) as connection:
         connection.execute(f"CREATE DATABASE {name}")
     yield Processes(admin.rpartition("/")[0] + f"/{name}", tmp_path, chard, worker)

@@ -19,12 +19,10 @@ pytestmark = pytest.mark.chard
 @pytest.mark.load
 @pytest.mark.limit(600)
 def test_the_ledger_is_right_after_all(services: object, alone: None) -> None:
-    if not services.store("postgres1"):
-        pytest.skip("no PostgreSQL: scripts/install stores")
     worker = os.environ.get("CHARD_WORKER") or str(Path(CHARD).with_name("example-worker"))
     words = ["--count", "60", "--wait", "3", "--calm", "1", "--trouble", "3", "--between", "0.7", "--patience", "240"]
     servers = {"CELERY_BROKER_URL": services.broker, "CELERY_RESULT_BACKEND": services.backend,
-               "CHARD_TEST_POSTGRES_1": services.url("postgres1"),
+               "CHARD_TEST_POSTGRES_1": services.store("postgres1"),
                "CHARD_TEST_SERVICES": shlex.join(services.command)}
     done = subprocess.run([sys.executable, ROOT / "Benchmarks" / "processes_load.py", *words], check=False, text=True,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT,

@@ -94,8 +94,6 @@ def test_redis(worker: Start, queue: str, make_app: Callable[..., Celery], chard
 def test_postgresql(worker: Start, new_queue: Callable[[str], str], make_app: Callable[..., Celery], chard: Command,
                     services: object, tmp_path: Path) -> None:
     admin, name = services.store("postgres1"), f"app{uuid.uuid4().hex[:8]}"
-    if not admin:
-        pytest.skip("no PostgreSQL: scripts/install stores")
     psql = sorted(Path("/usr/lib/postgresql").glob("*/bin/psql"))[-1]
 
     def sql(statement: str, check: bool = True) -> None:

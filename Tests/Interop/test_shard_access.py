@@ -26,8 +26,7 @@ Command = Callable[..., Any]
 @pytest.fixture
 def postgres(services: Services) -> str:
     """A server's URL, up to the database's name."""
-    url = services.store("postgres1")
-    return url.rpartition("/")[0] if url else pytest.skip("no PostgreSQL: scripts/services INSTANCE up postgres1")
+    return services.store("postgres1").rpartition("/")[0]
 
 
 def sql(url: str, statement: str) -> str:

@@ -18,9 +18,7 @@ POINTS = 150
 
 @pytest.fixture
 def stores(services):
-    if not services.store("chroma1"):
-        pytest.skip("no Chroma: scripts/install stores")
-    return {name: Chroma(services.url(f"chroma{number}")) for number, name in ((1, "one"), (2, "two"))}
+    return {name: Chroma(services.store(f"chroma{number}")) for number, name in ((1, "one"), (2, "two"))}
 
 
 @pytest.fixture

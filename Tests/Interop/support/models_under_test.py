@@ -9,7 +9,7 @@ class ModelServer:
     def __init__(self, services, number):
         self.services, self.name = services, f"models{number}"
         self.frozen = False
-        self.url = services.url(f"models{number}")
+        self.url = services.store(f"models{number}")
 
     def request(self, path, method="GET", body=None, timeout=30):
         request = urllib.request.Request(self.url + path, json.dumps(body).encode() if body is not None else None,

@@ -5,6 +5,8 @@ import shlex
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from servers.server import variable
 from servers.stores import VENV
 
@@ -52,10 +54,11 @@ class Services:
             self._asked.add(name)
         return self.environment[variable(name)]
 
-    def store(self, name: str) -> str | None:
-        """The `url` of one that needs `scripts/install stores`; None without that."""
-        is_installed = variable(name) in self.environment or VENV.exists()
-        return self.url(name) if is_installed else None
+    def store(self, name: str) -> str:
+        """The `url` of one that needs `scripts/install stores`; without that the test is skipped."""
+        if variable(name) not in self.environment and not VENV.exists():
+            pytest.skip(f"no {name}: scripts/install stores")
+        return self.url(name)
 
     def stop_restless(self) -> None:
         if names := self._asked & RESTLESS:

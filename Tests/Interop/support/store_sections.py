@@ -1,16 +1,11 @@
 """What queues.yaml says of the stores that the tests have."""
 import pytest
 
-NAMES = ("postgres1", "postgres2", "chroma1", "chroma2", "models1")
-
 
 @pytest.fixture(scope="module")
 def sections(services):
     """Two PostgreSQL servers, two Chromas and a model server, for import by the tests."""
-    missing = [name for name in NAMES if not services.store(name)]
-    if missing:
-        pytest.skip(f"no {', '.join(missing)}: scripts/install stores")
-    at = services.url
+    at = services.store
     return {
         "shards": {"partition_width": 10, "servers": {
             "a": {"url": at("postgres1"), "tenants": "0..99999"},
