@@ -92,7 +92,7 @@ def test_scheduled_tasks_are_listed(flower, node):
     assert found["eta"] and found["priority"] == 6
     assert REQUEST_KEYS <= found["request"].keys()
     assert found["request"]["name"] == "examples.add" and found["request"]["args"] == [1, 2]
-    assert flower.info(found["request"]["id"])["eta"]
+    eventually(lambda: flower.info(found["request"]["id"]).get("eta"), WAIT, what="the event that tells its time")
 
 
 # --- tasks ------------------------------------------------------------------------------------------------------------

@@ -173,8 +173,8 @@ def test_tab_tasks(flower, node, browser, tab, busy):
         return {caption: browser.rows(f'{pane} table:has(caption:text-is("{caption} tasks"))')
                 for caption in ("Processed", "Active", "Reserved", "Revoked")}
     # The page shows what Flower has and asks the worker anew for the next view.
-    found = eventually(lambda: (now := tables())["Revoked"] and len(now["Active"]) == SLOTS and now, WAIT, every=0.5,
-                       what="tasks in the tables")
+    found = eventually(lambda: busy.waiting[0] in str((now := tables())["Revoked"]) and len(now["Active"]) == SLOTS and now,
+                       WAIT, every=0.5, what="tasks in the tables")
     assert "examples.sleep" in {row[0] for row in found["Processed"]}
     active = next(row for row in found["Active"] if busy.running[1] in row[1])
     assert active[0] == "examples.sleep" and active[2] == "False" and active[3].isdigit() and active[4:] == ["[61]", "{}"]

@@ -85,8 +85,7 @@ def test_failures_are_sent_again(house: House, browser: Browser) -> None:
     """Those of one cause; then fifty, of which one sees what was sent again before."""
     word = f"boom{uuid.uuid4().hex[:8]}"
     ids = [house.send("fail", word) for _ in range(50)]
-    for task_id in ids:
-        house.seen(task_id, "FAILURE")
+    house.all_seen(ids, "FAILURE")
     house.monitor.act("task-retry", id=ids[-1])
     row = "tr[data-key='examples.fail ValueError']"
     with job(house, browser, 3) as hand:

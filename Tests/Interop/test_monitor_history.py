@@ -16,11 +16,16 @@ from celery.events.state import State
 
 from conftest import CHARD, clean_environment
 from support import catalogue
+from support.monitor import LISTENING, Client
 from support.process import WorkerProcess
 from support.waiting import eventually
 
 pytestmark = pytest.mark.chard
 TYPES = ("sent", "received", "started", "succeeded", "failed", "retried", "revoked", "rejected")
+
+
+def wait_for_events(monitor: WorkerProcess) -> None:
+    Client(monitor.wait_for_log(LISTENING)[0][1]).wait_for_events()
 
 
 class Remembering:
@@ -40,8 +45,7 @@ class Remembering:
         self.number += 1
         process = WorkerProcess(self.command, self.folder / f"monitor-{self.number}.log", clean_environment())
         self.all.append(process)
-        process.wait_for_log("The monitor is at")
-        process.wait_for_log("connected to amqp")
+        wait_for_events(process)
         return process
 
     def end(self):
@@ -227,7 +231,7 @@ def test_a_lost_connection_is_noted(remembering, proxy, vhost, backend_url, tmp_
         eventually(lambda: history.task("runs"), 60)
         between.cut()
         process.wait_for_log("no events are heard")
-        process.wait_for_log("connected to amqp", count=2)
+        wait_for_events(process)
         tell_events([task_event("succeeded", "runs", time.time(), result="1", runtime=1.0)])
         eventually(lambda: history.task("runs")["state"] == "SUCCESS", 60)
         assert history.task("runs")["orphaned"] == 0

@@ -45,6 +45,8 @@ def test_an_incident_is_a_few_lines(house: House, browser: Browser, services: Se
 
     for name in gone:
         house.processes[name].kill()
+    for name in gone:                                     # each is missed at its own time
+        browser.wait_text(".verdict h1", name)
     lost = browser.wait_text(".verdict h1", "not heard of any more")
     assert all(name in lost for name in gone)
 

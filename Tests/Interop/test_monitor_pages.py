@@ -8,6 +8,7 @@ import uuid
 
 import pytest
 from celery import chain, chord, group
+from celery.contrib.abortable import AbortableAsyncResult
 
 from support.event_sender import EventSender, received
 from support.looking import QUEUE, SLOTS
@@ -31,7 +32,7 @@ def tasks(house):
     for kind, state in (("succeeded", "SUCCESS"), ("failed", "FAILURE"), ("retried", "SUCCESS"),
                         ("waiting", "PENDING"), ("running", "STARTED"), ("workflow", "SUCCESS")):
         house.seen(made[kind], state)
-    house.seen(last.id, "SUCCESS")
+    house.all_seen([task.id for task in (*last.parent.results, last)], "SUCCESS")
     made["root"] = root
     yield made
     house.app.control.revoke(made["running"], terminate=True)
@@ -219,8 +220,7 @@ def test_searches_have_addresses_and_counts(house, browser):
 
 
 def test_reading_an_older_page_is_not_disturbed(house, browser):
-    for n in range(60):
-        house.send("add", n, n)
+    house.all_seen([house.send("add", n, n) for n in range(60)], "SUCCESS")
     last = house.seen(house.send("add", 0, 0), "SUCCESS")
     browser.open(f"{house.url}/tasks?name=examples.add")
     browser.wait_text("tbody", last[:8])
@@ -279,12 +279,14 @@ def test_a_workflow_is_a_graph(house, tasks, browser):
 
 
 def test_a_workflow_changes_while_one_looks(house, browser):
-    flow = chord([house.signature("sleep", 4).set(immutable=True), house.signature("add", 1)], house.signature("echo"))
+    held = house.signature("abortable", 120).set(immutable=True, task_id=str(uuid.uuid4()))
+    flow = chord([held, house.signature("add", 1)], house.signature("echo"))
     parent = chain(house.signature("add", 1, 2), flow).apply_async()
     root = parent.parent.parent.id
-    house.monitor.eventually(f"/workflows/{root}", lambda answer: "examples.sleep, STARTED" in answer.text,
+    house.monitor.eventually(f"/workflows/{root}", lambda answer: "examples.abortable, STARTED" in answer.text,
                              what="the running member")
     browser.open(f"{house.url}/workflows/{root}")
     browser.wait_for("document.querySelector('h1').innerText.includes('running')")
+    AbortableAsyncResult(held.id, app=house.app).abort()
     browser.wait_for("document.querySelector('h1').innerText.includes('done')")
     browser.wait_for("document.querySelector('.graph a[aria-label=\"examples.echo, SUCCESS\"]') !== null")

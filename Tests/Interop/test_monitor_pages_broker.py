@@ -221,6 +221,7 @@ def test_a_schedule_is_paused_resumed_and_run_now(house, beat, browser):
     assert browser.evaluate("[...document.querySelectorAll('tr[data-key=asleep] button')].map(one => one.textContent)") == ["Run now"]
     last = house.eventually(lambda: browser.evaluate(
         "document.querySelector('tr[data-key=tick] td[data-label=\"Last run\"] a')?.getAttribute('href')"), "its last task")
+    house.seen(last.rpartition("/")[2], "SUCCESS")
     browser.open(house.url + last)
     browser.wait_text("h1", "examples.add")
 

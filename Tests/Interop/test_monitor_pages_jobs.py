@@ -99,9 +99,7 @@ def test_a_mistake_leaves_the_form_as_it_was(house: House, browser: Browser) -> 
 @pytest.mark.parametrize("coding", ["gzip", "zstd"])
 def test_live_pages_cost_what_changes(house: House, coding: str) -> None:
     """Fifty rows, of which one is new: browsers take zstd over TLS and at loopback, elsewhere gzip."""
-    for number in range(50):
-        house.send("add", number, 1)
-    house.seen(house.send("add", 50, 1), "SUCCESS")
+    house.all_seen([house.send("add", number, 1) for number in range(51)], "SUCCESS")
     whole = len(house.monitor.get("/tasks").text)
     request = Request(f"{house.url}/changes/tasks", headers={"Accept-Encoding": coding})
     with urlopen(request, timeout=30) as stream:

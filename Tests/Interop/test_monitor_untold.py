@@ -47,7 +47,7 @@ def test_a_chord_is_one_workflow(house: House) -> None:
         return [house.signature(name, *(("no stock",) if name == "fail" else (1, 1))) for name in names]
     well = chord(members("add", "add", "add", "add"), house.signature("echo")).apply_async()
     assert well.get(timeout=WAIT) == [2, 2, 2, 2]
-    house.seen(well.id, "SUCCESS")
+    house.all_seen([task.id for task in (*well.parent.results, well)], "SUCCESS")
     page = house.monitor.get(f"/workflows/{well.id}").text
     assert re.search(r"<dd>5</dd>", page.replace("\n", "")) and re.search("examples.add.* → examples.echo", page)
     assert page.count('class="group-box"') == 1 and page.count('class="edge"') == 4
@@ -55,6 +55,7 @@ def test_a_chord_is_one_workflow(house: House) -> None:
 
     # One of a member that fails is shown as well, and its body's id leads there, though it never ran.
     bad = chord(members("add", "fail", "add"), house.signature("echo")).apply_async()
+    house.all_seen([task.id for task in bad.parent.results], "SUCCESS", "FAILURE")
     text = state(house.monitor, bad.id, "examples.echo", ">FAILURE<", "ChordError", "no stock", ">member<")
     root = re.search(r'href="(/workflows/[^"]+)"', text)[1]
     page = house.monitor.eventually(root, lambda answer: answer.text.count("examples.add, SUCCESS") >= 2).text

@@ -1,4 +1,6 @@
 """A monitor beside a worker in a vhost of their own, with a Celery client, for tests that look at pages."""
+from collections.abc import Iterable
+
 from celery import Celery
 from conftest import CHARD, Workers, clean_environment, close
 from redis import Redis
@@ -62,11 +64,16 @@ class House:
                                 f"{task_id} as {' or '.join(states)}")
         return task_id
 
+    def all_seen(self, task_ids: Iterable[str], *states: str) -> None:
+        """The last task says nothing of the others: even a chord's member may tell of its end after the body."""
+        for task_id in task_ids:
+            self.seen(task_id, *states)
+
     def result(self, task_id):
         return self.app.AsyncResult(task_id)
 
     def inspect(self):
-        return self.app.control.inspect([self.node], timeout=2)
+        return self.app.control.inspect([self.node], timeout=WAIT)
 
     def eventually(self, condition, what):
         return eventually(condition, WAIT, every=0.1, what=what)

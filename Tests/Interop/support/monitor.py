@@ -113,6 +113,10 @@ class Client:
         assert status is None or answer.status == status, f"POST {path}: {answer.status} {answer.text[:500]}"
         return answer
 
+    def wait_for_events(self) -> None:
+        """Until the monitor hears events: what is sent before that, it never sees."""
+        eventually(lambda: self.get("/ready", None).json["checks"]["events"] == "ok", 60, what="events that are heard")
+
     def log_in(self, name, password, next="/"):
         """As a person who wants to see a page and is sent to the login first; returns the answer to the password."""
         person = {"Accept": "text/html,application/xhtml+xml"}
@@ -137,7 +141,7 @@ class Monitor(Client):
     """A running monitor; also a client of it, without credentials.
 
     `settings`: keys of `monitor:`; `top`: keys beside it; `queues`: as support.catalogue takes them. It hears events
-    when it is made: what is sent before that, it never sees.
+    when it is made.
     """
 
     def __init__(self, program, folder, environment, broker, backend, management, settings=None, queues=None, top=None,
@@ -153,7 +157,7 @@ class Monitor(Client):
         if not broken:
             url = self.process.wait_for_log(LISTENING, 60)[0][1]
             super().__init__(url, ca=ca)
-            self.eventually("/ready", lambda answer: answer.json["checks"]["events"] == "ok", 60, "events that are heard")
+            self.wait_for_events()
 
     def client(self, **credentials):
         """Somebody else: see `Client`."""
