@@ -51,8 +51,10 @@ final class FlowGate: Sendable {
         return true
     }
 
-    /// Returns whether it was known before.
-    func learn(_ queue: String) -> Bool { state.withLock { !$0.known.insert(queue).inserted } }
+    /// Queues that Redis has known. Read it before asking Redis: an answer may be older than what was learnt meanwhile.
+    var known: Set<String> { state.withLock { $0.known } }
+
+    func learn(_ queue: String) { state.withLock { _ = $0.known.insert(queue) } }
 
     /// How long a line without a slot is not asked for again: whoever waits in it is called when one becomes free.
     private static let fullness = Duration.milliseconds(50)
@@ -93,17 +95,21 @@ final class FlowGate: Sendable {
     }
 
     /// Does it once for all who ask for it meanwhile.
-    func opening(_ queue: String, _ work: @escaping @Sendable () async throws -> Void) async throws {
-        let task = state.withLock { state in
+    ///
+    /// - Parameter wasKnown: Before Redis was asked. If it is known only since then, there is nothing to do.
+    func opening(_ queue: String, wasKnown: Bool, _ work: @escaping @Sendable () async throws -> Void) async throws {
+        let task = state.withLock { state -> Task<Void, any Error>? in
             if let task = state.opening[queue] { return task }
+            if !wasKnown, state.known.contains(queue) { return nil }
             let new = Task {
                 defer { self.state.withLock { $0.opening[queue] = nil } }
                 try await work()
+                self.learn(queue)
             }
             state.opening[queue] = new
             return new
         }
-        try await task.value
+        try await task?.value
     }
 
     func cursor(_ queue: String) -> Int { state.withLock { $0.cursors[queue] ?? 0 } }

@@ -81,12 +81,13 @@ extension FlowKeeper {
 
     private func lookAtLines(_ store: FlowStore) async throws {
         let lanes = pool.consumed.filter { $0.queue.broadcast == nil }
+        let known = gate.known
         for (lane, made) in zip(lanes, try await store.madeRooms(of: lanes.map(\.queue.name))) {
             guard let made else {
-                try await open(lane, store)
+                try await open(lane, store, known: known)
                 continue
             }
-            _ = gate.learn(lane.queue.name)
+            gate.learn(lane.queue.name)
             guard made > 0 else { continue }
             if !lane.isPartition { takeTurns(lane) }
             var cursor = gate.cursor(lane.queue.name)
@@ -97,16 +98,22 @@ extension FlowKeeper {
     }
 
     /// Redis knows nothing of the queue: it is new there, or Redis has forgotten who waits.
-    func open(_ lane: Lane, _ store: FlowStore) async throws {
-        try await gate.opening(lane.queue.name) { try await self.survey(lane.queue.name, store) }
+    ///
+    /// - Parameter known: The gate's, from before Redis was asked.
+    func open(_ lane: Lane, _ store: FlowStore, known: Set<String>) async throws {
+        let queue = lane.queue.name
+        let wasKnown = known.contains(queue)
+        try await gate.opening(queue, wasKnown: wasKnown) {
+            try await self.survey(queue, store, hasForgotten: wasKnown)
+        }
     }
 
-    private func survey(_ queue: String, _ store: FlowStore) async throws {
+    private func survey(_ queue: String, _ store: FlowStore, hasForgotten: Bool) async throws {
         let found = try await gate.rooms.survey(queue)
         if !found.filled.isEmpty {
             logger.warning("Redis has forgotten who waits at queue \(queue); they go back to it")
         }
-        try await store.open(queue, rooms: found.count, filled: found.filled, hasForgotten: gate.learn(queue))
+        try await store.open(queue, rooms: found.count, filled: found.filled, hasForgotten: hasForgotten)
     }
 
     private func look(_ line: FlowLine, _ room: Int, _ lane: Lane, _ store: FlowStore) async {

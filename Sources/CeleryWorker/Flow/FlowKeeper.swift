@@ -149,13 +149,14 @@ final class FlowKeeper: WorkerPart {
             return nil
         }
         while delivery.isCurrent {
+            let known = gate.known
             switch try await store.take(slot.token, line, of: lane.queue.name, limit: rule.limit, isNext: turn != nil) {
             case .taken: return slot
             case .full where !lane.isPartition:
                 gate.noteFull(line)
                 letWait(delivery, message, line, store, limit: rule.limit)
                 return nil
-            case .unknown: try await open(lane, store)
+            case .unknown: try await open(lane, store, known: known)
             case .full, .notNow:
                 // In its order, where that is to be kept; nobody else of the partition could begin before it.
                 guard lane.isPartition, !broker.isDraining.load(ordering: .relaxed),
