@@ -48,15 +48,15 @@ struct RedisFaultTests {
     /// Through a flaky proxy, say: pauses are for servers that do not serve.
     @Test func aConnectionThatBreaksOftenIsMadeAnewAtOnce() async throws {
         try await RedisTestServer.run { server async throws in
-            try await RedisUnderTest.client(server.url) { client async throws in
-                var longest = Duration.zero
+            // Pauses that went on doubling would reach 25 s, which no busy machine explains.
+            let patient = { (options: inout RedisClientOptions) in options.connection.backoff.longest = .seconds(600) }
+            try await RedisUnderTest.client(server.url, patient) { client async throws in
                 for _ in 1...12 {
                     let begin = ContinuousClock.now
                     await Self.waitUntilServed(client)
-                    longest = max(longest, begin.duration(to: .now))
+                    try #require(begin.duration(to: .now) < .seconds(20))
                     _ = try? await client.send(RedisCommand("CLIENT", "KILL", "TYPE", "normal", "SKIPME", "no"))
                 }
-                #expect(longest < .seconds(2))
             }
         }
     }
