@@ -5,6 +5,7 @@ import json
 import re
 import signal
 import sys
+import time
 import urllib.error
 import urllib.request
 import uuid
@@ -196,12 +197,12 @@ def test_a_queue_that_the_broker_refuses_to_make(worker: Start, queue: str, make
 
 
 @pytest.mark.parametrize(("program", "lost", "ends"), [
-    ("beat", "", False), ("monitor", "events", False), ("monitor", "remote control", False),
-    ("monitor", "events", True)])
-def test_others_take_a_new_password_as_well(program: str, lost: str, ends: bool, queue: str, bare: Bare,
+    ("beat", "", None), ("monitor", "events", None), ("monitor", "remote control", None),
+    ("monitor", "events", 0), ("monitor", "events", 0.002), ("monitor", "events", 0.003), ("beat", "", 0.001)])
+def test_others_take_a_new_password_as_well(program: str, lost: str, ends: float | None, queue: str, bare: Bare,
                                             backend_url: str, tmp_path: Path, management: Management,
                                             user: Callable[[str], str]) -> None:
-    """Whichever of its connections is made anew."""
+    """Whichever of its connections is made anew. `ends`: seconds until a TERM, for the old program's last steps."""
     url, file = user(".*"), tmp_path / "url"
     name = re.sub(".*//(.*?):.*", r"\1", url)
     file.write_text(url)
@@ -219,8 +220,9 @@ def test_others_take_a_new_password_as_well(program: str, lost: str, ends: bool,
             management.call("DELETE", f"/connections/{quoted(connection)}")
         before = {one["name"] for one in management.connections()}
         file.write_text(url.replace(":secret@", ":new@"))
-        process.wait_for_log("starting anew", WAIT)
-        if ends:                                                    # early on TERM just kills it
+        eventually(lambda: "starting anew" in process.log(), WAIT, every=0.002, what="the new start")
+        if ends is not None:                                        # early on TERM just kills it
+            time.sleep(ends)
             process.signal(signal.SIGTERM)
             assert process.wait(20) in (0, -signal.SIGTERM)
             return

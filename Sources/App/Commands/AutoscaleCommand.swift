@@ -31,6 +31,6 @@ struct AutoscaleCommand: AsyncParsableCommand {
         let companion = dryRun ? nil : try ClusterMember.companion(for: celery)
         await companion?.prepare()
         let restarts = try await autoscaler.runUntilSignal(companion: companion, logger: celery.logger) { await $0.run() }
-        if restarts { celery.restartProgram() }
+        if restarts { await celery.restartProgram() }
     }
 }

@@ -67,14 +67,18 @@ struct MonitorCommand: AsyncParsableCommand {
         }
         var group = ServiceGroupConfiguration(
             services: [server] + (companion.map { [Withdrawal(companion: $0)] } ?? []),
-            gracefulShutdownSignals: [.sigterm, .sigint],
             logger: celery.logger
         )
         // For requests that wait for workers.
         group.maximumGracefulShutdownDuration = .seconds(5)
         let services = ServiceGroup(configuration: group)
+        // The only listener: a second one would miss what came before it began.
+        let trapped = await UnixSignalsSequence(trapping: .sigterm, .sigint)
         let signals = Task {
-            for await _ in await UnixSignalsSequence(trapping: .sigterm, .sigint) { ProcessEnd.want() }
+            for await _ in trapped {
+                ProcessEnd.want()
+                await services.triggerGracefulShutdown()
+            }
         }
         defer { signals.cancel() }
         let renewal = Task { [health = server.health, logger = celery.logger] in
@@ -92,7 +96,7 @@ struct MonitorCommand: AsyncParsableCommand {
         membership.cancel()
         renewal.cancel()
         await companion?.end()
-        if await renewal.value { celery.restartProgram() }
+        if await renewal.value { await celery.restartProgram() }
     }
 
     /// A further broker, with what the settings say of all. What they say of the first one's surroundings is not true of it.

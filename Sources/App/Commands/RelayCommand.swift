@@ -51,7 +51,7 @@ struct RelayRunCommand: AsyncParsableCommand {
         let companion = try ClusterMember.companion(for: celery)
         await companion?.prepare()
         let restarts = try await relay.runUntilSignal(companion: companion, logger: celery.logger) { await $0.run() }
-        if restarts { celery.restartProgram() }
+        if restarts { await celery.restartProgram() }
     }
 }
 

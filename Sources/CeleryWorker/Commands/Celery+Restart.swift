@@ -3,10 +3,11 @@ import Synchronization
 
 extension Celery {
     /// Closes the connections and runs the program anew. Returns only when that has failed, or the process was told to end meanwhile.
-    package func restartProgram() {
+    package func restartProgram() async {
         close()
         guard !ProcessEnd.isWanted else { return }
-        logger.critical("restarting: \(ProcessImage.restart())")
+        guard let reason = await ProcessImage.restart(unless: { ProcessEnd.isWanted }) else { return }
+        logger.critical("restarting: \(reason)")
     }
 }
 

@@ -132,7 +132,7 @@ public struct WorkerCommand: AsyncParsableCommand {
         await companion?.end()
         await celery.flushTraces()
         let (restarts, exitCode) = decisions.withLock { ($0.restarts, $0.exitCode) }
-        if restarts { celery.restartProgram() }
+        if restarts { await celery.restartProgram() }
         celery.close()
         if exitCode != 0 { throw ExitCode(exitCode) }
     }

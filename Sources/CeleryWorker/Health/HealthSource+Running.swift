@@ -45,10 +45,12 @@ extension HealthSource {
             if isChanged { work.cancel() }
             return isChanged
         }
-        defer { watch.cancel() }
         await work.value
         renewal.cancel()
         await companion?.end()
-        return await renewal.value
+        let restarts = await renewal.value
+        // Otherwise it listens on, for a signal that calls the new start off.
+        if !restarts { watch.cancel() }
+        return restarts
     }
 }

@@ -5,8 +5,35 @@ package enum ProcessImage {
     /// Runs the program anew in the same process, with the same arguments and environment (execve(2)): the file that is now
     /// at its path, which an upgrade may have replaced.
     ///
-    /// Returns only when that has failed: the reason.
-    package static func restart() -> String {
+    /// A signal that was caught is forgotten with the old program, so from here on TERM and INT end the process at once.
+    ///
+    /// - Parameter isCalledOff: Asked last of all.
+    /// - Returns: Why it has failed; nil when it was called off.
+    package static func restart(unless isCalledOff: @escaping @Sendable () -> Bool) async -> String? {
+        await withCheckedContinuation { continuation in
+            // A thread of its own: it changes its mask of signals, and listeners must run while it sleeps.
+            Thread.detachNewThread {
+                stopCatchingTermination()
+                // Dispatch does not tell whether one that it caught before is still on its way to a listener.
+                Thread.sleep(forTimeInterval: 0.25)
+                continuation.resume(returning: isCalledOff() ? nil : execute())
+            }
+        }
+    }
+
+    private static func stopCatchingTermination() {
+        // Linux drops what a container's first process does not catch.
+        guard getpid() != 1 else { return }
+        var set = sigset_t()
+        sigemptyset(&set)
+        for number in [SIGTERM, SIGINT] {
+            signal(number, SIG_DFL)
+            sigaddset(&set, number)
+        }
+        pthread_sigmask(SIG_UNBLOCK, &set, nil)
+    }
+
+    private static func execute() -> String {
         var arguments = CommandLine.arguments.map { strdup($0) }
         arguments.append(nil)
         defer { for argument in arguments { free(argument) } }

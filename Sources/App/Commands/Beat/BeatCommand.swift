@@ -47,6 +47,6 @@ struct BeatRunCommand: AsyncParsableCommand {
         await companion?.prepare()
         let restarts = try await beat.runUntilSignal(companion: companion, logger: celery.logger) { await $0.run() }
         await celery.flushTraces()
-        if restarts { celery.restartProgram() }
+        if restarts { await celery.restartProgram() }
     }
 }
