@@ -62,21 +62,25 @@ def test_a_task_is_opened_by_its_id(house: House, browser: Browser) -> None:
 
 def test_why_a_task_failed_a_while_ago(house: House, browser: Browser) -> None:
     """A click on the chart, where there are failures, leads to those of that time, each with its exception."""
-    old = str(uuid.uuid4())
     with job(house, browser, 2) as hand:
         middle = ("(() => { const chart = Chart.getChart(document.querySelector('.chart canvas')); "
                   "return chart.data.labels[Math.round(chart.scales.x.getValueForPixel(chart.width / 2))]; })()")
         browser.wait_for("Object.values(window.Chart?.instances ?? {}).length > 0")
         at = browser.evaluate(middle)
         assert time.time() - at > 1200
+        data = "Chart.getChart(document.querySelector('.chart canvas')).data"
+        # The chart moves on with the clock: by the time of the click a later interval may be in its middle.
+        ids = {begin: str(uuid.uuid4())
+               for begin in browser.evaluate(f"{data}.labels.filter(begin => begin >= {at}).slice(0, 3)")}
         with EventSender(house.broker) as sender:
-            sender.send(failed(old, at + 5, "KeyError('iban')"))
-        house.seen(old, "FAILURE")
-        there = "Chart.getChart(document.querySelector('.chart canvas')).data.datasets[1].data.some(value => value > 0)"
-        browser.wait_for(there)
+            for begin, task_id in ids.items():
+                sender.send(failed(task_id, begin + 5, "KeyError('iban')"))
+        house.all_seen(list(ids.values()), "FAILURE")
+        browser.wait_for(f"{list(ids)}.every(begin => {data}.datasets[1].data[{data}.labels.indexOf(begin)] > 0)")
         hand.click(".chart canvas")
         browser.wait_url("**state=FAILURE&from=**")
         browser.wait_text("tbody", "KeyError('iban')")
+        old = ids[browser.evaluate("Number(new URLSearchParams(location.search).get('from'))")]
         hand.click(f"tbody a[href$='{old}']")
         browser.wait_text("section:has(h2:text-is('Traceback'))", "/app/shop.py")
 
