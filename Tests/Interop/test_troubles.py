@@ -220,7 +220,7 @@ def test_others_take_a_new_password_as_well(program: str, lost: str, ends: float
             management.call("DELETE", f"/connections/{quoted(connection)}")
         before = {one["name"] for one in management.connections()}
         file.write_text(url.replace(":secret@", ":new@"))
-        eventually(lambda: "starting anew" in process.log(), WAIT, every=0.002, what="the new start")
+        process.wait_for_log("starting anew", WAIT, every=0.002)
         if ends is not None:                                        # early on TERM just kills it
             time.sleep(ends)
             process.signal(signal.SIGTERM)

@@ -37,7 +37,7 @@ class WorkerProcess:
     def tail(self, lines=40):
         return "\n".join(line[:300] for line in self.log().splitlines()[-lines:])
 
-    def wait_for_log(self, wanted, timeout=30.0, count=1):
+    def wait_for_log(self, wanted, timeout=30.0, count=1, every=None):
         """Waits until the log holds `wanted` (a text or a compiled regex) `count` times; returns the matches."""
         pattern = re.compile(re.escape(wanted)) if isinstance(wanted, str) else wanted
 
@@ -47,7 +47,7 @@ class WorkerProcess:
             assert running or len(found) >= count, f"worker ended with {self.process.returncode}"
             return found if len(found) >= count else None
         try:
-            return eventually(look, timeout, what=f"log line {pattern.pattern!r}")
+            return eventually(look, timeout, every, what=f"log line {pattern.pattern!r}")
         except AssertionError as error:
             raise AssertionError(f"{error}\n--- log of the worker ---\n{self.tail()}") from None
 
