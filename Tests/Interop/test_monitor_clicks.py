@@ -77,11 +77,13 @@ def test_why_a_task_failed_a_while_ago(house: House, browser: Browser) -> None:
                 sender.send(failed(task_id, begin + 5, "KeyError('iban')"))
         house.all_seen(list(ids.values()), "FAILURE")
         browser.wait_for(f"{list(ids)}.every(begin => {data}.datasets[1].data[{data}.labels.indexOf(begin)] > 0)")
+        browser.evaluate(f"addEventListener('click', () => sessionStorage.clicked = {middle}, {{once: true}})")
         hand.click(".chart canvas")
         browser.wait_url("**state=FAILURE&from=**")
         browser.wait_text("tbody", "KeyError('iban')")
-        old = ids[browser.evaluate("Number(new URLSearchParams(location.search).get('from'))")]
-        hand.click(f"tbody a[href$='{old}']")
+        clicked = browser.evaluate("Number(sessionStorage.clicked)")
+        assert browser.evaluate("Number(new URLSearchParams(location.search).get('from'))") == clicked
+        hand.click(f"tbody a[href$='{ids[clicked]}']")
         browser.wait_text("section:has(h2:text-is('Traceback'))", "/app/shop.py")
 
 

@@ -48,16 +48,26 @@ struct RedisFaultTests {
     /// Through a flaky proxy, say: pauses are for servers that do not serve.
     @Test func aConnectionThatBreaksOftenIsMadeAnewAtOnce() async throws {
         try await RedisTestServer.run { server async throws in
-            // Pauses that went on doubling would reach 25 s, which no busy machine explains.
-            let patient = { (options: inout RedisClientOptions) in options.connection.backoff.longest = .seconds(600) }
-            try await RedisUnderTest.client(server.url, patient) { client async throws in
-                for _ in 1...12 {
-                    let begin = ContinuousClock.now
-                    await Self.waitUntilServed(client)
-                    try #require(begin.duration(to: .now) < .seconds(20))
-                    _ = try? await client.send(RedisCommand("CLIENT", "KILL", "TYPE", "normal", "SKIPME", "no"))
+            // The pause that it plans, since the time that passes is also the machine's.
+            let (planned, continuation) = AsyncStream.makeStream(of: Int64.self)
+            let probe = RedisConnectionProbe(url: server.url) { connection in
+                let report = connection.onStateChange
+                connection.onStateChange = { [unowned connection] state in
+                    if case .waiting(let until) = connection.phase { continuation.yield(until.nanoseconds(since: .now)) }
+                    report(state)
                 }
             }
+            var events = probe.events.makeAsyncIterator()
+            var pauses = planned.makeAsyncIterator()
+            for _ in 1...12 {
+                while try #require(await events.next()) != .state(.ready) {}
+                probe.append([RedisCommand("PING")], token: 1)
+                #expect(await events.next() == .reply(token: 1, .answered, error: nil, errors: 0, values: []))
+                probe.append([RedisCommand("CLIENT", "KILL", "TYPE", "normal", "SKIPME", "no")], token: 2)
+                let pause = try #require(await pauses.next())
+                #expect(Duration.nanoseconds(pause) <= .milliseconds(50))
+            }
+            withExtendedLifetime(probe) {}
         }
     }
 
