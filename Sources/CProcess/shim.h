@@ -154,6 +154,13 @@ static inline void chard_set_default(int number) {
   action.sa_handler = SIG_DFL;
   sigaction(number, &action, 0);
 }
+// For the calling thread.
+static inline void chard_unblock(int number) {
+  sigset_t set;
+  sigemptyset(&set);
+  sigaddset(&set, number);
+  pthread_sigmask(SIG_UNBLOCK, &set, 0);
+}
 // Keeps a write to a pipe without a reader from ending the process; for the calling thread.
 static inline void chard_block_sigpipe(void) {
   sigset_t set;

@@ -1,3 +1,4 @@
+import CProcess
 import Foundation
 
 /// This process's own program.
@@ -24,13 +25,10 @@ package enum ProcessImage {
     private static func stopCatchingTermination() {
         // Linux drops what a container's first process does not catch.
         guard getpid() != 1 else { return }
-        var set = sigset_t()
-        sigemptyset(&set)
         for number in [SIGTERM, SIGINT] {
-            signal(number, SIG_DFL)
-            sigaddset(&set, number)
+            chard_set_default(number)
+            chard_unblock(number)
         }
-        pthread_sigmask(SIG_UNBLOCK, &set, nil)
     }
 
     private static func execute() -> String {
