@@ -45,7 +45,8 @@ def test_objects_are_kept_until_the_manifest_changes(tmp_path: Path) -> None:
     assert not compiled.exists()
 
 
-def test_a_build_that_fails_early_is_named_and_leaves_no_servers(tmp_path: Path) -> None:
+@pytest.mark.parametrize("part", ["swift", "interop"])
+def test_a_build_that_fails_early_is_named_last_and_leaves_no_servers(tmp_path: Path, part: str) -> None:
     scripts = tmp_path / "scripts"
     scripts.mkdir()
     (tmp_path / "Package.swift").touch()
@@ -55,13 +56,13 @@ def test_a_build_that_fails_early_is_named_and_leaves_no_servers(tmp_path: Path)
         "swift": "echo 'One.swift:1:1: error: no such module'; exit 1",
         # Still at work when the script has given up.
         "install": '[ "$1" = packages ] || until grep -qE "waiting for|passed" told; do sleep 0.05; done',
-        "services": 'echo "$2" >>asked',
+        "services": 'echo "$2" >>asked; echo "$1: $2" >&2',
     }
     for name, text in stand_ins.items():
         (scripts / name).write_text(f"#!/bin/sh\n{text}\n")
         (scripts / name).chmod(0o755)
     # The pipe ends with the last process that the script has started.
-    told = subprocess.check_output("scripts/test swift 2>&1 | tee told", shell=True, cwd=tmp_path, text=True,
+    told = subprocess.check_output(f"scripts/test {part} 2>&1 | tee told", shell=True, cwd=tmp_path, text=True,
                                    env={"PATH": f"{scripts}:{os.environ['PATH']}", "HOME": str(tmp_path)}, timeout=60)
     assert (tmp_path / "asked").read_text().split()[-1] == "down"
     assert told.splitlines()[-2:] == ["failed: swift-build: One.swift:1:1: error: no such module", "0 passed, 1 failed"]
