@@ -1,6 +1,8 @@
 """What `make test` itself stands on: its servers, its build and its report."""
 import os
+import re
 import shutil
+import signal
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -25,6 +27,17 @@ def test_a_restless_server_runs_only_while_it_is_needed(services: Services) -> N
         assert address in services.output("status")
         services.stop_restless()
         assert address not in services.output("status")
+
+
+def test_a_server_hears_term_whatever_its_starter_has_blocked(services: Services) -> None:
+    services.store("qdrant")
+    before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})
+    try:
+        services("restart", "qdrant")
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, before)
+    pid = re.search(r"qdrant pid (\d+)", services.output("status"))[1]
+    assert re.search(r"SigBlk:\s+0+\n", Path(f"/proc/{pid}/status").read_text())
 
 
 def test_objects_are_kept_until_the_manifest_changes(tmp_path: Path) -> None:
