@@ -13,7 +13,7 @@ from support.services import Services
 
 pytestmark = MARKS
 
-HOUSE = {"settings": {"broker_interval": "300ms", "alerts": {
+HOUSE = {"settings": {"broker_interval": "300ms", "access": {"unauthenticated_api": True}, "alerts": {
     "interval": "300ms", "rules": {"no-consumer": {"for": 0}, "worker-lost": {"for": 0}, "error-rate": {"for": 0}}}}}
 FINDINGS = "[...document.querySelectorAll('.verdict > .findings > li')].map(one => one.innerText)"
 
@@ -42,6 +42,11 @@ def test_an_incident_is_a_few_lines(house: House, browser: Browser, services: Se
             house.bare.publish(queue, b"{}")
     waiting = browser.wait_text(".verdict.critical h1", "have no consumer; 6 messages wait")
     assert all(queue in waiting for queue in queues)
+    # What is newest goes by the alerts. That of a queue may come after the page's line, and that of a worker whose
+    # heartbeat was late once stays for half a minute.
+    house.monitor.eventually("/api/v1/alerts",
+                             lambda answer: {one["subject"] for one in answer.json["alerts"]} == set(queues), 2 * WAIT,
+                             "an alert for each queue and no other")
 
     for name in gone:
         house.processes[name].kill()

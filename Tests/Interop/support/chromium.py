@@ -64,7 +64,10 @@ class Page:
 
     def wait_text(self, selector, text):
         element = self.page.locator(selector, has_text=text).first
-        element.wait_for(state="visible")
+        try:
+            element.wait_for(state="visible")
+        except Error as error:
+            raise Error(f"{error}\nThe page says: {' '.join(self.text('body').split())[:2000]}") from None
         return element.inner_text()
 
     def click(self, selector):
