@@ -117,6 +117,34 @@ def test_a_limit_holds_over_workers_and_is_fair_between_keys(
     assert sorted(order) == list(range(60)) and max(abs(place - number) for place, number in enumerate(order)) < 25
 
 
+def test_those_who_wait_keep_their_order_among_other_messages(
+        worker: Workers, queue: str, make_app: NewApp, bare: Bare, tmp_path: Path) -> None:
+    limit = {"agents.visit": {"concurrency": 1}}
+    one_only = {queue: catalogue.queue(["*"], concurrency=1, prefetch=1)}
+    holder = worker(config=catalogue.write(tmp_path / "holder.yaml", one_only, tasks=limit))
+    app, file = make_app(queue), tmp_path / "visits"
+    holding = app.send_task("agents.visit", ("a", 0, str(file), 3600))
+    eventually(lambda: visits(file), WAIT, what="the one that holds the slot")
+    # Each of these goes another way, and none may keep those behind it from their waiting room.
+    app.send_task("examples.sleep", (3600,))
+    app.send_task("examples.sleep", (0,), countdown=3600)
+    app.send_task("nobody.knows.it")
+    app.send_task("examples.add", (1, 2))
+    app.send_task("examples.echo", (1,))
+    app.send_task("examples.echo", (1,))
+    visit(app, file, "a", range(1, 51), 0)
+    rules = config(tmp_path, queue, **limit, examples__echo={"unique": True},
+                   examples__add={"debounce": {"wait": "1h"}})
+    room = f"chard.waiting.{queue}.0"
+    other = worker(config=rules)
+    eventually(lambda: bare.ready(room) == 50, WAIT, what="all in their room")
+    app.control.revoke(holding.id, terminate=True)
+    eventually(lambda: sum(line[0] == "begin" for line in visits(file)) == 51, WAIT, what="all of them")
+    assert [int(line[2]) for line in visits(file) if line[0] == "begin"] == list(range(51))
+    for process in (holder, other):                             # a warm shutdown would wait for the one that sleeps
+        process.kill()
+
+
 def test_slots_of_a_dead_worker_come_back(worker: Workers, queue: str, make_app: NewApp, tmp_path: Path) -> None:
     rules = config(tmp_path, queue, examples__sleep={"concurrency": 1}, examples__add={"concurrency": 1})
     first, app = worker(config=rules), make_app(queue)

@@ -18,10 +18,17 @@ final class FlowGate: Sendable {
         /// Lines that had no slot a moment ago, until when that is believed.
         var full: [FlowLine: MonotonicTime] = [:]
         /// On their way to a waiting room, and whether somebody brings them there.
-        var parking: [FlowKeeper.Parking] = []
+        var parking = ParkingOrder<FlowKeeper.Parking>()
         var isParking = false
         /// Queues that are being opened.
         var opening: [String: Task<Void, any Error>] = [:]
+
+        /// Whether somebody is to bring them there, and nobody does yet.
+        mutating func beginParking() -> Bool {
+            guard !isParking, parking.hasNext else { return false }
+            isParking = true
+            return true
+        }
     }
 
     /// Nil without Redis: nobody could agree upon anything.
@@ -75,20 +82,29 @@ final class FlowGate: Sendable {
         }
     }
 
+    /// Keeps a message's place on the way to the waiting rooms, until it is known whether it has to go there.
+    func reservePlace() -> Int { state.withLock { $0.parking.reserve() } }
+
+    /// Returns whether the caller has to bring those there who waited for that, and whatever comes meanwhile.
+    func releasePlace(_ ticket: Int) -> Bool {
+        state.withLock { state in
+            state.parking.release(ticket)
+            return state.beginParking()
+        }
+    }
+
     /// Returns whether the caller has to bring it there, and whatever comes meanwhile.
     func park(_ parking: FlowKeeper.Parking) -> Bool {
         state.withLock { state in
-            state.parking.append(parking)
-            defer { state.isParking = true }
-            return !state.isParking
+            state.parking.add(parking, at: parking.delivery.ticket)
+            return state.beginParking()
         }
     }
 
     /// The next of them; none: nobody has to go on.
     func takeParking(_ count: Int) -> [FlowKeeper.Parking] {
         state.withLock { state in
-            let next = Array(state.parking.prefix(count))
-            state.parking.removeFirst(next.count)
+            let next = state.parking.take(count)
             if next.isEmpty { state.isParking = false }
             return next
         }

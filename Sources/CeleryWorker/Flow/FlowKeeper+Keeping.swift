@@ -13,6 +13,7 @@ extension FlowKeeper {
     /// Reads what is paused before anything is consumed. A Redis that does not answer is heard later.
     func begin() async {
         guard gate.store != nil else { return warnOfMissingFlow() }
+        keepOrderIfNeeded()
         _ = try? await withTimeout(.seconds(2), "reading what is paused") { try await self.followPauses() }
     }
 
@@ -47,7 +48,10 @@ extension FlowKeeper {
     func followPauses() async throws {
         let isNews = try await gate.refresh()
         let (book, now) = (gate.book, WallClock.microseconds)
-        if isNews { logger.notice("\(book.summary)") }
+        if isNews {
+            keepOrderIfNeeded()
+            logger.notice("\(book.summary)")
+        }
         for lane in pool.lanes.all {
             let isPaused = book.isPaused(queue: lane.queue.title, at: now)
             guard lane.isPaused.exchange(isPaused, ordering: .relaxed) != isPaused else { continue }

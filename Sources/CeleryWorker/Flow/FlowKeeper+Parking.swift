@@ -32,7 +32,24 @@ extension FlowKeeper {
             events.received(message, from: delivery.lane.queue.name)
             headers[TaskMessage.toldHeader] = true
         }
-        guard gate.park(Parking(delivery: delivery, line: line, limit: limit, headers: headers)) else { return }
+        if gate.park(Parking(delivery: delivery, line: line, limit: limit, headers: headers)) { startParking(store) }
+    }
+
+    /// Lets later messages go to their rooms without waiting for this one. To be called for each that a runner has taken, before
+    /// anything that may take long; a second call does nothing.
+    @inline(__always)
+    func releasePlace(of delivery: Delivery) {
+        guard let ticket = delivery.ticket, gate.releasePlace(ticket), let store = gate.store else { return }
+        startParking(store)
+    }
+
+    /// From now on, if any message may have to wait: other workers are not to pay for that.
+    func keepOrderIfNeeded() {
+        let hasLimit = pool.lanes.all.contains { $0.tasks.values.contains { $0.rules.flow?.concurrency != nil } }
+        if hasLimit || !gate.book.isEmpty { pool.runners.issueTickets { [gate] in gate.reservePlace() } }
+    }
+
+    private func startParking(_ store: FlowStore) {
         Task {
             while case let all = gate.takeParking(Self.perStep), !all.isEmpty {
                 await park(all, store)

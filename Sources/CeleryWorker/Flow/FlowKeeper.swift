@@ -55,6 +55,7 @@ final class FlowKeeper: WorkerPart {
 
     /// - Returns: What its run holds until it ends; nil when the message waits elsewhere now, or was dropped.
     func mayPass(_ delivery: Delivery, _ message: TaskMessage, _ known: KnownTask) async -> FlowHold? {
+        defer { releasePlace(of: delivery) }
         guard let store = gate.store, delivery.lane.queue.broadcast == nil else { return FlowHold() }
         let book = gate.book
         let arguments = { FlowArguments(message, parameters: known.task.parameterNames) }
@@ -125,6 +126,7 @@ final class FlowKeeper: WorkerPart {
         switch try await store.burst(key, message.id, rule, isBack: isBack, from: channel, place: frame.deliveryTag) {
         case .run: return true
         case .wait(let time):
+            releasePlace(of: delivery)
             await postponement.putOff(delivery, message, adding: [Self.burstHeader: true], for: time, isFine: true)
         case .after(let last): try await drop(delivery, message, after: last, store)
         }
@@ -158,6 +160,7 @@ final class FlowKeeper: WorkerPart {
                 return nil
             case .unknown: try await open(lane, store, known: known)
             case .full, .notNow:
+                releasePlace(of: delivery)
                 // In its order, where that is to be kept; nobody else of the partition could begin before it.
                 guard lane.isPartition, !broker.isDraining.load(ordering: .relaxed),
                     !lane.isReleasing.load(ordering: .relaxed)
@@ -176,6 +179,7 @@ final class FlowKeeper: WorkerPart {
 
     /// Drops a task in whose place another runs, and lets its sender have that one's result.
     private func drop(_ delivery: Delivery, _ message: TaskMessage, after id: String, _ store: FlowStore) async throws {
+        releasePlace(of: delivery)
         if !(message.ignoreResult ?? false) {
             try await store.follow(id, message.id)
             // It may have ended before.

@@ -12,6 +12,8 @@ struct Delivery: Sendable {
     let reservation: RateReservation?
     /// Whether monitors have been told that it is here.
     let isAnnounced: Bool
+    /// Its place among those that may have to wait for their turn; see `ParkingOrder`.
+    let ticket: Int?
     /// The lease that takes the broker's place, where the task has one.
     let hold: LeaseHold?
 
@@ -21,6 +23,7 @@ struct Delivery: Sendable {
         epoch = entry.epoch
         reservation = entry.reservation
         isAnnounced = entry.isAnnounced
+        ticket = entry.ticket
         self.lane = lane
         hold = nil
     }
@@ -33,6 +36,7 @@ struct Delivery: Sendable {
         lane = delivery.lane
         reservation = delivery.reservation
         isAnnounced = delivery.isAnnounced
+        ticket = delivery.ticket
         self.hold = hold
     }
 

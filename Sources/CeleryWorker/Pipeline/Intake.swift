@@ -51,7 +51,10 @@ final class Intake: WorkerPart {
         var delivery = Delivery(entry, lane: parts.pool.lanes[index])
         task.current = nil
         // What came over a connection that is gone, the broker delivers again.
-        guard delivery.isCurrent else { return parts.pool.runners.finished(lane: index) }
+        guard delivery.isCurrent else {
+            parts.flow.releasePlace(of: delivery)
+            return parts.pool.runners.finished(lane: index)
+        }
         switch admit(delivery) {
         case .run(let message, let known):
             // What holds it back has taken it, or dropped it.
@@ -59,6 +62,8 @@ final class Intake: WorkerPart {
             if parts.flow.concerns(known) {
                 flowHold = await parts.flow.mayPass(delivery, message, known)
                 if flowHold == nil { return }
+            } else {
+                parts.flow.releasePlace(of: delivery)
             }
             if let limit = parts.rates.limits.limit(of: known),
                 await !parts.rates.mayStart(delivery, message, at: limit)
@@ -72,8 +77,12 @@ final class Intake: WorkerPart {
             parts.runs.running.insert(run)
             if known.rules.blocks { parts.pool.runners.willBlock() }
             await process(run)
-        case .later(let message, let eta): await parts.postponement.postpone(delivery, message, until: eta)
-        case .turnAway(let refusal): await parts.refusals.turnAway(delivery, refusal)
+        case .later(let message, let eta):
+            parts.flow.releasePlace(of: delivery)
+            await parts.postponement.postpone(delivery, message, until: eta)
+        case .turnAway(let refusal):
+            parts.flow.releasePlace(of: delivery)
+            await parts.refusals.turnAway(delivery, refusal)
         }
     }
 

@@ -19,6 +19,8 @@ struct PriorityDispatch {
         var isAnnounced = false
         /// Whether it waited already when somebody looked.
         var wasSeen = false
+        /// What it was given when a runner took it; see `RunnerPool.issueTickets`.
+        var ticket: Int?
     }
 
     private struct Lane {

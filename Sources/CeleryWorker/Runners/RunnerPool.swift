@@ -32,9 +32,17 @@ final class RunnerPool: TaskExecutor, Sendable {
         var handedOut = 0
         var handedOutAtLastLook = 0
         var isStopped = false
+        var issueTicket: (@Sendable () -> Int)?
 
         var hasWork: Bool { !jobs.isEmpty || dispatch.hasNext }
         var activeCount: Int { runnerCount - parked.count }
+
+        mutating func nextDelivery() -> (entry: PriorityDispatch.Entry, lane: Int)? {
+            guard var next = dispatch.next() else { return nil }
+            next.entry.ticket = issueTicket?()
+            handedOut += 1
+            return next
+        }
     }
 
     /// A thread of the pool.
@@ -64,6 +72,11 @@ final class RunnerPool: TaskExecutor, Sendable {
     /// delivery.
     func connect(handle: @escaping Handler, idle: @escaping @Sendable () -> Void) {
         hooks.withLock { $0 = Hooks(handle: handle, idle: idle) }
+    }
+
+    /// Gives each delivery a ticket as a runner takes it: only here are they still in their order. `issue` must not call the pool.
+    func issueTickets(_ issue: @escaping @Sendable () -> Int) {
+        state.withLock { $0.issueTicket = issue }
     }
 
     // MARK: From the connection
@@ -247,8 +260,7 @@ final class RunnerPool: TaskExecutor, Sendable {
     @Sendable
     private func nextDelivery() -> (PriorityDispatch.Entry, Int)? {
         state.withLock { state in
-            guard state.jobs.isEmpty, state.activeCount == 1, let next = state.dispatch.next() else { return nil }
-            state.handedOut += 1
+            guard state.jobs.isEmpty, state.activeCount == 1, let next = state.nextDelivery() else { return nil }
             return (next.entry, next.lane)
         }
     }
@@ -281,10 +293,7 @@ final class RunnerPool: TaskExecutor, Sendable {
             state.handedOut += 1
             return .job(job)
         }
-        if let (entry, lane) = state.dispatch.next() {
-            state.handedOut += 1
-            return .delivery(entry, lane: lane)
-        }
+        if let (entry, lane) = state.nextDelivery() { return .delivery(entry, lane: lane) }
         return nil
     }
 }
