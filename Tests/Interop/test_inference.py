@@ -233,7 +233,8 @@ def test_health_names_an_instance_that_is_away(start, make_app, models, new_queu
 
 
 def test_vectors_are_kept_text_by_text(start, send, models, new_queue):
-    first, second = start(), start(queue=new_queue())
+    # Two texts go when both are there: on a busy machine the usual 5 ms may pass between them.
+    first, second = start(batch={"max_texts": 2, "max_delay": "2s"}), start(queue=new_queue())
     one, two, three = text(), text(), text()
     fresh = send(first, "embed", model="all-minilm", texts=[one, two]).get(timeout=WAIT)
     mixed = send(first, "embed", model="all-minilm", texts=[three, two, one, two]).get(timeout=WAIT)
