@@ -8,6 +8,8 @@ extension WorkerCore {
     func addConsumer(_ queue: QueueSettings) {
         if let partitions, partitions.settings.exchange == queue.name { return partitions.pause(false) }
         pool.consume(queue)
+        // The worker may have had no queue to which limits apply, only broadcasts.
+        flow.keepOrderIfNeeded()
     }
 
     /// `cancel_consumer`. What runs goes on, what waits goes back to the queue.
