@@ -270,7 +270,7 @@ def test_equal_requests_at_once_are_one_call(start, send, models):
 
 
 def test_embeddings_of_many_tasks_go_together_and_each_gets_its_own(start, send, models):
-    worker = start(batch={"max_texts": 50, "max_delay": "100ms"})
+    worker = start(batch={"max_texts": 50, "max_delay": "2s"})         # however slowly they are sent
     texts = [text() for _ in range(100)]
     results = [send(worker, "embed", model="all-minilm", texts=[one]) for one in texts]
     found = [result.get(timeout=WAIT) for result in results]
@@ -283,16 +283,26 @@ def test_embeddings_of_many_tasks_go_together_and_each_gets_its_own(start, send,
 # --- instances that fail -------------------------------------------------------------------------------------------------
 
 def test_work_is_spread_by_what_is_outstanding(start, send, models):
-    models[0].change(delay=0.4)
+    models[0].change(mode="hang")
     worker = start()
-    results = [send(worker, "generate", model="chard-test", prompt=text()) for _ in range(8)]
-    for result in results:
-        result.get(timeout=WAIT)
-    # The slow one still has its first ones, so what comes later goes to the other.
-    later = [send(worker, "generate", model="chard-test", prompt=text()).get(timeout=WAIT)]
-    calls = [one.calls() for one in models]
-    assert sum(calls) == 9 and 3 <= calls[0] <= 5, calls
-    assert models[0].report()["most_active"] >= 2 and later
+
+    def generate():
+        return send(worker, "generate", model="chard-test", prompt=text())
+
+    def outstanding():
+        return [one.report()["active"] for one in models]
+
+    results = [generate(), generate()]
+    eventually(lambda: outstanding() == [1, 0] and any(one.ready() for one in results), what="one stuck, one answered")
+    # The slow one still has its first, so what comes later goes to the other.
+    assert [generate().get(timeout=WAIT)["instance"] for _ in range(4)] == [models[1].url] * 4
+    models[1].change(mode="hang")
+    results += [generate() for _ in range(5)]
+    eventually(lambda: outstanding() == [3, 3], what="as many at each")
+    assert [one.calls() for one in models] == [3, 8]
+    for one in models:
+        one.change(mode="ok")
+    assert all(result.get(timeout=WAIT)["text"] for result in results)
 
 
 def test_requests_of_a_killed_instance_move_on(start, send, models):
