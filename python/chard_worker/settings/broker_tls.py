@@ -1,0 +1,87 @@
+"""`broker_use_ssl` as `broker.tls`, following `SSLTransport` in py-amqp's `amqp/transport.py`."""
+
+import os
+import ssl
+from collections.abc import Mapping
+from typing import Any
+
+from .report import Report, Unsupported
+
+_WITHOUT_EFFECT = ("do_handshake_on_connect", "suppress_ragged_eofs", "server_side")
+_PROTOCOLS = (ssl.PROTOCOL_TLS_CLIENT, ssl.PROTOCOL_TLS, ssl.PROTOCOL_TLSv1_2)
+
+
+def translate(given: object, host: str, report: Report) -> dict[str, Any]:
+    """Checks the broker's certificate as strictly as the app does."""
+    if not isinstance(given, Mapping | bool | int | str):
+        raise Unsupported(
+            f"Chard cannot use a {type(given).__name__} as broker_use_ssl; give a dict with ca_certs, certfile, "
+            "keyfile and cert_reqs"
+        )
+    options = dict(given) if isinstance(given, Mapping) else {}
+    # kombu reads a server_hostname of None as "the URL's host".
+    name = (options.pop("server_hostname") or host) if "server_hostname" in options else None
+    # Parameters from a URL have the prefix.
+    options = {
+        key if key == "ssl_version" else key.removeprefix("ssl_"): value
+        for key, value in options.items()
+        if value is not None and key not in _WITHOUT_EFFECT
+    }
+    options |= _context(options.pop("context", {}))
+
+    protocol = options.pop("ssl_version", ssl.PROTOCOL_TLS_CLIENT)
+    if protocol not in _PROTOCOLS:
+        options["ssl_version"] = protocol
+    if options.get("tls_minimum_version", ssl.TLSVersion.TLSv1_3) <= ssl.TLSVersion.TLSv1_2:
+        del options["tls_minimum_version"]
+    if options.get("tls_maximum_version") in (ssl.TLSVersion.TLSv1_3, ssl.TLSVersion.MAXIMUM_SUPPORTED):
+        del options["tls_maximum_version"]
+
+    checks_name = bool(options.pop("check_hostname", name is not None))
+    usual = ssl.CERT_REQUIRED if checks_name or protocol == ssl.PROTOCOL_TLS_CLIENT else ssl.CERT_NONE
+    verifies = options.pop("cert_reqs", usual) != ssl.CERT_NONE
+    authority, certificate, key = (options.pop(one, None) for one in ("ca_certs", "certfile", "keyfile"))
+    if options:
+        raise Unsupported(
+            f"Chard cannot honour {', '.join(sorted(options))} in broker_use_ssl; remove it there and enforce it in "
+            "RabbitMQ's ssl_options"
+        )
+    if verifies and checks_name and name and name.lower() != host.lower():
+        raise Unsupported(
+            "Chard checks the broker's certificate against the host in broker_url, but server_hostname in "
+            "broker_use_ssl differs; use that name in the URL"
+        )
+
+    # Python reads the key from the certificate's file if it has no file of its own.
+    section = _files(report, ca=authority) | _files(report, certificate=certificate, key=key or certificate)
+    if not verifies:
+        section["verify"] = False
+    elif not checks_name:
+        section["verify_hostname"] = False
+    return section
+
+
+def _context(context: object) -> dict[str, Any]:
+    """py-amqp's `context` holds the arguments of `ssl.create_default_context`."""
+    if not isinstance(context, Mapping):
+        raise Unsupported("Chard cannot use an SSLContext in broker_use_ssl; give ca_certs, certfile and keyfile")
+    options = {
+        "ca_certs" if key == "cafile" else key: value
+        for key, value in context.items()
+        if value is not None and key != "purpose"
+    }
+    return {"check_hostname": False} | options if context else {}
+
+
+def _files(report: Report, **paths: str | os.PathLike[str] | None) -> dict[str, Any]:
+    """All of the files or none, because Chard rejects a certificate without its key."""
+    if not all(paths.values()):
+        return {}
+    found = {key: os.fspath(path) for key, path in paths.items() if path}
+    for path in found.values():
+        if not os.access(path, os.R_OK):
+            settings = " and ".join(f"broker.tls.{key}" for key in found)
+            advice = f"set {settings} where it exists" if report.for_file else "correct the path or its permissions"
+            report.refuse(f"broker_use_ssl names {path}, which cannot be read; {advice}")
+            return {}
+    return found

@@ -1,0 +1,71 @@
+"""When a periodic task is due: intervals, crontabs, solar events and the time zone."""
+
+import re
+from datetime import timedelta
+from typing import Any
+from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
+
+from celery import Celery
+from celery.schedules import crontab, schedule, solar
+
+from .report import Report, Unsupported
+from .values import DAY, number
+
+_FIELDS = ("minute", "hour", "day_of_month", "month_of_year", "day_of_week")
+_PART = r"(\*|([0-9]+|[a-z]{3})(-([0-9]+|[a-z]{3}))?)(/[0-9]+)?"
+_PLAIN_FIELD = re.compile(rf"{_PART}(,{_PART})*")
+_LONGEST_MONTHS = (31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31)
+
+
+def translate(when: object, is_relative: bool) -> tuple[dict[str, Any], bool]:
+    """An entry's `schedule` and `relative`. Celery applies the entry's `relative` only to numbers and timedeltas."""
+    if isinstance(when, int | float | timedelta):
+        return _interval(when), is_relative
+    return _schedule(when)
+
+
+def _schedule(when: schedule) -> tuple[dict[str, Any], bool]:
+    if type(when) not in (schedule, crontab, solar):
+        raise Unsupported(f"Chard's beat has no schedule of the type {type(when).__name__}")
+    if when.nowfun:
+        raise Unsupported("its schedule has its own clock (nowfun)")
+    if isinstance(when, crontab):
+        return {"crontab": _crontab(when)}, False
+    if isinstance(when, solar):
+        return {"solar": {"event": when.event, "latitude": number(when.lat), "longitude": number(when.lon)}}, False
+    return _interval(when.run_every), bool(when.relative)
+
+
+def _interval(every: object) -> dict[str, Any]:
+    seconds = number(every)
+    if seconds is None or not 0.1 <= seconds <= 3650 * DAY:
+        raise Unsupported("its interval is not between 0.1 seconds and 3650 days")
+    return {"every": seconds}
+
+
+def _crontab(when: crontab) -> dict[str, str] | str:
+    fields = {}
+    for name in _FIELDS:
+        values, text = getattr(when, name), str(getattr(when, f"_orig_{name}"))
+        if not values:
+            raise Unsupported(f"its crontab has no {name}")
+        if text != "*":
+            # The app's own text is easier to read. Lists, sets and ranges are written out.
+            fields[name] = text if _PLAIN_FIELD.fullmatch(text) else ",".join(str(one) for one in sorted(values))
+    if min(when.day_of_month) > max(_LONGEST_MONTHS[month - 1] for month in when.month_of_year):
+        raise Unsupported("its crontab names a day that never comes")
+    return fields or "* * * * *"
+
+
+def zone(app: Celery, report: Report) -> str | None:
+    """The name of the app's time zone; None for Chard's default, UTC."""
+    given = app.conf.timezone
+    if not given and app.conf.enable_utc:
+        return None
+    name = str(given or "")
+    try:
+        ZoneInfo(name)
+    except (ZoneInfoNotFoundError, ValueError, OSError):
+        report.note("the app's time zone has no name, so Chard's beat would use UTC; set timezone, e.g. Europe/Berlin")
+        return None
+    return name
