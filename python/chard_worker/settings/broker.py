@@ -61,9 +61,10 @@ def _server(app: Celery, url: str) -> dict[str, Any]:
     scheme = url.partition("://")[0].lower() if "://" in url else None
     for transport in (scheme, conf.broker_transport):
         if transport and transport not in _TRANSPORTS:
-            name = transport if isinstance(transport, str) and transport.replace("+", "").isalnum() else "not AMQP"
+            is_plain = isinstance(transport, str) and transport.replace("+", "").isalnum()
+            name = transport if is_plain else "a custom transport"
             raise Unsupported(
-                f"the app's broker is {name}, but Chard works only with RabbitMQ; set broker_url to an amqp:// URL"
+                f"the app's broker uses {name}, but Chard works only with RabbitMQ; set broker_url to an amqp:// URL"
             )
     try:
         parts = parse_url(url) if scheme else parse_url(f"amqp://{url}")

@@ -40,7 +40,7 @@ BACKEND_PREFIXES = (
     "elasticsearch_", "gcs_", "mongodb_", "s3_",
 )  # fmt: skip
 
-_TABLE: list[tuple[Chard | Python | NoEffect, str]] = [
+TABLE: list[tuple[Chard | Python | NoEffect, str]] = [
     (
         Chard(),
         """
@@ -125,7 +125,7 @@ _TABLE: list[tuple[Chard | Python | NoEffect, str]] = [
     (NoEffect("Chard keeps revoked ids in Redis, if the result backend is Redis"), "worker_state_db"),
 ]
 
-COVERAGE = {name: handling for handling, names in _TABLE for name in names.split()}
+COVERAGE = {name: handling for handling, names in TABLE for name in names.split()}
 
 
 def handling_of(name: str) -> Chard | Python | NoEffect | None:

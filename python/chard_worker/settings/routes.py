@@ -38,7 +38,7 @@ class Router:
     def __init__(self, app: Celery) -> None:
         self._app = app
         own = app.amqp.queues
-        self.queues = type(own).__new__(type(own))
+        self.queues: Any = dict.__new__(own.__class__)
         vars(self.queues).update(vars(own), aliases=WeakValueDictionary(own.aliases))
         dict.update(self.queues, own)
         self._router = app.amqp.Router(self.queues)

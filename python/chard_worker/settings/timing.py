@@ -11,9 +11,14 @@ from celery.schedules import crontab, schedule, solar
 from .report import Report, Unsupported
 from .values import DAY, number
 
-_FIELDS = ("minute", "hour", "day_of_month", "month_of_year", "day_of_week")
-_PART = r"(\*|([0-9]+|[a-z]{3})(-([0-9]+|[a-z]{3}))?)(/[0-9]+)?"
-_PLAIN_FIELD = re.compile(rf"{_PART}(,{_PART})*")
+#: A crontab's fields, and the values that Chard and Celery read alike.
+_FIELDS = {
+    "minute": "[0-9]+",
+    "hour": "[0-9]+",
+    "day_of_month": "[0-9]+",
+    "month_of_year": "[0-9]+|jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec",
+    "day_of_week": "[0-9]+|sun|mon|tue|wed|thu|fri|sat",
+}
 _LONGEST_MONTHS = (31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31)
 
 
@@ -45,13 +50,15 @@ def _interval(every: object) -> dict[str, Any]:
 
 def _crontab(when: crontab) -> dict[str, str] | str:
     fields = {}
-    for name in _FIELDS:
+    for name, value in _FIELDS.items():
         values, text = getattr(when, name), str(getattr(when, f"_orig_{name}"))
         if not values:
             raise Unsupported(f"its crontab has no {name}")
         if text != "*":
             # The app's own text is easier to read. Lists, sets and ranges are written out.
-            fields[name] = text if _PLAIN_FIELD.fullmatch(text) else ",".join(str(one) for one in sorted(values))
+            part = rf"({value}|(\*|({value})-({value}))(/[0-9]+)?)"
+            is_plain = re.fullmatch(rf"{part}(,{part})*", text)
+            fields[name] = text if is_plain else ",".join(str(one) for one in sorted(values))
     if min(when.day_of_month) > max(_LONGEST_MONTHS[month - 1] for month in when.month_of_year):
         raise Unsupported("its crontab names a day that never comes")
     return fields or "* * * * *"
