@@ -11,7 +11,7 @@ from kombu.transport.base import to_rabbitmq_queue_arguments
 
 from .bindings import Binding, bindings_of
 from .report import Report
-from .values import number, present, reads_as_none
+from .values import is_key, number, present, reads_as_none
 
 _GENERATED_NAME = re.compile(r".*\.[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
@@ -28,7 +28,7 @@ def name_of(queue: Queue, queues: Mapping[str, Queue]) -> str:
 
 
 def is_valid_name(name: str) -> bool:
-    return not reads_as_none(name) and len(name.encode()) <= 250 and not name.startswith("amq.")
+    return is_key(name) and not reads_as_none(name) and len(name.encode()) <= 250 and not name.startswith("amq.")
 
 
 def translate(
@@ -42,7 +42,9 @@ def translate(
         if not is_valid_name(name):
             report.note(f"queue {name!r} is left out: Chard cannot use that name")
         elif _is_broadcast(queue, queues):
-            entries[name] = {"exchange_type": "fanout"} | _arguments(name, queue, report)
+            entries[name] = {"exchange_type": "fanout"}
+            if _arguments(name, queue, report):
+                report.note(f"broadcast {name}: its queue arguments are ignored; Chard declares each worker's queue")
         elif report.for_file and _is_of_one_worker(queue):
             report.note(f"broadcast {queue.alias} is left out: it needs a fanout exchange that no queue is named after")
         else:
@@ -113,11 +115,13 @@ def _lifetime(queue: Queue, report: Report) -> dict[str, Any]:
     if queue.exclusive:
         report.note(f"queue {queue.name}: exclusive is ignored; the queue is deleted with its last consumer")
     if queue.no_declare:
-        report.note(f"queue {queue.name}: no_declare is ignored; Chard creates the queue if it is missing")
+        report.note(f"queue {queue.name}: despite no_declare, Chard creates it if it is missing, without bindings")
     return present(durable=None if queue.durable else False, auto_delete=bool(queue.auto_delete) or None)
 
 
 def _bindings(queue: Queue, report: Report) -> dict[str, Any]:
+    if queue.no_declare:
+        return {"bindings": []}
     bindings = [_binding(queue.name, one, report) for one in bindings_of(queue)]
     if len(bindings) == 1 and bindings[0].keys() == {"exchange", "type", "routing_key"}:
         exchange, kind, key = bindings[0].values()
@@ -125,7 +129,9 @@ def _bindings(queue: Queue, report: Report) -> dict[str, Any]:
             return present(
                 routing_key=None if key == queue.name else key, exchange_type=None if kind == "direct" else kind
             )
-    return {"bindings": bindings} if bindings else {}
+    # Chard binds the queue to Celery's native delayed delivery by routing_key. That needs a topic exchange.
+    is_delayed_by_key = queue.exchange and queue.exchange.type == "topic" and not reads_as_none(queue.routing_key or "")
+    return present(routing_key=queue.routing_key if is_delayed_by_key else None, bindings=bindings or None)
 
 
 def _binding(queue: str, binding: Binding, report: Report) -> dict[str, Any]:

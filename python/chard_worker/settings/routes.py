@@ -140,7 +140,7 @@ def _static_routes(app: Celery, report: Report) -> Iterator[tuple[object, Any]]:
 
 def _queue(key: str, destination: Destination | None, report: Report) -> str | None:
     """The queue of a name or pattern, if Chard can have that route."""
-    is_malformed = not key.strip() or "," in key or key[0] in "\"'[" or key[-1] in "\"'"
+    is_malformed = not key or key != key.strip() or "," in key or key[0] in "\"'[" or key[-1] in "\"'"
     queue = destination.queue if destination else None
     if destination is None or queue is None or is_malformed or not is_valid_name(queue):
         if not key.startswith("celery."):

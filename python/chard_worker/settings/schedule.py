@@ -13,7 +13,7 @@ from .broker import writes_elsewhere
 from .queues import is_valid_name
 from .report import Report, Unsupported
 from .routes import Router
-from .values import DAY, bounded, number, present, reads_as_none
+from .values import DAY, bounded, is_key, number, present, reads_as_none
 from .worker import SERIALIZERS
 
 _SCHEDULERS = ("celery.beat.PersistentScheduler", "celery.beat.Scheduler")
@@ -85,6 +85,8 @@ def _check_sending(app: Celery, report: Report) -> None:
 def _entry(app: Celery, router: Router, name: str, entry: object, report: Report) -> dict[str, Any]:
     if not isinstance(entry, Mapping) or not isinstance(entry.get("task"), str) or reads_as_none(entry["task"]):
         raise Unsupported("it is not a dict with the name of a task")
+    if not is_key(name):
+        raise Unsupported("Chard cannot use that name")
     if unknown := entry.keys() - _ENTRY_KEYS:
         report.note(f"beat entry {name}: Chard's beat ignores {', '.join(sorted(unknown))}")
     when, is_relative = timing.translate(entry.get("schedule"), bool(entry.get("relative")))

@@ -58,3 +58,8 @@ def present(**values: object) -> dict[str, Any]:
 def reads_as_none(text: str) -> bool:
     """Whether Chard's reader takes this text for a missing value, even in quotes."""
     return text.strip().lower() in ("", "none", "null", "~")
+
+
+def is_key(name: str) -> bool:
+    """Whether a name can be a key in queues.yaml, where `<<` merges maps."""
+    return name.strip() not in ("", "<<")
