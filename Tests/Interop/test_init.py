@@ -37,6 +37,25 @@ def report(year): ...
 @app.task(name="shop.resize_pic")
 def resize(path): ...
 '''
+DEMANDING_APP = '''
+import re
+from celery import Celery
+from celery.schedules import crontab
+from kombu import Exchange, Queue
+
+app = Celery("shop", broker="amqp://rabbit.example//", backend="redis://localhost:6379/3")
+app.conf.update(
+    broker_use_ssl=True, result_backend_transport_options={"global_keyprefix": "shop:"},
+    task_acks_late=True, task_ignore_result=True, task_queue_max_priority=10,
+    worker_prefetch_multiplier=1, worker_max_tasks_per_child=50, worker_state_db="state",
+    task_queues=[Queue("celery"), Queue("video", Exchange("media", "topic"), "video.#", auto_delete=True)],
+    task_routes={"mail.*": {"queue": "mail"}, re.compile(r".*_pic"): {"queue": "pics"}},
+    beat_schedule={"often": {"task": "mail.send", "schedule": crontab(minute=[0, 10]), "relative": True,
+                             "options": {"link": "other"}}})
+
+@app.task(name="resize_pic")
+def resize(path): ...
+'''
 
 
 def run(folder: Path, *words: str) -> subprocess.CompletedProcess[str]:
@@ -51,7 +70,9 @@ def test_an_app_is_taken_over(tmp_path: Path) -> None:
     text = (tmp_path / "queues.yaml").read_text("utf-8")
     assert "s3cret" not in text + done.stderr and "set CELERY_BROKER_URL" in done.stderr
     found = yaml.safe_load(text)
-    assert found["defaults"] == {"queue": "main", "time_limit": 600}
+    assert found["defaults"] == {"queue": "main", "delivery": "at_most_once", "reject_on_worker_lost": False,
+                                 "time_limit": 600}
+    assert found["worker"] == {"prefetch_multiplier": 4, "grace_period": "30d", "accept_content": ["json"]}
     assert found["queues"] == {
         "main": {}, "mail": {"max_priority": 9, "routes": ["shop.mail.*"]},
         "pics": {"type": "quorum", "routes": ["shop.resize_pic", "shop.report"]}}
@@ -63,6 +84,37 @@ def test_an_app_is_taken_over(tmp_path: Path) -> None:
     assert "note: " not in run(tmp_path, "topology", "show").stderr
     again = run(tmp_path, "init")
     assert again.returncode == 1 and "queues.yaml is there already" in again.stderr
+
+
+def test_no_setting_is_dropped_without_a_note(tmp_path: Path) -> None:
+    (tmp_path / "shop.py").write_text(DEMANDING_APP)
+    done = run(tmp_path, "init", "--from", "shop:app", "--python", sys.executable)
+    assert done.returncode == 0, done.stderr
+    found = yaml.safe_load((tmp_path / "queues.yaml").read_text("utf-8"))
+    assert found["broker"]["url"] == "amqps://rabbit.example//"
+    assert found["result_backend"]["key_prefix"] == "shop:"
+    assert found["defaults"]["delivery"] == "at_least_once"
+    assert (found["worker"]["prefetch_multiplier"], found["worker"]["max_tasks_per_child"]) == (1, 50)
+    assert found["queues"] == {
+        "celery": {"max_priority": 10},
+        "video": {"max_priority": 10, "auto_delete": True, "routing_key": "video.#",
+                  "bindings": [{"exchange": "media", "type": "topic", "routing_key": "video.#"}]},
+        "mail": {"max_priority": 10, "routes": ["mail.*"]},
+        "pics": {"max_priority": 10, "routes": ["resize_pic"]}}
+    assert found["tasks"] == {"resize_pic": {"ignore_result": True}}
+    assert found["beat"]["entries"]["often"]["schedule"] == {"crontab": {"minute": "0,10"}}
+    for words in ("worker_state_db", "regular expression", "the option link"):
+        assert words in done.stderr
+    shown = run(tmp_path, "topology", "show")
+    assert shown.returncode == 0, shown.stderr
+
+
+def test_an_app_with_another_broker_gets_a_file_and_a_note(tmp_path: Path) -> None:
+    (tmp_path / "shop.py").write_text('from celery import Celery\napp = Celery(broker="redis://:s3cret@localhost")\n')
+    done = run(tmp_path, "init", "--from", "shop:app", "--python", sys.executable)
+    assert done.returncode == 0 and "only with RabbitMQ" in done.stderr
+    assert "s3cret" not in done.stderr + (tmp_path / "queues.yaml").read_text("utf-8")
+    assert run(tmp_path, "topology", "show").returncode == 0
 
 
 def test_an_app_that_is_not_there(tmp_path: Path) -> None:
