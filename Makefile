@@ -14,7 +14,7 @@ demo: ## The same, ending with exit status 0 when every result is right
 test: ## Run every test, or those with a word in their name (options: TESTS='retry revoke')
 	@scripts/test $(if $(TESTS),named $(TESTS))
 
-lint: ## Check the style of the files that are new since the first release
+lint: ## Check the style of the files that are new since the first release, and the types in python/
 	@scripts/lint
 
 test-cluster: ## Run the slow tests: whole clusters under load whose nodes fail (options: CLUSTER='-k rabbitmq')
