@@ -9,6 +9,9 @@ struct Chard: AsyncParsableCommand {
         commandName: "chard",
         abstract: "A distributed task worker that speaks Celery's protocol.",
         discussion: """
+            `chard -A proj worker` runs the tasks of a Python Celery app. With -A, every command takes the app's \
+            settings as its defaults, and --python names the interpreter.
+
             Settings come from queues.yaml (--config), the environment (CELERY_BROKER_URL, CELERY_RESULT_BACKEND, \
             CHARD_…) and the options. Exit status: 0 when all is well, 1 for an error, 2 when a result is not there in \
             time, 64 for a wrong command line, 69 when no worker answers.
@@ -27,7 +30,7 @@ struct Chard: AsyncParsableCommand {
     static func main() async {
         WorkerConfiguration.register(sections: Sections.all)
         do {
-            let arguments = ResultWait.completed(Array(CommandLine.arguments.dropFirst()))
+            let arguments = ResultWait.completed(try await PythonApp.resolve(Array(CommandLine.arguments.dropFirst())))
             var command = try await asyncParseAsRoot(arguments)
             if let options = command as? WorkerCommand {
                 try await BuiltinWorker.run(options)

@@ -103,6 +103,7 @@ public struct QueueCatalogue: Sendable {
         queue.name = name
         queue.routingKey = name
         queue.routes = []
+        (queue.isDurable, queue.isAutoDeleted, queue.bindings) = (true, false, nil)
         return queue
     }
 }

@@ -49,6 +49,8 @@ final class RegisteredTask: Sendable {
     let parameters: ParameterCount
     /// Their names, as far as they are known.
     let parameterNames: [String]
+    /// Nil unless it is a task of the Python app.
+    let python: PythonTask?
     /// How many runs of it were accepted by this process, in whatever queue.
     let acceptedCount = Atomic<Int>(0)
     let runtimes = RuntimeHistogram()
@@ -59,6 +61,7 @@ final class RegisteredTask: Sendable {
         options: TaskOptions,
         parameters: ParameterCount = .any,
         parameterNames: [String] = [],
+        python: PythonTask? = nil,
         body: @escaping Body
     ) {
         self.name = name
@@ -66,6 +69,7 @@ final class RegisteredTask: Sendable {
         self.options = options
         self.parameters = parameters
         self.parameterNames = parameterNames
+        self.python = python
         self.body = body
     }
 

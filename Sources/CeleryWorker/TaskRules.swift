@@ -13,6 +13,9 @@ struct TaskRules: Sendable {
     var ignoreResult: Bool
     var blocks: Bool
     var pool = TaskPool.threads
+    var isPython = false
+    /// Celery's `send_events`.
+    var sendsEvents = true
     /// Whether the message goes back when the process that ran it died; nil where nobody says.
     var rejectOnWorkerLost: Bool?
     /// Whether a lease takes the place of the unacknowledged message.
@@ -56,6 +59,16 @@ struct TaskRules: Sendable {
         let rules = FlowRules(task, settings?.flow)
         // Each worker has its own copy of a task for every worker.
         flow = rules.isEmpty || queue.broadcast != nil ? nil : rules
+    }
+}
+
+extension TaskRules {
+    init(queue: QueueSettings, task: RegisteredTask, settings: TaskSettings?) {
+        if let python = task.python {
+            self.init(queue: queue, python: python, settings: settings)
+        } else {
+            self.init(queue: queue, task: task.options, settings: settings)
+        }
     }
 }
 

@@ -19,6 +19,8 @@ final class TaskServices: WorkerPart {
     let repeater: Repeater
     /// Where states go as messages; nil unless the backend is `rpc://`.
     let rpc: RPCResults?
+    /// Nil unless the worker runs a Python app.
+    let python: PythonHelper?
     private let runs: Runs
 
     init(
@@ -30,8 +32,10 @@ final class TaskServices: WorkerPart {
         rpc: RPCResults?,
         runs: Runs,
         broker: BrokerSide,
-        repeater: Repeater
+        repeater: Repeater,
+        python: PythonHelper?
     ) {
+        self.python = python
         self.site = site
         self.log = log
         self.events = events

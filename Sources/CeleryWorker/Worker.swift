@@ -72,7 +72,13 @@ public final class Worker: Service {
             core.revocations.stop()
             throw error
         }
+        await withGracefulShutdownHandler {
+            await core.startPython()
+        } onGracefulShutdown: {
+            self.stop()
+        }
         let reactor = startReactor()
+        var pythonSignals: Task<Void, Never>?
         let leaseKeeping = Task { await core.leases.keep() }
         let flowKeeping = Task { await core.flow.keep() }
         let review = Task {
@@ -85,7 +91,9 @@ public final class Worker: Service {
             flowKeeping.cancel()
             core.flow.gate.rooms.close()
             review.cancel()
+            pythonSignals?.cancel()
             core.pool.processes.kill()
+            core.pool.python?.kill()
             core.revocations.stop()
             core.control.stop()
             core.pool.runners.stop()
@@ -98,6 +106,7 @@ public final class Worker: Service {
                 await core.partitions?.start()
                 logger.notice("\(nodename) ready.")
                 ServiceManager.tellReady()
+                pythonSignals = Task { await core.keepPythonInformed() }
                 await shutdown.wait()
             } onGracefulShutdown: {
                 self.stop()
@@ -106,7 +115,9 @@ public final class Worker: Service {
             return Report()
         }
         let report = await drain()
+        pythonSignals?.cancel()
         await core.pool.processes.stop()
+        await core.pool.python?.stop()
         reactor.stop()
         core.control.stop()
         // Its last act is to close the connection in order.
@@ -176,11 +187,13 @@ public final class Worker: Service {
         await core.partitions?.stop()
         core.broker.isDraining.store(true, ordering: .relaxed)
         await withCheckedContinuation { continuation in core.broker.submit(.drain { continuation.resume() }) }
+        core.drainPython(isCold: coldShutdown.hasBegun)
         // Another worker goes on with them; why wait?
         for run in core.runs.running.all where run.delivery.hold?.isHeld == true { run.stop(.shutdown) }
         if await !runningTasksEnded() {
             for run in core.runs.running.all { run.stop(.shutdown) }
             _ = await waitUntil(.seconds(2)) { core.runs.running.count == 0 }
+            await core.killPythonTasks()
             core.settlement.handBackLeases()
             _ = await waitUntil(.seconds(5)) { !core.runs.running.all.contains { $0.delivery.hold?.isHeld == true } }
         }

@@ -29,6 +29,10 @@ final class WorkerCore: WorkerPart {
     let leases: TaskLeases
     let workflow: Workflow
     let services: TaskServices
+    /// Nil unless the worker runs a Python app.
+    let python: PythonHelper?
+    /// Whether the app has been sent `worker_ready`.
+    let isPythonReady = Atomic<Bool>(false)
     /// What others see of the worker.
     let log: RunLog
     let events: EventSink
@@ -43,6 +47,7 @@ final class WorkerCore: WorkerPart {
         logger: Logger,
         controls: WorkerControls = WorkerControls()
     ) throws {
+        celery.registerPythonTasks()
         celery.registerExternalTasks()
         let site = try WorkerSite(celery: celery, configuration: configuration, nodename: nodename, logger: logger)
         let results = celery.results
@@ -60,6 +65,7 @@ final class WorkerCore: WorkerPart {
         log = RunLog(site)
         troubles = Troubles(logger: logger)
         pool = WorkerPool(site, broker, events: events)
+        python = pool.python.map { PythonHelper($0, site) }
         partitions = PartitionMember(site, pool, broker)
         topology = WorkerTopology(site, broker, troubles, partitions: partitions?.settings)
         outbox = Outbox(results: results?.commands, waker: broker.waker)
@@ -77,11 +83,15 @@ final class WorkerCore: WorkerPart {
             rpc: rpc,
             runs: runs,
             broker: broker,
-            repeater: repeater
+            repeater: repeater,
+            python: python
         )
+        let endings = python.map { [outbox, pool] in
+            PythonEndings(site: site, helper: $0, outbox: outbox, pool: pool, repeater: repeater)
+        }
         let messages = ResultMessages(rpc: rpc, documents: services.documents, repeater: repeater)
         let deadLetters = DeadLetters(site: site, repeater: repeater)
-        let followers = Followers(site, gate, pool.runners, repeater)
+        let followers = Followers(site, gate, pool.runners, repeater, python: python)
         let starts = StartCounter(site: site)
         workflow = services.workflow
         let refusals = Refusals(
@@ -94,7 +104,8 @@ final class WorkerCore: WorkerPart {
             deadLetters: deadLetters,
             workflow: workflow,
             followers: followers,
-            messages: messages
+            messages: messages,
+            python: endings
         )
         postponement = Postponement(site, pool, broker, outbox: outbox, events: events, repeater: repeater)
         leases = TaskLeases(
@@ -136,11 +147,15 @@ final class WorkerCore: WorkerPart {
             messages: messages,
             postponement: postponement,
             deadLetters: deadLetters,
-            starts: starts
+            starts: starts,
+            python: endings
         )
 
         revocations = Revocations(configuration.worker, results: results, running: runs.running, logger: logger)
         rateLimits = RateLimits(results: results, logger: logger)
+        let runner = python.map { [pool, runs, outbox, events, services] in
+            PythonRunner(site, $0, pool, runs: runs, outbox: outbox, events: events, services: services)
+        }
         intake = Intake(
             site,
             Intake.Parts(
@@ -168,7 +183,8 @@ final class WorkerCore: WorkerPart {
                 log: log,
                 outbox: outbox,
                 services: services,
-                settlement: settlement
+                settlement: settlement,
+                python: runner
             )
         )
     }

@@ -16,7 +16,12 @@ final class WorkerSite: Sendable {
         self.configuration = configuration
         self.nodename = nodename
         self.logger = logger
-        accept = try AcceptContent(configuration.worker.acceptContent)
+        var accept = try AcceptContent(configuration.worker.acceptContent)
+        if let python = configuration.python {
+            accept.opaqueTypes = python.app.manifest.contentTypes
+            accept.nativeTasks = Set(celery.registry.all.filter { $0.python == nil }.map(\.name))
+        }
+        self.accept = accept
         limits = DecodingLimits(maxBodyBytes: configuration.worker.maxBodySize)
     }
 

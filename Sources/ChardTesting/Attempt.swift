@@ -103,7 +103,7 @@ extension Attempt.Ending {
             case .rejected(let rejected): .rejected(rejected)
             case .ignored: .ignored
             case .replaced(let signature): .replaced(signature)
-            case .revoked, .cancelled, .interrupted: .interrupted
+            case .revoked, .cancelled, .interrupted, .python: .interrupted
             }
     }
 }

@@ -4,7 +4,7 @@ import Connections
 import Foundation
 
 /// `chard init`: a first queues.yaml, or the one that an existing Celery app asks for.
-struct InitCommand: ParsableCommand {
+struct InitCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "init",
         abstract: "Write a queues.yaml, for Celery's default queue or for the queues of an existing Celery app.",
@@ -18,17 +18,18 @@ struct InitCommand: ParsableCommand {
     @Option(name: .long, help: "The Celery app, e.g. myapp.celery:app.")
     var from: String?
 
-    @Option(name: .long, help: "The Python in which the app runs.")
-    var python = "python3"
+    @Option(name: .long, help: "The Python in which the app runs. Default: the active virtualenv, else python3.")
+    var python: String?
 
     @Option(name: .long, help: "The file to write, or - for standard output.")
     var output = "queues.yaml"
 
-    func run() throws {
+    func run() async throws {
         if output != "-", FileManager.default.fileExists(atPath: output) {
             throw CeleryError.notRunning("\(output) is there already; name another file with --output")
         }
-        let app = try from.map { try CeleryApp.read($0, python: python) }
+        var app: (settings: CeleryMap, notes: [String])?
+        if let from { app = try await PythonApp.export(from, python: python) }
         let text = SettingsWriter.text(app?.settings ?? Self.plain)
         var notes = app?.notes ?? []
         do {

@@ -25,10 +25,10 @@ struct StaticFiles: Sendable {
         for name in try FileManager.default.contentsOfDirectory(atPath: assets.root).sorted() {
             files["/static/\(name)"] = Self.read("\(assets.root)/\(name)")
         }
-        files["/static/chart.js"] = Self.read("\(WebAssets.chartFolder)/chart.min.js")
+        files["/static/chart.js"] = Self.read("\(assets.chartFolder)/chart.min.js")
         if files["/static/chart.js"] == nil {
             logger.warning(
-                "monitor: charts are shown as tables: \(WebAssets.chartFolder) is missing; install libjs-chart.js"
+                "monitor: charts are shown as tables: \(assets.chartFolder) is missing; install libjs-chart.js"
             )
         }
         files["/favicon.ico"] = files["/static/logo.svg"]

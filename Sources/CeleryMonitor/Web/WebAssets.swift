@@ -6,8 +6,10 @@ struct WebAssets: Sendable {
     let root: String
     var pages: String { root + "/pages" }
 
-    /// Debian's libjs-chart.js.
-    static let chartFolder = "/usr/share/javascript/chart.js"
+    /// The wheel's own copy of Chart.js, or else Debian's libjs-chart.js.
+    var chartFolder: String {
+        FileManager.default.fileExists(atPath: root + "/chart.js") ? root + "/chart.js" : "/usr/share/javascript/chart.js"
+    }
 
     /// Finds the folder: the setting, `CHARD_MONITOR_ASSETS`, `monitor` here, beside the executable or in its share/chard, or in the
     /// checkout that it was built in.

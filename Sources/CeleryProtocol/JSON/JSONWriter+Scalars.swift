@@ -35,7 +35,7 @@ extension JSONWriter {
     /// Appends a string in quotes, with everything but printable ASCII escaped.
     static func append(_ value: String, to bytes: inout [UInt8]) {
         bytes.append(ASCII.quote)
-        if isPlain(value) {
+        if isPlain(value.utf8.span) {
             bytes.append(contentsOf: value.utf8)
         } else {
             for scalar in value.unicodeScalars { append(scalar, to: &bytes) }
@@ -44,9 +44,8 @@ extension JSONWriter {
     }
 
     /// Whether a string is printable ASCII without quotes and backslashes.
-    private static func isPlain(_ value: String) -> Bool {
+    static func isPlain(_ span: Span<UInt8>) -> Bool {
         // Parts of a fixed length, without an early exit: the compiler then tests all bytes of one at once.
-        let span = value.utf8.span
         var odd: UInt8 = 0
         var at = 0
         while at &+ 16 <= span.count {

@@ -8,6 +8,8 @@ struct BodyDecoder {
         case body(TaskBody)
         /// Protocol 1's map, or a hybrid's.
         case legacy(CeleryMap)
+        /// For another runtime to read.
+        case opaque
     }
 
     let source: MessageSource
@@ -29,6 +31,11 @@ struct BodyDecoder {
         guard range.count <= limits.maxBodyBytes else {
             throw MessageError(.undecodable, "its body has \(range.count) bytes, the limit is \(limits.maxBodyBytes)")
         }
+        guard accept.allowsOpaque(contentType, task: headers.task) else { return try read(range, headers) }
+        return (try? read(range, headers)) ?? .opaque
+    }
+
+    private func read(_ range: Range<Int>, _ headers: TaskHeaders) throws(MessageError) -> Decoded {
         guard accept.accepts(contentType) else {
             throw MessageError(.contentDisallowed, AcceptContent.refusal(contentType))
         }

@@ -73,6 +73,8 @@ extension TaskMessage {
         switch decoded {
         case .body(let body):
             return try make(headers, source, body, .two, nil)
+        case .opaque:
+            return try make(headers, source, .values(args: [], kwargs: [:], embed: nil), .two, nil, isOpaque: true)
         case .legacy(let parsed):
             let isHybrid = headers.task != nil
             let all = legacyHeaders(parsed, map, isHybrid: isHybrid)
@@ -91,7 +93,8 @@ extension TaskMessage {
         _ source: MessageSource,
         _ body: TaskBody,
         _ version: ProtocolVersion,
-        _ legacyHeaders: CeleryMap?
+        _ legacyHeaders: CeleryMap?,
+        isOpaque: Bool = false
     ) throws(MessageError) -> TaskMessage {
         if let problem = headers.problem { throw MessageError(.invalid, problem) }
         guard let task = headers.task else { throw MessageError(.unknownMessage, "it names no task") }
@@ -103,7 +106,8 @@ extension TaskMessage {
             source: source,
             body: body,
             version: version,
-            legacyHeaders: legacyHeaders
+            legacyHeaders: legacyHeaders,
+            isOpaque: isOpaque
         )
     }
 }

@@ -44,6 +44,8 @@ public final class TaskMessage: Sendable {
     public let contentType: ContentType
     public let correlationID: String?
     public let protocolVersion: ProtocolVersion
+    /// Whether only Python can read the payload, such as a pickle; `body` is then empty.
+    package let isOpaque: Bool
     public let body: TaskBody
     public let deliveryInfo: DeliveryInfo
 
@@ -73,8 +75,10 @@ public final class TaskMessage: Sendable {
         source: MessageSource,
         body: TaskBody,
         version: ProtocolVersion,
-        legacyHeaders: CeleryMap?
+        legacyHeaders: CeleryMap?,
+        isOpaque: Bool = false
     ) {
+        self.isOpaque = isOpaque
         self.id = id
         self.task = task
         shadow = headers.shadow
@@ -132,6 +136,7 @@ public final class TaskMessage: Sendable {
         contentType = .json
         correlationID = text(source.raw.correlationID ?? 0..<0)
         protocolVersion = .two
+        isOpaque = false
         self.body = body
         deliveryInfo = source.deliveryInfo
         self.bytes = bytes

@@ -5,6 +5,10 @@ public struct AcceptContent: Sendable, Hashable {
     /// MIME types.
     public let types: Set<String>
     let acceptsJSON: Bool
+    /// MIME types that another runtime can read. A body of such a type that Swift cannot read is left as it is.
+    package var opaqueTypes: Set<String> = []
+    /// The tasks that run in Swift, whose bodies must be readable.
+    package var nativeTasks: Set<String> = []
 
     /// Celery's default, `["json"]`.
     public static let json = AcceptContent(types: ["application/json"])
@@ -36,6 +40,11 @@ public struct AcceptContent: Sendable, Hashable {
         case .data, .other("application/text"): true
         default: types.contains(type.mime)
         }
+    }
+
+    func allowsOpaque(_ type: ContentType, task: String?) -> Bool {
+        guard let task else { return false }
+        return opaqueTypes.contains(type.mime) && !nativeTasks.contains(task)
     }
 
     /// kombu's text of `ContentDisallowed`.

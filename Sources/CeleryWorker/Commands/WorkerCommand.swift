@@ -14,6 +14,10 @@ public struct WorkerCommand: AsyncParsableCommand {
             TERM or Ctrl-C ends it warmly: it stops consuming, gives back what has not started, and finishes what runs. \
             A second Ctrl-C, or QUIT, stops what runs; the broker then delivers its messages again. HUP restarts the \
             worker, USR1 logs what it is doing. REMAP_SIGTERM=SIGQUIT makes TERM mean QUIT.
+
+            With -A APP it runs the tasks of a Python Celery app, and takes the options of `celery worker` too. \
+            --python names the interpreter (default: the active virtualenv), and --async-concurrency limits how many \
+            `async def` tasks run at once (default: 100). HUP then reloads the app's code.
             """
     )
 
@@ -112,7 +116,7 @@ public struct WorkerCommand: AsyncParsableCommand {
         }
         worker.onStop { Task { await companion?.withdraw() } }
         let beating = Task { await beat?.run() }
-        let decisions = Mutex(ShutdownSignals(remapsTerm: Self.remapsTerm))
+        let decisions = Decisions()
         let signals = Task { [logger = celery.logger] in await Self.obeySignals(worker, decisions, logger) }
         let renewal = Task { if await worker.core.hasNewSecret() { kill(celery.processID, SIGHUP) } }
         defer {
@@ -131,10 +135,14 @@ public struct WorkerCommand: AsyncParsableCommand {
         await beating.value
         await companion?.end()
         await celery.flushTraces()
-        let (restarts, exitCode) = decisions.withLock { ($0.restarts, $0.exitCode) }
+        let (restarts, exitCode) = decisions.value.withLock { ($0.restarts, $0.exitCode) }
         if restarts { await celery.restartProgram() }
         celery.close()
         if exitCode != 0 { throw ExitCode(exitCode) }
+    }
+
+    private final class Decisions: Sendable {
+        let value = Mutex(ShutdownSignals(remapsTerm: WorkerCommand.remapsTerm))
     }
 
     /// `REMAP_SIGTERM=SIGQUIT`: what stops containers sends TERM only.
@@ -142,16 +150,28 @@ public struct WorkerCommand: AsyncParsableCommand {
 
     private static func obeySignals(
         _ worker: Worker,
-        _ decisions: borrowing Mutex<ShutdownSignals>,
+        _ decisions: Decisions,
         _ logger: Logger
     ) async {
+        // One reload at a time, and beside the other signals: importing an app may take long.
+        let (reloads, reload) = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
+        let reloading = Task {
+            for await _ in reloads where await worker.core.reloadPython() {
+                if decisions.value.withLock({ $0.receive(.hup) }) == .warm { worker.stop() }
+            }
+        }
+        defer { reloading.cancel() }
         for await signal in await UnixSignalsSequence(trapping: .sigterm, .sigint, .sigquit, .sighup, .sigusr1) {
             guard let known = ShutdownSignals.Signal(signal) else {
                 worker.logRunning()
                 continue
             }
+            if known == .hup, worker.core.python != nil {
+                reload.yield()
+                continue
+            }
             if known != .hup { ProcessEnd.want() }
-            switch decisions.withLock({ $0.receive(known) }) {
+            switch decisions.value.withLock({ $0.receive(known) }) {
             case .none: break
             case .warm:
                 if signal == .sigint {

@@ -355,6 +355,19 @@ public enum ConfigKeys {
                 + "{x-message-ttl: 60000, x-dead-letter-exchange: late}; default none.",
             isScalar: false
         )
+        static let durable = ConfigKey(
+            "durable",
+            "Whether the queue survives a broker restart; clients must declare the same; default true."
+        )
+        static let autoDelete = ConfigKey(
+            "auto_delete",
+            "Whether the queue is deleted when its last consumer stops; clients must declare the same; default false."
+        )
+        static let bindings = ConfigKey(
+            "bindings",
+            "Exchanges that the queue is bound to, instead of the exchange with its own name; default none.",
+            isScalar: false
+        )
         public static let replication = ConfigKey(
             "replication",
             "none (default), mirrored (RabbitMQ up to 3.13, by policy) or quorum (type quorum)."
@@ -371,8 +384,9 @@ public enum ConfigKeys {
             routes, routingKey, priority, concurrency, prefetch, delivery, maxDeliveries, softTimeLimit, timeLimit,
             retry, rejectOnWorkerLost,
             deadLetter, type, exchangeType, maxPriority, arguments, replication, messageTTL, maxLength,
+            durable, autoDelete, bindings,
         ]
-        public static let defaults = [queue] + perQueue.filter { $0 != routes && $0 != routingKey }
+        public static let defaults = [queue] + perQueue.filter { ![routes, routingKey, durable, autoDelete, bindings].contains($0) }
     }
 
     public enum Retry {

@@ -29,6 +29,9 @@ extension QueueSettings {
         routingKey = reader.text(Keys.routingKey)?.text ?? name
         if routingKey.utf8.count > 255 { reader.problem("must be at most 255 bytes long", Keys.routingKey) }
         routes = reader.routes(Keys.routes)
+        isDurable = reader.flag(Keys.durable) ?? true
+        isAutoDeleted = reader.flag(Keys.autoDelete) ?? false
+        bindings = QueueBinding.all(reading: reader, queue: name)
         let concurrency = reader.integer(Keys.concurrency, in: 1...65535)
         let prefetch = reader.integer(Keys.prefetch, in: 0...65535)
         setWindow(defaults, own: (concurrency, prefetch), reader: reader, worker: worker)
@@ -82,25 +85,16 @@ extension QueueSettings {
             reader.problem("only classic queues can be mirrored; write replication: quorum", key)
         default: break
         }
-        if let own = reader.map(Keys.arguments) { arguments = Self.arguments(own, reader) }
+        if let own = reader.amqpArguments(Keys.arguments) {
+            arguments = own
+            for (name, key) in [("x-queue-type", "type"), ("x-max-priority", "max_priority")] where own[name] != nil {
+                reader.problem("\(name) has a setting of its own, \(key)", Keys.arguments)
+            }
+        }
         if kind == .quorum, maxPriority != nil {
             let key = reader.has(Keys.maxPriority) ? Keys.maxPriority : Keys.type
             reader.problem("quorum queues have no max_priority; write type: classic, or max_priority: none", key)
         }
-    }
-
-    private static func arguments(_ map: CeleryMap, _ reader: SettingsReader) -> [String: AMQPArgument] {
-        var arguments: [String: AMQPArgument] = [:]
-        for (name, value) in map {
-            let own = ["x-queue-type": "type", "x-max-priority": "max_priority"][name]
-            if let own { reader.problem("\(name) has a setting of its own, \(own)", Keys.arguments) }
-            guard let argument = AMQPArgument(value) else {
-                reader.problem("\(name) must be a text, a whole number, or true or false", Keys.arguments)
-                continue
-            }
-            arguments[name] = argument
-        }
-        return arguments
     }
 
     /// Sets concurrency and prefetch, the nearest layer first.
@@ -135,6 +129,21 @@ extension QueueSettings {
 
 extension ClosedRange<Duration> {
     static var timeLimits: ClosedRange<Duration> { .milliseconds(1) ... .seconds(30 * 86400) }
+}
+
+extension SettingsReader {
+    func amqpArguments(_ key: ConfigKey) -> [String: AMQPArgument]? {
+        guard let map = map(key) else { return nil }
+        var arguments: [String: AMQPArgument] = [:]
+        for (name, value) in map {
+            guard let argument = AMQPArgument(value) else {
+                problem("\(name) must be a text, a whole number, or true or false", key)
+                continue
+            }
+            arguments[name] = argument
+        }
+        return arguments
+    }
 }
 
 extension AMQPArgument {

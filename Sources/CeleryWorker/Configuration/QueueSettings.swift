@@ -52,6 +52,10 @@ public struct QueueSettings: Sendable, Hashable {
     public var maxPriority: Int?
     /// Further arguments with which it is declared.
     var arguments: [String: AMQPArgument] = [:]
+    var isDurable = true
+    var isAutoDeleted = false
+    /// Nil: the queue is bound to an exchange of its own name.
+    var bindings: [QueueBinding]?
     public var replication = Replication.none
     /// By policy: when the broker dead-letters a message that waits.
     public var messageTTL: Duration?

@@ -12,7 +12,7 @@ package final class SettingsContext {
     /// What each section may hold, as it is read; nil when nobody wants to know.
     var sections: [(path: String, known: [ConfigKey])]?
     /// Environment variables that mean something in this load.
-    private(set) var knownVariables: Set<String> = [ConfigKeys.fileVariable]
+    private(set) var knownVariables: Set<String> = [ConfigKeys.fileVariable, PythonProgram.variable]
     /// What the files named by variables hold, by variable, so that each is read and complained of once.
     private var fileTexts: [String: String?] = [:]
 

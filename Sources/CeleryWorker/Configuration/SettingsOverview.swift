@@ -14,7 +14,7 @@ package enum SettingsOverview {
     /// Has one of each thing that users name.
     private static let example = """
         defaults: {}
-        queues: {Q: {}}
+        queues: {Q: {bindings: [{}]}}
         tasks: {T: {}}
         partitions: {}
         beat: {entries: {E: {schedule: {solar: {}}}}}

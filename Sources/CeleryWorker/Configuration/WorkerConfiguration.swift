@@ -22,6 +22,8 @@ public struct WorkerConfiguration: Sendable {
     public var consumedQueues: [QueueSettings] = QueueCatalogue.celeryDefault.queues
     /// Whether this worker takes its share of ``QueueCatalogue/partitions``, after `-Q` and `-X`.
     public var consumesPartitions = false
+    /// The Python app that `-A` names.
+    var python: AppSettings?
     /// What is odd but not wrong, one line each, to be logged at start.
     public var warnings: [String] = []
 
@@ -43,17 +45,21 @@ public struct WorkerConfiguration: Sendable {
     ) throws(ConfigurationError) -> WorkerConfiguration {
         let environment = environment ?? ProcessInfo.processInfo.environment
         let named = overrides.file ?? environment[ConfigKeys.fileVariable].flatMap { $0.isEmpty ? nil : $0 }
-        let own = directory == "." ? "queues.yaml" : "\(directory)/queues.yaml"
+        let app = PythonApp.current
+        let folder = app?.manifest.workingDirectory ?? directory
+        let own = folder == "." ? "queues.yaml" : "\(folder)/queues.yaml"
         let files = FileManager.default
-        let takesInstalled = directory == "." && !files.fileExists(atPath: own) && files.isReadableFile(atPath: installed)
+        // The machine's file describes the packaged worker, not the user's app.
+        let mayTakeInstalled = directory == "." && app == nil
+        let takesInstalled = mayTakeInstalled && !files.fileExists(atPath: own) && files.isReadableFile(atPath: installed)
         let path = named ?? (takesInstalled ? installed : own)
         guard named != nil || FileManager.default.fileExists(atPath: path) else {
-            var settings = try parse(nil, file: "queues.yaml", overrides: overrides, environment: environment)
+            var settings = try parse(nil, file: "queues.yaml", app: app, overrides: overrides, environment: environment)
             let other = String(path.dropLast("yaml".count)) + "yml"
             if FileManager.default.fileExists(atPath: other) {
                 settings.warnings.append("\(other) is not read: call it queues.yaml, or name it with --config")
             }
-            if directory == ".", files.fileExists(atPath: installed) {
+            if mayTakeInstalled, files.fileExists(atPath: installed) {
                 settings.warnings.append("\(installed) is not read: only root and the group chard may read it")
             }
             return settings
@@ -72,7 +78,7 @@ public struct WorkerConfiguration: Sendable {
                 ConfigurationProblem(source: option, key: "", message: "\(path) is empty; write the settings into it")
             ])
         }
-        return try parse(text, file: path, overrides: overrides, environment: environment)
+        return try parse(text, file: path, app: app, overrides: overrides, environment: environment)
     }
 
     /// Reads settings from the text of a queues.yaml; nil stands for no file.
@@ -82,13 +88,30 @@ public struct WorkerConfiguration: Sendable {
         overrides: ConfigurationOverrides = ConfigurationOverrides(),
         environment: [String: String] = [:]
     ) throws(ConfigurationError) -> WorkerConfiguration {
+        try parse(yaml, file: file, app: nil, overrides: overrides, environment: environment)
+    }
+
+    private static func parse(
+        _ yaml: String?,
+        file: String,
+        app: PythonApp?,
+        overrides: ConfigurationOverrides,
+        environment: [String: String]
+    ) throws(ConfigurationError) -> WorkerConfiguration {
+        var python: AppSettings?
+        if let app { python = try AppSettings(app, fileText: yaml) }
+        let environment = app == nil ? environment : AppSettings.environment(environment)
         let context = SettingsContext(file: file, environment: environment, overrides: overrides.values)
-        let node = yaml.flatMap { YAMLDocument.compose($0, context: context) }
-        let configuration = WorkerConfiguration(
+        var node = yaml.flatMap { YAMLDocument.compose($0, context: context) }
+        if let python { node = python.layered(below: node) }
+        var configuration = WorkerConfiguration(
             reading: SettingsReader(node, path: "", line: nil, known: ConfigKeys.Root.allowed, context: context),
             file: yaml == nil ? nil : file
         )
+        python?.check(configuration, context)
         try context.throwProblems()
+        configuration.python = python
+        configuration.warnings += app?.manifest.notes ?? []
         return configuration
     }
 

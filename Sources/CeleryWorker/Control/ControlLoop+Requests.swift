@@ -24,9 +24,12 @@ extension ControlLoop {
             core.control.clock.adjust(request.clock)
             guard try request.isMeant(for: core.nodename) else { return }
         } catch {
+            // The app may send commands with a serializer that only Python reads.
+            if core.python != nil { return core.control(throughPython: delivery, in: bytes) }
             return core.logger.error("Control command error: a message of \(delivery.body.count) bytes: \(error)")
         }
         core.logger.debug("pidbox received method \(request.method)")
+        if core.needsPython(request) { return core.control(throughPython: delivery, in: bytes) }
         let answer = ControlCommands.run(request, on: core)
         guard let answer, let target = request.replyTo else { return }
         let reply = ControlReply(

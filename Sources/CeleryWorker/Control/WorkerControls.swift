@@ -23,6 +23,7 @@ struct WorkerControls: Sendable {
             throw ExceptionRecord.valueError("Pool restarts not enabled")
         }
         core.pool.processes.restart()
+        core.pool.python?.restartChildren()
     }
     /// Nil when the pool keeps its size.
     var autoscaler: Reading<AutoscalerState?> = { $0.pool.autoscaler }
@@ -31,7 +32,7 @@ struct WorkerControls: Sendable {
         $0.pool.setAutoscale(maximum: $1.maximum, minimum: $1.minimum)
     }
     /// The processes that run tasks, besides this one.
-    var childProcesses: Reading<[Int32]> = { $0.pool.processes.snapshot().processes }
+    var childProcesses: Reading<[Int32]> = { $0.pool.processes.snapshot().processes + ($0.pool.python?.processes ?? []) }
 
     // MARK: Consumers
 
@@ -47,7 +48,10 @@ struct WorkerControls: Sendable {
     /// The revoked ids, oldest first.
     var revokedIDs: Reading<[String]> = { $0.revocations.snapshot }
     /// Also stores REVOKED for those that nobody has begun, so that who waits for them learns of it.
-    var revoke: Action<[String]>? = { $0.revocations.revoke($1) }
+    var revoke: Action<[String]>? = { core, ids in
+        core.revocations.revoke(ids)
+        core.markRevokedInPython(ids)
+    }
     var revokeStamps: Action<[String: [CeleryValue]]>? = { $0.revocations.revoke(stamps: $1) }
     /// Stops a task that runs (`revoke(terminate=True)`); the signal by its name, e.g. `SIGTERM`.
     var terminate: Action<(run: TaskRun, signal: String)>? = { core, input in

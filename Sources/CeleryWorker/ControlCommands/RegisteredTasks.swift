@@ -39,7 +39,7 @@ extension WorkerCore {
                     task: task,
                     rules: TaskRules(
                         queue: queue,
-                        task: task.options,
+                        task: task,
                         settings: catalogue.settings(forTask: task.name)
                     )
                 )

@@ -14,7 +14,7 @@ extension EventSink {
     /// The task was accepted: counts it, and tells, also that it was received, unless monitors know.
     func started(_ run: TaskRun, traceID: @autoclosure () -> String?) {
         run.known.task.acceptedCount.add(1, ordering: .relaxed)
-        guard isEnabled else { return }
+        guard isEnabled, run.known.rules.sendsEvents else { return }
         let (message, queue) = (run.message, run.delivery.lane.queue.name)
         // Received when it was put off, perhaps by another worker and long ago: who has not heard that learns here what it is.
         let wasPutOff = message.eta != nil && message.isTold
@@ -83,8 +83,9 @@ extension EventSink {
 
     /// What a run's end means to monitors. An ignored task's end is not told, as by Celery.
     func ended(_ run: TaskRun, _ outcome: Outcome) {
-        guard isEnabled else { return }
+        guard isEnabled, run.known.rules.sendsEvents else { return }
         switch outcome {
+        case .python(let end): ended(run, end)
         case .succeeded(let result): succeeded(run, result: result)
         case .failed(let exception, let traceback): failed(run, exception, traceback: traceback)
         case .retry(_, let exception, let traceback): retried(run, exception, traceback: traceback)

@@ -7,6 +7,8 @@ struct FlowArguments {
     let kwargs: CeleryMap
     /// The names of the positions, as far as they are known.
     let parameters: [String]
+    /// Whether the task is no part of a workflow.
+    var isAlone = true
 
     init(args: [CeleryValue], kwargs: CeleryMap, parameters: [String]) {
         (self.args, self.kwargs, self.parameters) = (args, kwargs, parameters)
@@ -16,6 +18,7 @@ struct FlowArguments {
     init(_ message: TaskMessage, parameters: [String]) {
         let values = try? message.body.values()
         self.init(args: values?.args ?? [], kwargs: values?.kwargs ?? [:], parameters: parameters)
+        isAlone = !message.body.hasEmbed
     }
 
     /// - Parameter name: Of a keyword, a known parameter or a position, with the keys of maps inside behind dots.

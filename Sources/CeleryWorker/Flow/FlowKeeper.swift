@@ -58,15 +58,15 @@ final class FlowKeeper: WorkerPart {
         defer { releasePlace(of: delivery) }
         guard let store = gate.store, delivery.lane.queue.broadcast == nil else { return FlowHold() }
         let book = gate.book
-        let arguments = { FlowArguments(message, parameters: known.task.parameterNames) }
-        if let pause = book.pause(of: message.task, in: delivery.lane.queue.name, at: WallClock.microseconds, arguments)
-        {
-            letWait(delivery, message, .pause(pause.id), store)
-            return nil
-        }
-        let rules = book.rules(of: message.task, known.rules.flow)
-        guard !rules.isEmpty else { return FlowHold() }
         do {
+            let arguments = try await followers.arguments(of: message, delivery, known)
+            let queue = delivery.lane.queue.name
+            if let pause = book.pause(of: message.task, in: queue, at: WallClock.microseconds, arguments) {
+                letWait(delivery, message, .pause(pause.id), store)
+                return nil
+            }
+            let rules = book.rules(of: message.task, known.rules.flow)
+            guard !rules.isEmpty else { return FlowHold() }
             return try await ask(delivery, message, rules, arguments(), store)
         } catch {
             troubles.note("asking whether \(message.label) may begin", error)
@@ -84,7 +84,7 @@ final class FlowKeeper: WorkerPart {
     ) async throws -> FlowHold? {
         var hold = FlowHold()
         // A workflow goes on with the end of each of its parts, so each runs.
-        let isAlone = !message.body.hasEmbed
+        let isAlone = arguments.isAlone
         if let rule = rules.debounce, isAlone, message.retries == 0 {
             hold.isShared = true
             guard try await isLast(delivery, message, rule, arguments, store) else { return nil }
@@ -183,10 +183,8 @@ final class FlowKeeper: WorkerPart {
         if !(message.ignoreResult ?? false) {
             try await store.follow(id, message.id)
             // It may have ended before.
-            if let meta = try await celery.results?.meta(of: id), meta.status.isReady {
-                var document = ResultDocument(taskID: id, status: meta.status, result: JSONWriter.bytes(meta.result))
-                document.traceback = meta.traceback
-                try await followers.answerFollowers(of: id, document, store)
+            if let ending = try await followers.ending(of: id, delivery.lane.tasks[message.task]) {
+                try await followers.answerFollowers(of: id, ending, store)
             }
         }
         let refusal = Admission.Refusal(

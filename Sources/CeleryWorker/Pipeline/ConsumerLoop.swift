@@ -239,16 +239,16 @@ final class ConsumerLoop: ReactorSource {
         for item in items where lanes[item.lane].epoch.load(ordering: .relaxed) == item.epoch {
             switch item.answer {
             case .acknowledge: trackers[item.lane].done(item.tag)
-            case .requeue: reject(item.tag, lane: item.lane)
+            case .requeue, .reject: reject(item.tag, lane: item.lane, requeue: item.answer == .requeue)
             case .none: break
             }
         }
     }
 
-    private func reject(_ tag: UInt64, lane: Int) {
+    private func reject(_ tag: UInt64, lane: Int, requeue: Bool) {
         guard let connection = session.connection else { return }
         do throws(AMQPError) {
-            try connection.reject(tag, requeue: true, channel: parts.pool.lanes[lane].channel)
+            try connection.reject(tag, requeue: requeue, channel: parts.pool.lanes[lane].channel)
             trackers[lane].answered(tag)
         } catch {
             session.lose(error)
@@ -275,7 +275,9 @@ final class ConsumerLoop: ReactorSource {
 
     private func lookAfterRunners(_ now: MonotonicTime, isBusy: Bool) -> MonotonicTime {
         let counts = parts.pool.runners.counts
-        guard counts.running > 0 || counts.waiting > 0 || counts.jobs > 0 || !parts.outbox.isEmpty else {
+        guard counts.running > 0 || counts.waiting > 0 || counts.jobs > 0 || !parts.outbox.isEmpty
+            || parts.pool.lentSlots.load(ordering: .relaxed) > 0
+        else {
             nextLook = Pace.quick
             // A body that was given up may still hold its thread, and what goes on later would wait behind it.
             return counts.active == 0 ? againAt : min(againAt, now.advanced(byNanoseconds: Pace.slow))

@@ -27,6 +27,7 @@ final class Intake: WorkerPart {
         let outbox: Outbox
         let services: TaskServices
         let settlement: Settlement
+        let python: PythonRunner?
     }
 
     init(_ site: WorkerSite, _ parts: Parts) {
@@ -114,6 +115,7 @@ final class Intake: WorkerPart {
             run.begin()
         }
         if runs.isTraced { runs.beginSpan(of: run) }
+        if run.known.rules.isPython { return await processInPython(run) }
         parts.events.started(run, traceID: runs.isTraced ? run.span?.traceID : nil)
         // Celery's early acknowledgement: the message is gone before the task begins.
         if run.known.rules.delivery == .atMostOnce { parts.outbox.answer(run.delivery, .acknowledge) }
@@ -121,6 +123,15 @@ final class Intake: WorkerPart {
         if site.configuration.worker.trackStarted { await parts.services.storeStarted(run) }
         guard runs.isTraced else { return await settlement.settle(run, await execute(run)) }
         await runs.inTrace(of: run) { await settlement.settle(run, await execute(run)) }
+    }
+
+    /// The task counts as started, and is acknowledged early, only when a child has it.
+    @inline(never)
+    private func processInPython(_ run: TaskRun) async {
+        guard let python = parts.python else { return }
+        let outcome = await python.execute(run)
+        parts.runs.stuck.ended(run)
+        await parts.settlement.settle(run, outcome)
     }
 
     /// Whether a run that must ask first is to begin.
@@ -148,7 +159,8 @@ final class Intake: WorkerPart {
         // The runners wait meanwhile: a few at a time.
         parts.pool.runners.announceWaiting(limit: 200) { entry, lane in
             let delivery = Delivery(entry, lane: parts.pool.lanes[lane])
-            guard let message = try? site.decode(delivery), delivery.lane.tasks[message.task] != nil else { return }
+            guard let message = try? site.decode(delivery), delivery.lane.tasks[message.task]?.rules.sendsEvents == true
+            else { return }
             parts.events.received(message, from: delivery.lane.queue.name)
         }
     }

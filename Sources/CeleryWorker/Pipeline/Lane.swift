@@ -27,6 +27,9 @@ final class Lane: Sendable {
     /// Whether a task of the queue may be acknowledged before it runs, so that no prefetch bounds what is not stored yet.
     let hasEarlyAcknowledgements: Bool
 
+    /// Messages of async Python tasks that may run, unacknowledged, beside those that hold slots.
+    private let asyncPlaces: Int
+
     /// Whether somebody has paused the queue.
     let isPaused = Atomic<Bool>(false)
     /// Whether its consumer was cancelled while it was paused, or about to be.
@@ -54,7 +57,7 @@ final class Lane: Sendable {
     /// Where all tasks have leases, no more either: their messages are answered when they start.
     var prefetch: UInt16 {
         if rules.isLeased { return UInt16(clamping: slots) }
-        return queue.prefetch == 0 ? 0 : UInt16(clamping: max(queue.prefetch, slots) + keptPlaces)
+        return queue.prefetch == 0 ? 0 : UInt16(clamping: max(queue.prefetch, slots) + keptPlaces + asyncPlaces)
     }
 
     /// In powers of two, as a consumer must begin anew for each change.
@@ -86,10 +89,12 @@ final class Lane: Sendable {
             let settings = catalogue.settings(forTask: task.name)
             tasks[task.name] = KnownTask(
                 task: task,
-                rules: TaskRules(queue: queue, task: task.options, settings: settings)
+                rules: TaskRules(queue: queue, task: task, settings: settings)
             )
         }
         self.tasks = tasks
+        let late = tasks.values.filter { $0.rules.delivery == .atLeastOnce && !$0.rules.isLeased && queue.partition == nil }
+        asyncPlaces = late.compactMap(\.task.python?.asyncConcurrency).max() ?? 0
         hasLeases = tasks.values.contains(where: \.rules.isLeased)
         hasEarlyAcknowledgements = tasks.values.contains { $0.rules.delivery == .atMostOnce }
     }

@@ -16,4 +16,6 @@ package enum Outcome: Sendable {
     case cancelled
     /// The worker ends and the task has not: its message stays unanswered, so that the broker delivers it again.
     case interrupted
+    /// Python has handled the end of one of its tasks.
+    indirect case python(PythonEnd)
 }

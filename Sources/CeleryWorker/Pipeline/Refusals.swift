@@ -16,6 +16,7 @@ final class Refusals: WorkerPart {
     private let workflow: Workflow
     private let followers: Followers
     private let messages: ResultMessages
+    private let python: PythonEndings?
 
     init(
         _ site: WorkerSite,
@@ -27,8 +28,10 @@ final class Refusals: WorkerPart {
         deadLetters: DeadLetters,
         workflow: Workflow,
         followers: Followers,
-        messages: ResultMessages
+        messages: ResultMessages,
+        python: PythonEndings?
     ) {
+        self.python = python
         self.site = site
         self.runs = runs
         self.pool = pool
@@ -62,6 +65,13 @@ final class Refusals: WorkerPart {
             await !deadLetters.move(delivery, reason, text, isOnlyCopy: false)
         {
             return
+        }
+        if let python {
+            guard await python.refuse(refusal, delivery) else { return }
+            if python.stores(refusal, delivery) {
+                await followers.share(refusal, delivery, nil)
+                return outbox.append(delivery, plan.answer)
+            }
         }
         await post(delivery, plan, refusal)
     }

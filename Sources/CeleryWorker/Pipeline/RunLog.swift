@@ -76,6 +76,7 @@ final class RunLog: WorkerPart {
             logger.info("\(task) replaced by \(signature.task)", metadata: details)
         case .revoked(let reason):
             logger.info("\(task) revoked: \(reason)", metadata: details)
+        case .python: break  // The app's own loggers have written it.
         case .cancelled:
             logger.warning("\(task) was cancelled with the connection; the broker delivers it again", metadata: details)
         case .interrupted:

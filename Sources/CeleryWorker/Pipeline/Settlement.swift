@@ -21,6 +21,7 @@ final class Settlement: WorkerPart {
     private let postponement: Postponement
     private let deadLetters: DeadLetters
     private let starts: StartCounter
+    private let python: PythonEndings?
 
     init(
         _ site: WorkerSite,
@@ -36,8 +37,10 @@ final class Settlement: WorkerPart {
         messages: ResultMessages,
         postponement: Postponement,
         deadLetters: DeadLetters,
-        starts: StartCounter
+        starts: StartCounter,
+        python: PythonEndings?
     ) {
+        self.python = python
         self.site = site
         self.runs = runs
         self.runners = runners
@@ -108,8 +111,15 @@ final class Settlement: WorkerPart {
 
     /// Does all that the end of a run asks for; the run has been claimed.
     private func carryOut(_ outcome: Outcome, of run: TaskRun) async {
-        let (outcome, causes) = workflow.withLinks(outcome, run)
-        let plan = plan(outcome, run, causes)
+        var ending = outcome
+        if run.known.rules.isPython, let python {
+            guard let concluded = await python.conclude(ending, of: run) else { return }
+            ending = concluded
+            if ending.isRetry { await runners.uncancelled { await self.starts.markRetried(run) } }
+        }
+        let (outcome, causes) = workflow.withLinks(ending, run)
+        var plan = plan(outcome, run, causes)
+        if case .python(let end) = outcome { plan.useDeadLetterExchange(of: run.delivery, after: end) }
         if case .canvas(let causes) = plan.publication {
             switch await runners.uncancelled({ await self.workflow.publish(causes, of: run) }) {
             case .confirmed: break
@@ -127,7 +137,7 @@ final class Settlement: WorkerPart {
             guard await isReported(report, plan, run) else { return }
             outbox.append(run.delivery, plan.answer)
         } else {
-            if messages.rpc != nil, await !runners.uncancelled({ await self.messages.send(plan, of: run) }) { return }
+            if messages.rpc != nil, await !runners.uncancelled({ [plan] in await self.messages.send(plan, of: run) }) { return }
             store(run, plan)
         }
         conclude(outcome, plan.answer, of: run)
@@ -207,14 +217,29 @@ final class Settlement: WorkerPart {
 }
 
 extension Outcome {
-    var isSuccess: Bool { if case .succeeded = self { true } else { false } }
+    var isSuccess: Bool {
+        switch self {
+        case .succeeded: true
+        case .python(let end): end.kind == .succeeded
+        default: false
+        }
+    }
 
-    fileprivate var isRetry: Bool { if case .retry = self { true } else { false } }
+    fileprivate var isRetry: Bool { retryDelay != nil }
+
+    /// Nil unless the task is retried.
+    var retryDelay: Duration? {
+        switch self {
+        case .retry(let delay, _, _): delay
+        case .python(let end) where end.kind == .retried: end.delay
+        default: nil
+        }
+    }
 
     var isFailure: Bool {
         switch self {
         case .failed, .retry, .rejected, .cancelled, .interrupted, .revoked: true
-        case .succeeded, .ignored, .replaced: false
+        case .succeeded, .ignored, .replaced, .python: false
         }
     }
 }

@@ -29,6 +29,8 @@ struct SettlementPlan: Sendable {
         case acknowledge
         /// The message goes back to its queue.
         case requeue
+        /// The broker sends it to the queue's own dead-letter exchange.
+        case reject
         /// It was acknowledged before the task began.
         case none
 
@@ -86,6 +88,8 @@ struct SettlementPlan: Sendable {
             )
             storing = .state(.retry, result: JSONWriter.bytes(exception.value), traceback: nil)
             answer = .none
+        case .python(let end):
+            follow(end, keepsRejected: keepsRejected)
         case .ignored, .replaced:
             break
         case .interrupted where delivery == .atMostOnce:

@@ -24,6 +24,8 @@ final class TaskRun: Sendable {
         var startQueue: StartQueue?
         /// Whether a state was stored under the task's id, so that the result is no longer the first.
         var hasStoredState = false
+        /// Whether an async Python task has returned its slot while it runs.
+        var hasLentSlot = false
         var stop: Stop?
         var handle: Task<Void, Never>?
         /// Result tuples of the tasks that this one sent.

@@ -16,6 +16,13 @@ final class WorkerPool: WorkerPart {
     let lanes: LaneTable
     let runners: RunnerPool
     let processes: ProcessPool
+    /// Nil unless the worker runs a Python app.
+    let python: PythonPool?
+    /// How many runs go on without a slot.
+    let lentSlots = Atomic<Int>(0)
+    /// Celery's `worker_disable_prefetch`, and the Python tasks that run while it is set.
+    private let disablesPrefetch: Bool
+    private let pythonTasks = Atomic<Int>(0)
     /// How many messages may be here at once; 65535 for no limit.
     let prefetch: Int
     /// Whether more results wait for Redis than should be in memory.
@@ -42,6 +49,8 @@ final class WorkerPool: WorkerPart {
             maxRunners: min(slots + 4, 1024)
         )
         processes = ProcessPool(configuration.worker, logger: site.logger) { events.passOn($0, $1) }
+        python = PythonPool(configuration, size: initialSize ?? slots, logger: site.logger)
+        disablesPrefetch = python?.app.manifest.disablesPrefetch ?? false
     }
 
     // MARK: Queues
@@ -93,11 +102,14 @@ final class WorkerPool: WorkerPart {
         }
         runners.setSlots(lanes.map(\.slots), total: size)
         processes.resize(to: processes.initialLimit + extra)
+        python?.resize(to: size)
+        if disablesPrefetch { adjustAll() }
     }
 
     /// Whether nothing is to be consumed for the lane now: a message would wait here for long, or its result would.
     func isHeldUp(_ lane: Lane) -> Bool {
         lane.isPaused.load(ordering: .relaxed) || isFull(lane)
+            || disablesPrefetch && pythonTasks.load(ordering: .relaxed) >= size
             || lane.hasEarlyAcknowledgements && hasBacklog.load(ordering: .relaxed)
     }
 
@@ -113,6 +125,28 @@ final class WorkerPool: WorkerPart {
         let isFull = isFull(lane)
         lane.leased.subtract(1, ordering: .relaxed)
         if isFull { broker.submit(.adjust(lane)) }
+    }
+
+    /// A Python task has begun or ended. With prefetching disabled, a worker whose children are all busy does not consume.
+    func countPythonTask(_ change: Int) {
+        guard disablesPrefetch else { return }
+        let (before, after) = pythonTasks.add(change, ordering: .relaxed)
+        if (before >= size) != (after >= size) { adjustAll() }
+    }
+
+    private func adjustAll() {
+        for lane in consumed { broker.submit(.adjust(lane)) }
+    }
+
+    /// Lets another task start while a run goes on.
+    func lendSlot(of lane: Lane) {
+        lentSlots.add(1, ordering: .relaxed)
+        runners.finished(lane: lane.index)
+    }
+
+    func takeBackSlot(of lane: Lane) {
+        runners.resumed(lane: lane.index)
+        lentSlots.subtract(1, ordering: .relaxed)
     }
 
     /// A message begins or ceases to wait here for long: others come beside it.

@@ -23,6 +23,7 @@ final class WorkerTotals: Sendable {
         case .ignored, .replaced: ignored.add(1, ordering: .relaxed)
         case .revoked: revoked.add(1, ordering: .relaxed)
         case .cancelled, .interrupted: interrupted.add(1, ordering: .relaxed)
+        case .python(let end): if end.kind != .notStarted { count(end.counterpart) }
         }
     }
 

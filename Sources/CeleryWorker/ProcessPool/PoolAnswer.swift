@@ -55,7 +55,7 @@ struct PoolAnswer: Sendable {
             frame.add(Kind.replaced.rawValue)
             frame.add(JSONWriter.bytes(signature.celeryValue))
         // A child has no say in what comes from outside: the parent settles that itself.
-        case .interrupted, .revoked, .cancelled: frame.add(Kind.interrupted.rawValue)
+        case .interrupted, .revoked, .cancelled, .python: frame.add(Kind.interrupted.rawValue)
         }
         return frame.bytes
     }

@@ -9,11 +9,14 @@ extension AMQPConnection {
     func declare(_ queue: QueueSettings, channel: UInt16) throws(AMQPError) {
         if queue.broadcast != nil {
             try declareBroadcast(queue, channel: channel)
+        } else if let bindings = queue.bindings {
+            if try !hasQueue(queue.name, channel: channel) { try makeQueue(queue, channel: channel) }
+            for binding in bindings { try declare(binding, of: queue.name, channel: channel) }
         } else {
             let isNew = try ensureExchange(queue.exchange, type: queue.exchangeType.rawValue, channel: channel)
             if try !hasQueue(queue.name, channel: channel) {
                 if !isNew { try ensureNoFanout(queue, channel: channel) }
-                try makeQueue(queue.name, arguments: queue.declarationArguments, channel: channel)
+                try makeQueue(queue, channel: channel)
             }
             for key in Set([queue.routingKey, queue.name]) {
                 try bindQueue(queue.name, exchange: queue.exchange, routingKey: key, channel: channel)
@@ -22,6 +25,24 @@ extension AMQPConnection {
         if queue.deadLetter {
             try ensureQueue(queue.deadLetterQueue, arguments: queue.deadLetterArguments, channel: channel)
         }
+    }
+
+    private func declare(_ binding: QueueBinding, of queue: String, channel: UInt16) throws(AMQPError) {
+        try ensureExchange(
+            binding.exchange,
+            type: binding.type,
+            durable: binding.isDurable,
+            autoDelete: binding.isAutoDeleted,
+            arguments: binding.exchangeArguments,
+            channel: channel
+        )
+        try bindQueue(
+            queue,
+            exchange: binding.exchange,
+            routingKey: binding.routingKey,
+            arguments: binding.arguments,
+            channel: channel
+        )
     }
 
     /// Makes sure that a durable queue is there. Returns whether it was made.
@@ -46,13 +67,25 @@ extension AMQPConnection {
         }
     }
 
+    private func makeQueue(_ queue: QueueSettings, channel: UInt16) throws(AMQPError) {
+        try makeQueue(
+            queue.name,
+            durable: queue.isDurable,
+            autoDelete: queue.isAutoDeleted,
+            arguments: queue.declarationArguments,
+            channel: channel
+        )
+    }
+
     private func makeQueue(
         _ name: String,
+        durable: Bool = true,
+        autoDelete: Bool = false,
         arguments: [String: AMQPArgument],
         channel: UInt16
     ) throws(AMQPError) {
         do throws(AMQPError) {
-            _ = try declareQueue(name, arguments: arguments, channel: channel)
+            _ = try declareQueue(name, durable: durable, autoDelete: autoDelete, arguments: arguments, channel: channel)
         } catch  where error.saysItIsThere {
             // Somebody else was quicker and declared it otherwise.
             try openChannel(channel)
@@ -61,7 +94,14 @@ extension AMQPConnection {
 
     /// Makes sure that a durable exchange is there. Returns whether it was made.
     @discardableResult
-    func ensureExchange(_ name: String, type: String = "direct", channel: UInt16) throws(AMQPError) -> Bool {
+    func ensureExchange(
+        _ name: String,
+        type: String = "direct",
+        durable: Bool = true,
+        autoDelete: Bool = false,
+        arguments: [String: AMQPArgument] = [:],
+        channel: UInt16
+    ) throws(AMQPError) -> Bool {
         do throws(AMQPError) {
             try declareExchange(name, type: type, passive: true, channel: channel)
             return false
@@ -69,7 +109,14 @@ extension AMQPConnection {
             try openChannel(channel)
         }
         do throws(AMQPError) {
-            try declareExchange(name, type: type, channel: channel)
+            try declareExchange(
+                name,
+                type: type,
+                durable: durable,
+                autoDelete: autoDelete,
+                arguments: arguments,
+                channel: channel
+            )
         } catch  where error.saysItIsThere {
             try openChannel(channel)
         }

@@ -43,7 +43,9 @@ package struct TopologyPlan: Sendable, Hashable {
         for queue in settings {
             // Partitions share their exchange and its dead letters.
             let isFirst = known.insert(queue.exchange).inserted
-            if isFirst { exchanges.append(Exchange(name: queue.exchange, type: queue.exchangeType.rawValue)) }
+            if isFirst, queue.bindings == nil {
+                exchanges.append(Exchange(name: queue.exchange, type: queue.exchangeType.rawValue))
+            }
             if queue.deadLetter, isFirst {
                 queues.append(
                     Queue(
@@ -55,11 +57,15 @@ package struct TopologyPlan: Sendable, Hashable {
             }
             // Each worker makes its own.
             if queue.isForEveryWorker { continue }
+            if isFirst { planPolicies(queue, version) }
+            guard queue.bindings == nil, queue.isDurable, !queue.isAutoDeleted else {
+                notes.append("queue \(queue.name): it has its own bindings or is not permanent, so workers declare it")
+                continue
+            }
             queues.append(Queue(name: queue.name, arguments: queue.declarationArguments))
             var keys = [queue.routingKey]
             if queue.name != queue.routingKey { keys.append(queue.name) }
             bindings += keys.map { Binding(queue: queue.name, exchange: queue.exchange, routingKey: $0) }
-            if isFirst { planPolicies(queue, version) }
         }
         let ahead = DelaysAhead(of: settings, version)
         delays = ahead.levels.map { Queue(name: $0.name, arguments: $0.arguments(version)) }

@@ -72,6 +72,7 @@ final class RunSpan: Sendable {
             set("REVOKED")
             span.attributes["celery.revoked.reason"] = reason
             fail(reason)
+        case .python(let end): record(end.counterpart)
         case .cancelled: fail("stopped with the connection; the broker delivers the message again")
         case .interrupted: fail("stopped with the worker; the broker delivers the message again")
         }

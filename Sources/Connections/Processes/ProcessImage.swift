@@ -40,6 +40,9 @@ package enum ProcessImage {
         return String(cString: strerror(errno))
     }
 
+    /// Whether an upgrade has replaced the program's file.
+    package static var isReplaced: Bool { replaced != nil }
+
     /// The path of the program's file when another one is there now (proc(5)).
     private static var replaced: String? {
         guard let path = try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe"),

@@ -1,0 +1,101 @@
+import Connections
+import DequeModule
+import Synchronization
+
+/// The children of one role, and the jobs that wait for them. Decides only; ``PythonPool`` acts.
+struct PythonCrew {
+    struct Child {
+        let id: Int
+        let fork: Fork
+        let loader: PythonLoader
+        /// Celery's process index (`%i` in log file names), which a replacement reuses.
+        let index: Int
+        var isReady = false
+        /// Whether it gets no more jobs, and exits when it has none.
+        var isRetiring = false
+        var isClosed = false
+        var jobs: [UInt32: PythonJob] = [:]
+        var jobsDone = 0
+
+        var takesJobs: Bool { isReady && !isRetiring }
+    }
+
+    /// How many children there should be.
+    var size: Int
+    /// Whether a child runs one job at a time.
+    let isExclusive: Bool
+    /// How many jobs may run in all.
+    let mostJobs: Int
+    var children: [Child] = []
+    var waiting: Deque<PythonJob> = []
+    private(set) var running = 0
+
+    init(size: Int, isExclusive: Bool, mostJobs: Int = .max) {
+        self.size = size
+        self.isExclusive = isExclusive
+        self.mostJobs = mostJobs
+    }
+
+    var activeCount: Int { children.count { !$0.isRetiring } }
+    var isServing: Bool { size == 0 || children.contains(where: \.takesJobs) }
+
+    /// The lowest index that no active child has.
+    var freeIndex: Int {
+        let used = Set(children.lazy.filter { !$0.isRetiring }.map(\.index))
+        return (0...).first { !used.contains($0) } ?? 0
+    }
+
+    func position(of id: Int) -> Int? { children.firstIndex { $0.id == id } }
+
+    func position(of job: PythonJob) -> Int? { children.firstIndex { $0.jobs[job.number] === job } }
+
+    /// Gives the first waiting job to the child with the fewest jobs, if one can take it.
+    mutating func assignNext() -> (PythonJob, Fork)? {
+        guard !waiting.isEmpty, running < mostJobs, let position = leastBusy else { return nil }
+        let job = waiting.removeFirst()
+        children[position].jobs[job.number] = job
+        running += 1
+        return (job, children[position].fork)
+    }
+
+    mutating func removeJob(_ number: UInt32, at position: Int) -> PythonJob? {
+        guard let job = children[position].jobs.removeValue(forKey: number) else { return nil }
+        children[position].jobsDone += 1
+        running -= 1
+        return job
+    }
+
+    mutating func removeChild(at position: Int) -> Child {
+        running -= children[position].jobs.count
+        return children.remove(at: position)
+    }
+
+    /// Retires the children beyond `size`, idle ones first.
+    mutating func retireSurplus() {
+        let active = children.indices.filter { !children[$0].isRetiring }
+        for position in active.sorted(by: { children[$0].jobs.count > children[$1].jobs.count }).dropFirst(size) {
+            children[position].isRetiring = true
+        }
+    }
+
+    /// The retiring children that have only abandoned jobs left, or none. Each is returned once.
+    mutating func takeFinished() -> [Fork] {
+        var forks: [Fork] = []
+        for position in children.indices where children[position].isRetiring && !children[position].isClosed {
+            guard children[position].jobs.values.allSatisfy({ $0.state.withLock(\.isAbandoned) }) else { continue }
+            children[position].isClosed = true
+            forks.append(children[position].fork)
+        }
+        return forks
+    }
+
+    private var leastBusy: Int? {
+        var best: Int?
+        for position in children.indices where children[position].takesJobs {
+            let count = children[position].jobs.count
+            if count == 0 { return position }
+            if !isExclusive, count < best.map({ children[$0].jobs.count }) ?? .max { best = position }
+        }
+        return best
+    }
+}

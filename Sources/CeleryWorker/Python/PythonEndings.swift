@@ -1,0 +1,112 @@
+import CeleryProtocol
+import Connections
+import Logging
+import OrderedCollections
+import Synchronization
+
+/// Ends the Python tasks that no child has ended: those that were killed, revoked or refused.
+///
+/// The helper stores their state through the app's backend and runs their handlers, signals and errbacks.
+struct PythonEndings: WorkerPart {
+    let site: WorkerSite
+    let helper: PythonHelper
+    let outbox: Outbox
+    let pool: WorkerPool
+    let repeater: Repeater
+
+    /// About five minutes. The backend may reject one message for good, and that must not hold a slot for ever.
+    private static let mostAttempts = 35
+
+    /// The outcome after Python has handled it; nil if the message went back to the broker meanwhile.
+    func conclude(_ outcome: Outcome, of run: TaskRun) async -> Outcome? {
+        if run.state.withLock({ exchange(&$0.hasLentSlot, with: false) }) { pool.takeBackSlot(of: run.delivery.lane) }
+        let isLate = run.known.rules.delivery == .atLeastOnce
+        switch outcome {
+        case .python(let cause) where cause.kind == .unstored:
+            guard !isLate else { return .python(PythonEnd(.rejected, answer: .requeue, text: cause.text)) }
+            return await end(run, "failed", ["exception": ExceptionRecord.runtimeError(cause.text).value], as: .failed)
+        case .failed(let exception, _) where exception.type == "TimeLimitExceeded":
+            return await end(run, "hard_limit", ["limit": exception.message.first ?? .null], as: .failed)
+        case .failed(let exception, _):
+            let requeues = run.known.rules.rejectOnWorkerLost ?? false
+            return await end(run, "lost", ["exception": exception.value, "requeues": .bool(requeues)], as: .failed)
+        case .interrupted where !isLate:
+            let exception = ExceptionRecord.workerLost("Worker exited before the task had ended")
+            return await end(run, "failed", ["exception": exception.value], as: .failed)
+        case .revoked(let reason):
+            // It may have been waiting for a child, before its early acknowledgement.
+            if !isLate { outbox.answer(run.delivery, .acknowledge) }
+            var arguments: CeleryMap = ["reason": .string(reason)]
+            if case .terminated(let signal) = run.state.withLock(\.stop) { arguments["signal"] = .int(Int(signal)) }
+            return await end(run, "revoked", arguments, as: .revoked)
+        default: return outcome
+        }
+    }
+
+    private func end(_ run: TaskRun, _ name: String, _ arguments: CeleryMap, as kind: PythonEnd.Kind) async -> Outcome?
+    {
+        let isLate = run.known.rules.delivery == .atLeastOnce
+        let arguments = arguments.merging(["late": .bool(isLate)]) { $1 }
+        let fallback = PythonEnd(kind, text: name)
+        return await request(name, arguments, run.delivery, isOnlyCopy: !isLate, fallback: fallback).map(Outcome.python)
+    }
+
+    /// Whether the app's backend, not Chard's, holds the state of a message that is not run.
+    func stores(_ refusal: Admission.Refusal, _ delivery: Delivery) -> Bool {
+        guard refusal.sender != nil else { return false }
+        return refusal.message.flatMap { delivery.lane.tasks[$0.task] }?.rules.isPython ?? !helper.sharesBackend
+    }
+
+    /// Sends the signal of a refusal, and stores its state if that is Python's job. Returns false if the message went
+    /// back to the broker meanwhile.
+    func refuse(_ refusal: Admission.Refusal, _ delivery: Delivery) async -> Bool {
+        let stores = stores(refusal, delivery)
+        var arguments: CeleryMap = ["exception": refusal.sender?.exception.value ?? .null]
+        let name: String
+        switch refusal.reason {
+        case nil:
+            guard stores else { return true }
+            name = "revoked"
+            arguments = ["reason": refusal.revoked == .expired ? "expired" : "revoked"]
+        case .maxDeliveries, .rejected:
+            guard stores else { return true }
+            name = "failed"
+        case .unknownTask, .undecodable, .contentDisallowed, .invalid:
+            name = refusal.reason == .unknownTask ? "unknown" : "invalid"
+            guard stores || helper.signals.contains(name == "unknown" ? "task_unknown" : "task_rejected") else {
+                return true
+            }
+            arguments["task_id"] = refusal.sender.map { .string($0.id) } ?? .null
+            arguments["stores"] = .bool(stores)
+        }
+        return await request(name, arguments, delivery, isOnlyCopy: false, fallback: PythonEnd(.failed)) != nil
+    }
+
+    /// Repeats a request while the app's backend is unavailable.
+    private func request(
+        _ name: String,
+        _ arguments: CeleryMap,
+        _ delivery: Delivery,
+        isOnlyCopy: Bool,
+        fallback: PythonEnd
+    ) async -> PythonEnd? {
+        let progress = Mutex((attempts: 0, end: fallback))
+        let what = "storing a task's state in the app's backend"
+        let isDone = await pool.runners.uncancelled {
+            await repeater.untilDone(delivery, isOnlyCopy, what) {
+                do throws(PythonHelper.Failure) {
+                    let end = try await helper.request(name, arguments, about: PythonMessage(delivery))
+                    progress.withLock { $0.end = end }
+                } catch {
+                    let attempts = progress.withLock { progress in
+                        progress.attempts += 1
+                        return progress.attempts
+                    }
+                    if error.isTransient, attempts < Self.mostAttempts { throw error }
+                    logger.error("\(what): \(error); its caller may not be notified")
+                }
+            }
+        }
+        return isDone ? progress.withLock(\.end) : nil
+    }
+}

@@ -1,0 +1,87 @@
+import Connections
+import Synchronization
+
+/// What a Python child is for. The raw value is `Role` in `python/chard_worker/channel.py`.
+enum PythonRole: UInt32, CaseIterable {
+    /// Runs ordinary tasks.
+    case tasks
+    /// Runs `async def` tasks on an event loop.
+    case asyncTasks
+    /// Does what Celery's main process does: signals, control commands, and the handlers of tasks that were killed.
+    case helper
+}
+
+/// A task or a request for the helper, from the time it waits for a child until the child has reported its end.
+final class PythonJob: Sendable {
+    enum Ending: Sendable {
+        case reported(PythonEnd)
+        /// The child exited under the job.
+        case lost(String)
+        /// No child has had it.
+        case withdrawn
+    }
+
+    /// Receives the progress of a job. Calls must not block.
+    protocol Observer: Sendable {
+        /// A child is about to get the job.
+        func willBegin(_ job: PythonJob)
+        /// The running job has sent a `call` frame.
+        func job(_ job: PythonJob, didCall json: [UInt8])
+    }
+
+    struct State {
+        var continuation: CheckedContinuation<Ending, Never>?
+        /// Set when a child has the job.
+        var fork: Fork?
+        /// Whether its run was settled while the child still works on it.
+        var isAbandoned = false
+        var calls: PythonCalls?
+    }
+
+    let number: UInt32
+    let role: PythonRole
+    let frame: [UInt8]
+    /// Nil for the helper's requests.
+    let run: TaskRun?
+    let observer: (any Observer)?
+    let pool: PythonPool
+    let state = Mutex(State())
+
+    init(
+        _ role: PythonRole,
+        in pool: PythonPool,
+        run: TaskRun? = nil,
+        observer: (any Observer)? = nil,
+        frame: (_ number: UInt32) -> [UInt8]
+    ) {
+        self.role = role
+        self.pool = pool
+        self.run = run
+        self.observer = observer
+        number = pool.takeJobNumber()
+        self.frame = frame(number)
+    }
+
+    var fork: Fork? { state.withLock(\.fork) }
+
+    /// Resumes the waiter, once.
+    func finish(_ ending: Ending) {
+        state.withLock { state in
+            defer { state.continuation = nil }
+            return state.continuation
+        }?.resume(returning: ending)
+    }
+
+    /// Passes on why the run was stopped. The task may still handle a soft limit and return a result.
+    func interrupt() {
+        pool.interrupt(self, run?.state.withLock(\.stop) == .softTimeLimit ? .softLimit : .stop)
+    }
+}
+
+extension PythonJob: RunProcess {
+    var processID: Int32? { fork?.pid }
+
+    func kill(_ run: TaskRun) { pool.abandon(self, signal: SignalName.kill) }
+
+    func terminate(_ run: TaskRun, signal: Int32) { pool.abandon(self, signal: signal) }
+}

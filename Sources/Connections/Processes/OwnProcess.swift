@@ -1,0 +1,30 @@
+import CProcess
+import Glibc
+
+/// Changes to this process that daemons make at startup.
+package enum OwnProcess {
+    /// Switches to another user for good.
+    package static func become(user: UInt32, group: UInt32, groups: [UInt32]) throws(ProcessError) {
+        guard user != getuid() || group != getgid() else { return }
+        guard chard_become_user(user, group, groups, groups.count) == 0 else {
+            throw ProcessError("switching to user \(user) and group \(group)", code: errno)
+        }
+    }
+
+    /// Appends standard error to a file from now on.
+    package static func redirectErrors(to path: String) throws(ProcessError) {
+        let file = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o666)
+        defer { Descriptors.close(file) }
+        guard file >= 0, dup2(file, STDERR_FILENO) >= 0 else {
+            throw ProcessError("opening the log file \(path)", code: errno)
+        }
+    }
+
+    /// Replaces this program with another. Returns only if that fails.
+    package static func replace(with arguments: [String]) -> ProcessError {
+        let pointers = arguments.map { strdup($0) } + [nil]
+        defer { for pointer in pointers { free(pointer) } }
+        chard_exec(pointers)
+        return ProcessError("starting \(arguments.first ?? "")", code: errno)
+    }
+}

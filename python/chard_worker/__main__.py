@@ -1,0 +1,44 @@
+"""The entry point that the `chard` executable starts: `python __main__.py MODE -A APP ...`."""
+
+import importlib.util
+import os
+import signal
+import sys
+
+
+def _import_package() -> None:
+    """Imports this copy of the package without adding its parent folder, which may be another Python's, to the path."""
+    folder = os.path.dirname(os.path.abspath(__file__))
+    spec = importlib.util.spec_from_file_location("chard_worker", os.path.join(folder, "__init__.py"))
+    assert spec is not None and spec.loader is not None
+    sys.modules["chard_worker"] = package = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(package)
+
+
+def main() -> None:
+    mode, *arguments = sys.argv[1:]
+    # Python put this folder first. The `celery` command has neither it nor the working directory on the path.
+    if not getattr(sys.flags, "safe_path", False):
+        del sys.path[0]
+    # A service manager signals every process of the service, and the worker decides what ends when.
+    for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
+        signal.signal(number, lambda *_: None)
+    try:
+        import celery
+    except ImportError as error:
+        sys.exit(
+            f"error: {sys.executable} cannot import Celery ({error}); "
+            "activate the app's virtualenv, or name its Python with --python"
+        )
+    # gevent must patch the standard library before anything else imports it.
+    if "eventlet" not in " ".join(arguments):
+        celery.maybe_patch_concurrency(["chard", *arguments])
+    if not __package__:
+        _import_package()
+    from chard_worker.commands import run
+
+    run(mode, arguments)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,116 @@
+"""Frames to and from the worker. `Sources/CeleryWorker/Python/PythonFrame.swift` is the other side."""
+
+import enum
+import json
+import socket
+import struct
+import threading
+from typing import Any, NamedTuple
+
+from kombu.utils import json as kombu_json
+
+
+class Role(enum.IntEnum):
+    TASKS = 0
+    ASYNC_TASKS = 1
+    HELPER = 2
+
+
+# Plain numbers rather than enums: these are used for every task.
+RUN, INTERRUPT, REPLY, REQUEST = 1, 2, 3, 4
+SOFT_LIMIT, STOP = 1, 2
+MAY_HAND_OVER, LATE, EVENTS, IGNORE_RESULT = 1, 2, 4, 8
+SUCCEEDED, FAILED, RETRIED, REJECTED, IGNORED, REVOKED, UNDECODABLE, EXITED, UNSTORED = range(1, 10)
+ACKNOWLEDGE, REQUEUE, REJECT = 0, 1, 2
+
+_READY, _END, _CALL = 1, 2, 3
+_ORDER = struct.Struct(">IBIBI")
+_REPORT = struct.Struct(">IBI")
+_END_HEAD = struct.Struct(">IBIBBII")
+_LENGTH = struct.Struct(">I")
+_scan = json.JSONDecoder().raw_decode
+
+
+class Order(NamedTuple):
+    kind: int
+    job: int
+    flags: int
+    text: bytes
+    body: bytes
+
+    def value(self) -> Any:
+        if b'"__type__"' in self.text:
+            try:
+                return kombu_json.loads(self.text)
+            except (ValueError, TypeError, KeyError):
+                pass  # A header that only looks like one of kombu's envelopes.
+        return _scan(self.text.decode())[0]
+
+
+class End(NamedTuple):
+    """How a job ended."""
+
+    kind: int
+    answer: int = ACKNOWLEDGE
+    text: str = ""
+    traceback: str = ""
+    #: JSON: a result for the worker to store, or the helper's reply.
+    result: bytes = b""
+    #: Seconds until a retry.
+    delay: int = 0
+
+
+class Channel:
+    """A child's socket. Any thread may send; one thread at a time may receive."""
+
+    def __init__(self, descriptor: int) -> None:
+        self.socket = socket.socket(fileno=descriptor)
+        self.socket.set_inheritable(False)
+        # The app may have set a default timeout for all sockets.
+        self.socket.settimeout(None)
+        self.sending = threading.Lock()
+        #: Received bytes that are not part of a returned order.
+        self.buffer = b""
+
+    def receive(self, wait: bool = True) -> Order | None:
+        """The next order. None when the worker has closed the socket, or if `wait` is false and there is none."""
+        data = self.buffer
+        while len(data) < _ORDER.size:
+            try:
+                more = self.socket.recv(16384, 0 if wait or data else socket.MSG_DONTWAIT)
+            except (BlockingIOError, ConnectionError):
+                return None
+            if not more:
+                return None
+            data += more
+        length, kind, job, flags, text_length = _ORDER.unpack_from(data)
+        end = length + 4
+        if len(data) < end:
+            parts, missing = [data], end - len(data)
+            while missing > 0:
+                parts.append(self.socket.recv(min(missing, 1 << 20)))
+                if not parts[-1]:
+                    return None
+                missing -= len(parts[-1])
+            data = b"".join(parts)
+        self.buffer = data[end:]
+        body = _ORDER.size + text_length
+        return Order(kind, job, flags, data[_ORDER.size : body], data[body:end])
+
+    def send_ready(self) -> None:
+        self._send(_REPORT.pack(5, _READY, 0))
+
+    def send_end(self, job: int, end: End) -> None:
+        kind, answer, text, traceback, result, delay = end
+        first, second = text.encode(errors="replace"), traceback.encode(errors="replace")
+        length = _END_HEAD.size + len(first) + len(second) + len(result) + 4
+        head = _END_HEAD.pack(length, _END, job, kind, answer, delay, len(first))
+        self._send(b"".join((head, first, _LENGTH.pack(len(second)), second, _LENGTH.pack(len(result)), result)))
+
+    def send_call(self, job: int, fields: dict[str, Any]) -> None:
+        text = json.dumps(fields).encode()
+        self._send(_REPORT.pack(len(text) + 9, _CALL, job) + _LENGTH.pack(len(text)) + text)
+
+    def _send(self, frame: bytes) -> None:
+        with self.sending:
+            self.socket.sendall(frame)

@@ -1,0 +1,92 @@
+"""Loads the app through Celery's own command line, and takes over where Celery would start its worker or beat.
+
+So `-A`, `--workdir`, the app's own options and settings after `--` all mean what they mean to Celery.
+"""
+
+import os
+import sys
+from collections.abc import Callable
+from typing import Any, NoReturn
+
+import click
+from celery.apps.beat import Beat
+from celery.apps.worker import Worker
+from celery.bin import beat as beat_command
+from celery.bin import worker as worker_command
+from celery.bin.celery import celery as celery_command
+from celery.platforms import maybe_drop_privileges, parse_gid, parse_uid
+
+from . import manifest
+from .command_line import CommandLine
+from .loader import Loader
+from .settings import Unsupported
+
+#: Chard's own options of `worker` and `beat`, and whether each takes a value.
+_CHARD_OPTIONS = {"--config": True, "--management": True, "--log-format": True, "--no-lock": False}
+
+
+def run(mode: str, arguments: list[str]) -> NoReturn:
+    loader = Loader()
+    line = CommandLine.parse(arguments)
+    if line.command == "beat" and line.rest[:1] == ["run"]:
+        del line.rest[0]
+    is_daemon = line.command == "worker" or line.command == "beat" and all(word[:1] == "-" for word in line.rest[:1])
+    if not is_daemon:
+        # Standard output belongs to the command, not to what the app prints.
+        os.dup2(2, 1)
+    try:
+        if is_daemon:
+            _load_daemon(line, loader, serves=mode == "run")
+        else:
+            _load(line, lambda app: loader.report(manifest.of_app(app, line, for_file=mode == "export")))
+    except Unsupported as error:
+        loader.report({"error": str(error)})
+    loader.exit()
+
+
+def _load(line: CommandLine, use: Callable[[Any], None]) -> None:
+    def describe() -> None:
+        app = click.get_current_context().obj.app
+        app.loader.import_default_modules()
+        app.finalize(auto=True)
+        use(app)
+
+    celery_command.add_command(click.Command("chard-describe", callback=describe))
+    _run_celery([*line.globals, "chard-describe"])
+
+
+def _load_daemon(line: CommandLine, loader: Loader, serves: bool) -> None:
+    own = line.take(_CHARD_OPTIONS)
+    async_concurrency = line.take_value("--async-concurrency")
+    if line.take({"-D": False, "--detach": False}):
+        raise Unsupported("--detach is not supported; run Chard in the foreground under systemd or in a container")
+    if "eventlet" in (line.rest + [word.rpartition("=")[2] for word in line.rest]):
+        raise Unsupported("the eventlet pool is not supported; use -P gevent or -P threads")
+
+    def start_worker(worker: Any) -> None:
+        description, setup = manifest.of_worker(worker, own, async_concurrency)
+        if serves:
+            loader.serve(description, setup)
+        else:
+            loader.report({**description, "pool": None})
+
+    Worker.start = start_worker
+    Beat.run = lambda beat: loader.report(manifest.of_beat(beat, line, own))
+    worker_command.maybe_drop_privileges = beat_command.maybe_drop_privileges = _drop_privileges
+    _run_celery([*line.globals, line.command, *line.rest])
+
+
+def _drop_privileges(uid: str | None = None, gid: str | None = None) -> None:
+    """After a reload the process has that user already, and may no longer set its groups."""
+    if (uid and parse_uid(uid) != os.getuid()) or (gid and parse_gid(gid) != os.getgid()):
+        maybe_drop_privileges(uid=uid, gid=gid)
+
+
+def _run_celery(arguments: list[str]) -> None:
+    # Apps look at the command line, for example to find out whether they run in a worker.
+    sys.argv[:] = ["celery", *arguments]
+    try:
+        celery_command.main(arguments, prog_name="chard", auto_envvar_prefix="CELERY")
+    except SystemExit as end:
+        if end.code:
+            raise

@@ -1,0 +1,60 @@
+"""The helper's part in concurrency limits, unique tasks and debounce: reading keys and sharing results."""
+
+import hashlib
+import json
+import pickle
+from datetime import date, time
+from decimal import Decimal
+from typing import Any
+from uuid import UUID
+
+from celery import states
+
+from .channel import SUCCEEDED, End
+from .endings import stores_states
+from .message import Message
+
+
+class Duplicates:
+    def __init__(self, app: Any, accept: set[str]) -> None:
+        self._app = app
+        self._accept = accept
+
+    def arguments(self, message: Message) -> End:
+        """The arguments of a body that the worker cannot read, as JSON that is equal only if they are."""
+        try:
+            message.unpack(self._accept)
+            args, kwargs, embed = message.payload
+            reply = {"args": _plain(args), "kwargs": _plain(kwargs), "alone": not any(embed.values())}
+        except Exception:
+            # It is a duplicate of nothing, and the child reports what is wrong with it.
+            reply = {"alone": False}
+        return End(SUCCEEDED, result=json.dumps(reply).encode())
+
+    def has_ended(self, task: str, task_id: str) -> End:
+        return End(SUCCEEDED, result=b"true" if self._final_state(task, task_id) else b"false")
+
+    def copy_result(self, task: str, source: str, target: str) -> None:
+        if meta := self._final_state(task, source):
+            backend = self._app.tasks[task].backend
+            backend.store_result(target, meta["result"], meta["status"], traceback=meta.get("traceback"))
+
+    def _final_state(self, task: str, task_id: str) -> Any:
+        backend = self._app.tasks[task].backend
+        meta = backend.get_task_meta(task_id, cache=False) if stores_states(backend) else None
+        return meta if meta and meta["status"] in states.READY_STATES else None
+
+
+def _plain(value: Any) -> Any:
+    if value is None or isinstance(value, (bool, int, float, str)):
+        return value
+    if isinstance(value, (list, tuple)):
+        return [_plain(item) for item in value]
+    if isinstance(value, dict) and all(isinstance(key, str) and key != "__type__" for key in value):
+        return {key: _plain(item) for key, item in value.items()}
+    if isinstance(value, (set, frozenset)):
+        return sorted(json.dumps(_plain(item)) for item in value)
+    if isinstance(value, (UUID, Decimal, date, time)):
+        return str(value)
+    # Not `repr`, which may be the same for different objects.
+    return f"{type(value).__qualname__}:{hashlib.sha256(pickle.dumps(value)).hexdigest()[:32]}"

@@ -1,0 +1,161 @@
+"""The helper's part for tasks that no child has ended: their state, errbacks, handlers and signals."""
+
+import contextlib
+import importlib
+from collections.abc import Iterator
+from typing import Any
+
+from billiard.einfo import ExceptionInfo
+from celery import signals, states
+from celery.app.trace import Context, task_has_custom
+from celery.exceptions import TimeLimitExceeded
+from celery.worker.request import Request
+from kombu.utils.encoding import safe_repr
+
+from . import channel
+from .celery_request import RecordedRequest
+from .channel import End
+from .message import Message
+
+#: Whether this version of Celery runs a task's failure handlers after a hard time limit.
+_TIMEOUT_RUNS_HANDLERS = "on_failure" in Request.on_timeout.__code__.co_names
+
+
+class Endings:
+    def __init__(self, worker: Any, accept: set[str]) -> None:
+        self._worker = worker
+        self._app = worker.app
+        self._accept = accept
+
+    def received(self, message: Message) -> None:
+        signals.task_received.send(sender=self._worker.consumer, request=self._request(message).request)
+
+    def soft_limit(self, message: Message, limit: float) -> None:
+        self._request(message).request.on_timeout(True, limit)
+
+    def hard_limit(self, message: Message, limit: float, late: bool) -> End:
+        recorded = self._request(message, late)
+        request, error = recorded.request, TimeLimitExceeded(limit)
+        with _running(request, acks_late=late):
+            request.on_timeout(False, limit)
+            if not _TIMEOUT_RUNS_HANDLERS:
+                _run_handlers(request, error, sends_signal=True)
+        return End(channel.FAILED, recorded.answer, safe_repr(error))
+
+    def lost(self, message: Message, exception: dict[str, Any], late: bool, requeues: bool) -> End:
+        recorded = self._request(message, late)
+        request, error = recorded.request, _exception(exception)
+        with _running(request, acks_late=late, reject_on_worker_lost=requeues):
+            request.on_failure(_info(error))
+            if "task-succeeded" in recorded.events:
+                return End(channel.SUCCEEDED, text=recorded.events["task-succeeded"]["result"])
+            if "task-retried" in recorded.events:
+                return End(channel.RETRIED, text=safe_repr(error), delay=int(request.task.default_retry_delay))
+            if recorded.answer == channel.REQUEUE:
+                return End(channel.REJECTED, channel.REQUEUE, safe_repr(error))
+            _run_handlers(request, error, sends_signal=False)
+        return End(channel.FAILED, recorded.answer, safe_repr(error))
+
+    def failed(self, message: Message, exception: dict[str, Any], late: bool = False) -> End:
+        request, error = self._request(message).request, _exception(exception)
+        with _running(request):
+            backend = request.task.backend
+            backend.mark_as_failure(request.id, error, request=request._context, store_result=request.store_errors)
+            _run_handlers(request, error, sends_signal=True)
+        return End(channel.FAILED, text=safe_repr(error))
+
+    def revoked(self, message: Message, reason: str, signal: int | None = None, late: bool = False) -> End:
+        self._request(message).request._announce_revoked(reason, signal is not None, signal, reason == "expired")
+        return End(channel.REVOKED, text=reason)
+
+    def mark_revoked(self, ids: list[str]) -> None:
+        backend = self._app.backend
+        if not stores_states(backend):
+            return
+        for task_id in ids:
+            if backend.get_state(task_id) in (states.PENDING, states.RECEIVED, states.RETRY):
+                backend.mark_as_revoked(task_id, reason="revoked")
+
+    def unknown(self, message: Message, exception: dict[str, Any], task_id: str, stores: bool) -> None:
+        error = self._refuse(message, exception, task_id, stores)
+        name = message.headers.get("task")
+        signals.task_unknown.send(sender=self._worker.consumer, message=message, exc=error, name=name, id=task_id)
+
+    def invalid(self, message: Message, exception: dict[str, Any] | None, task_id: str | None, stores: bool) -> None:
+        error = self._refuse(message, exception, task_id, stores) if exception else None
+        signals.task_rejected.send(sender=self._worker.consumer, message=message, exc=error)
+
+    def errback(self, task: str, args: list[Any], kwargs: dict[str, Any]) -> End:
+        """Calls an errback of a task that is not Python's. The first arguments are request, exception and traceback."""
+        if len(args) >= 3 and isinstance(args[0], dict) and isinstance(args[1], dict) and "exc_type" in args[1]:
+            args[:2] = Context(args[0]), self._app.backend.exception_to_python(args[1])
+        self._app.tasks[task](*args, **kwargs)
+        return End(channel.SUCCEEDED, result=b"null")
+
+    def _refuse(self, message: Message, exception: dict[str, Any], task_id: str | None, stores: bool) -> BaseException:
+        error = _exception(exception)
+        self._unpack(message)
+        if stores:
+            request = Context(message.request(self._worker.hostname), id=task_id)
+            self._app.backend.mark_as_failure(task_id, error, request=request)
+        return error
+
+    def _unpack(self, message: Message) -> None:
+        # A message whose body is broken still has a caller to notify.
+        with contextlib.suppress(Exception):
+            message.unpack(self._accept)
+
+    def _request(self, message: Message, late: bool = False) -> RecordedRequest:
+        self._unpack(message)
+        return RecordedRequest(self._app.tasks[message.headers["task"]], message, self._worker.hostname, late)
+
+
+def stores_states(backend: Any) -> bool:
+    """Whether a state can be read and written by its task id alone."""
+    return type(backend).__name__ not in ("DisabledBackend", "RPCBackend")
+
+
+@contextlib.contextmanager
+def _running(request: Any, **options: bool) -> Iterator[None]:
+    """Gives handlers their `self.request`, and the task the options that queues.yaml has overridden."""
+    task = request.task
+    before = {name: getattr(task, name) for name, value in options.items() if bool(getattr(task, name)) != value}
+    vars(task).update({name: options[name] for name in before})
+    task.request_stack.push(request._context)
+    try:
+        yield
+    finally:
+        task.request_stack.pop()
+        vars(task).update(before)
+
+
+def _run_handlers(request: Any, error: BaseException, sends_signal: bool) -> None:
+    task, info = request.task, _info(error)
+    task.on_failure(error, request.id, request.args, request.kwargs, info)
+    if sends_signal:
+        signals.task_failure.send(
+            sender=task,
+            task_id=request.id,
+            exception=error,
+            args=request.args,
+            kwargs=request.kwargs,
+            traceback=error.__traceback__,
+            einfo=info,
+        )
+    if task_has_custom(task, "after_return"):
+        task.after_return(states.FAILURE, error, request.id, request.args, request.kwargs, None)
+
+
+def _exception(record: dict[str, Any]) -> BaseException:
+    """One of the exceptions that the worker itself names."""
+    error: BaseException = getattr(importlib.import_module(record["exc_module"]), record["exc_type"])(
+        *record["exc_message"]
+    )
+    return error
+
+
+def _info(error: BaseException) -> Any:
+    try:
+        raise error
+    except BaseException:
+        return ExceptionInfo()

@@ -1,0 +1,49 @@
+"""One run of a task in this process."""
+
+from __future__ import annotations
+
+from contextvars import ContextVar
+from typing import TYPE_CHECKING, Any, Protocol
+
+if TYPE_CHECKING:
+    from .channel import Order
+
+
+class Stopped(SystemExit):
+    """Raised in a task that was terminated, or whose worker is shutting down. `finally` blocks run."""
+
+
+class Pool(Protocol):
+    """What a job needs from the pool that runs it."""
+
+    def enter(self, job: Job) -> None:
+        """The task's code is about to run, and may be interrupted from now on."""
+
+    def leave(self, job: Job) -> None:
+        """The task's code has returned."""
+
+    def send(self, job: Job, fields: dict[str, Any]) -> None:
+        """Sends a call without waiting for a reply."""
+
+    def call(self, job: Job, fields: dict[str, Any]) -> dict[str, Any]:
+        """Sends a call and returns the reply with the same `id`."""
+
+
+class Job:
+    #: The Celery task, and the request that its tracer gets.
+    task: Any = None
+    request: dict[str, Any]
+    #: Whether the worker may store a plain success, and that result as JSON.
+    may_hand_over = False
+    result = b""
+    #: SOFT_LIMIT or STOP, once the worker has ordered it.
+    interruption = 0
+    #: What the pool needs to interrupt the job: a thread's id, a greenlet or an asyncio task.
+    handle: Any = None
+
+    def __init__(self, order: Order, pool: Pool) -> None:
+        self.order = order
+        self.pool = pool
+
+
+current_job: ContextVar[Job | None] = ContextVar("chard_job", default=None)

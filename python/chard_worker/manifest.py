@@ -1,0 +1,166 @@
+"""Describes the app to the worker. `Sources/CeleryWorker/Python/PythonManifest.swift` reads it."""
+
+import importlib.util
+import inspect
+import logging
+import math
+import os
+import sys
+from typing import Any
+
+import celery
+import click
+from celery import signals
+from celery.utils.nodenames import node_format
+
+from . import async_tasks, compatibility
+from .celery_request import has_own_request
+from .children import Setup
+from .command_line import CommandLine
+from .control import own_commands
+from .settings import Translation, Unsupported, translate
+from .worker_options import WorkerOptions
+
+#: Changes with the manifest or the frames.
+PROTOCOL = 1
+_SIGNALS = ("heartbeat_sent", "task_received", "task_rejected", "task_unknown", "worker_shutting_down")
+_DEFAULT_ASYNC_CONCURRENCY = 100
+_FIRST_DIRECTORY = os.getcwd()
+
+
+def of_app(app: Any, line: CommandLine, for_file: bool) -> dict[str, Any]:
+    return _common(translate(app, for_file=for_file), [line.command, *line.rest] if line.command else [])
+
+
+def of_worker(worker: Any, own_options: list[str], async_concurrency: str | None) -> tuple[dict[str, Any], Setup]:
+    app, pool = worker.app, compatibility.pool_name(worker)
+    compatibility.check(worker)
+    signals.celeryd_after_setup.send(sender=worker.hostname, instance=worker, conf=app.conf)
+    # First: translating the routes adds their queues to the app's.
+    options = WorkerOptions(worker, pool)
+    translation = translate(app)
+    translation.settings.setdefault("worker", {}).update(options.settings)
+    notes = translation.notes
+    notes += [*options.notes(), *compatibility.notes(worker)]
+    beat_reasons = _reasons_for_celery_beat(translation, worker.scheduler, own_options) if worker.beat else []
+    if beat_reasons:
+        notes.append(f"-B runs Celery's own beat: {'; '.join(beat_reasons)}")
+    arguments = ["worker", *options.arguments(), *own_options, *(["-B"] if worker.beat and not beat_reasons else [])]
+    asynchronous = _async_tasks(app, pool, notes)
+    count = sum(not name.startswith("celery.") for name in app.tasks)
+    manifest = _common(translation, arguments) | _daemon_options(worker.hostname)
+    manifest |= {
+        "summary": f"app {app.main or '__main__'}: {count} tasks, Celery {celery.__version__}, {sys.executable}, "
+        f"concurrency {options.concurrency} ({pool})",
+        "pool": pool,
+        "tasks": {
+            name: _task(app.tasks[name], translation.tasks.get(name, {}), name in asynchronous)
+            for name in sorted(app.tasks)
+        },
+        "signals": [name for name in _SIGNALS if getattr(signals, name).receivers],
+        "commands": own_commands(),
+        "async_concurrency": _async_concurrency(async_concurrency or app.conf.get("chard_async_concurrency")),
+        "disable_prefetch": bool(app.conf.get("worker_disable_prefetch")),
+    }
+    return manifest, Setup(worker, pool, asynchronous, runs_beat=bool(beat_reasons))
+
+
+def of_beat(beat: Any, line: CommandLine, own_options: list[str]) -> dict[str, Any]:
+    beat.app.loader.init_worker()
+    beat.app.finalize(auto=True)
+    translation = translate(beat.app)
+    if reasons := _reasons_for_celery_beat(translation, beat.scheduler_cls, own_options):
+        return {
+            "protocol": PROTOCOL,
+            "replacement": [sys.executable, "-m", "celery", *line.globals, "beat", *line.rest],
+            "notes": [f"running Celery's own beat, without the entries of queues.yaml: {'; '.join(reasons)}"],
+        }
+    arguments = ["beat", *own_options]
+    if beat.max_interval:
+        arguments.append(f"--max-interval={beat.max_interval}")
+    if beat.loglevel != logging.WARNING:
+        arguments.append(f"--loglevel={logging.getLevelName(beat.loglevel)}")
+    if beat.schedule != "celerybeat-schedule":
+        translation.notes.append("the schedule file is not used: Chard's beat keeps the last runs in Redis")
+    if getattr(beat, "remote_control", None):
+        translation.notes.append("Chard's beat does not answer remote control; use its health port")
+    return _common(translation, arguments) | _daemon_options("celery")
+
+
+def _common(translation: Translation, arguments: list[str]) -> dict[str, Any]:
+    return {
+        "protocol": PROTOCOL,
+        "arguments": arguments,
+        "settings": translation.settings,
+        "notes": translation.notes,
+        "content_types": sorted(translation.content_types),
+        "shares_backend": translation.shares_backend,
+        "workdir": None if os.getcwd() == _FIRST_DIRECTORY else os.getcwd(),
+    }
+
+
+def _daemon_options(hostname: str) -> dict[str, Any]:
+    given = click.get_current_context().params
+    paths = {
+        name: os.path.abspath(node_format(given[name], hostname)) for name in ("logfile", "pidfile") if given[name]
+    }
+    user = [os.getuid(), os.getgid(), *os.getgroups()] if given["uid"] or given["gid"] else None
+    return {**paths, "user": user}
+
+
+def _reasons_for_celery_beat(translation: Translation, scheduler: Any, own_options: list[str]) -> list[str]:
+    reasons = list(translation.beat_notes)
+    if not reasons and scheduler not in (None, "celery.beat:PersistentScheduler", "celery.beat.PersistentScheduler"):
+        reasons.append(f"the scheduler is {scheduler}")
+    has_redis = not translation.settings.get("result_backend", {}).get("url", "rpc").startswith("rpc")
+    is_configured = own_options or os.path.exists("queues.yaml") or os.environ.get("CHARD_CONFIG")
+    if not has_redis and not is_configured:
+        reasons.append("Chard's beat needs Redis for its lock and the last runs")
+    return reasons
+
+
+def _async_tasks(app: Any, pool: str, notes: list[str]) -> list[str]:
+    names = sorted(name for name, task in app.tasks.items() if async_tasks.is_async(task))
+    if names and pool == "gevent":
+        raise Unsupported(f"the task {names[0]} is `async def`, which does not work with gevent; use another pool")
+    if names and importlib.util.find_spec("greenlet") is None:
+        notes.append("each running async task takes a thread; install greenlet to run thousands at once")
+    for name, task in sorted(app.tasks.items()):
+        if (
+            name not in names
+            and async_tasks.has_async_body(task)
+            and "async" not in (getattr(task, "chard", None) or {})
+        ):
+            notes.append(
+                f"{name} is `async def` behind a synchronous wrapper, so it runs as an ordinary task; give it the "
+                'option chard={"async": True} to have it awaited, or False if the wrapper runs it'
+            )
+    return names
+
+
+def _async_concurrency(value: Any) -> int:
+    if value is None:
+        return _DEFAULT_ASYNC_CONCURRENCY
+    if not str(value).isdecimal() or not 1 <= int(value) <= 60_000:
+        raise Unsupported(f"--async-concurrency must be a whole number from 1 to 60000, not {value!r}")
+    return int(value)
+
+
+def _task(task: Any, options: dict[str, Any], is_async: bool) -> dict[str, Any]:
+    try:
+        parameters = list(inspect.signature(getattr(task, "_orig_run", task.run)).parameters.values())
+    except (TypeError, ValueError):
+        parameters = [inspect.Parameter("args", inspect.Parameter.VAR_POSITIONAL)]
+    return {
+        "options": options,
+        "parameters": [one.name for one in parameters if one.kind <= one.POSITIONAL_OR_KEYWORD],
+        "variadic": any(one.kind == one.VAR_POSITIONAL for one in parameters),
+        "defaults": {one.name: one.default for one in parameters if _is_scalar(one.default)},
+        "async": is_async,
+        "events": bool(task.send_events),
+        "own_request": has_own_request(task),
+    }
+
+
+def _is_scalar(value: Any) -> bool:
+    return value is None or type(value) in (bool, int, str) or type(value) is float and math.isfinite(value)

@@ -1,0 +1,69 @@
+"""A message that the worker has received, in the shape that Celery expects from kombu."""
+
+from typing import Any
+
+from celery.exceptions import InvalidTaskError
+from celery.worker.strategy import hybrid_to_proto2, proto1_to_proto2
+from kombu import compression, serialization
+
+
+class Message:
+    delivery_tag = None
+    #: `[args, kwargs, embed]`, after `unpack`.
+    payload: Any = ((), {}, {})
+
+    def __init__(self, fields: list[Any], body: bytes) -> None:
+        headers, properties, exchange, routing_key, redelivered = fields
+        properties["application_headers"] = headers
+        self.headers: dict[str, Any] = headers
+        self.properties: dict[str, Any] = properties
+        self.body = body
+        self.content_type: str | None = properties.get("content_type")
+        self.content_encoding: str | None = properties.get("content_encoding")
+        self.delivery_info = {
+            "exchange": exchange,
+            "routing_key": routing_key,
+            "priority": properties.get("priority"),
+            "redelivered": redelivered,
+        }
+
+    def decode(self, accept: set[str]) -> Any:
+        """The body, read by the app's serializers. kombu refuses content types that are not in `accept`."""
+        body: Any = self.body
+        if method := self.headers.get("compression"):
+            body = compression.decompress(body, method)
+        elif self.content_encoding == "utf-8":
+            # py-amqp does the same, so custom serializers expect text.
+            try:
+                body = body.decode()
+            except UnicodeDecodeError:
+                pass
+        return serialization.loads(body, self.content_type, self.content_encoding, accept)
+
+    def unpack(self, accept: set[str]) -> None:
+        """Sets `payload`, and converts the headers of protocol 1 to those of protocol 2."""
+        payload = self.decode(accept)
+        if isinstance(payload, dict):
+            convert = hybrid_to_proto2 if "task" in self.headers else proto1_to_proto2
+            payload, self.headers, _, _ = convert(self, payload)
+        args, kwargs, embed = payload
+        if not isinstance(args, (list, tuple)) or not isinstance(kwargs, dict) or not isinstance(embed or {}, dict):
+            raise InvalidTaskError("Task message body is not [args, kwargs, embed]")
+        self.payload = args, kwargs, embed or {}
+
+    def request(self, hostname: str) -> dict[str, Any]:
+        """What becomes `task.request`."""
+        args, kwargs, embed = self.payload
+        properties = self.properties
+        return {
+            **self.headers,
+            "properties": properties,
+            "reply_to": properties.get("reply_to"),
+            "correlation_id": properties.get("correlation_id"),
+            "hostname": hostname,
+            "delivery_info": self.delivery_info,
+            "args": args,
+            "kwargs": kwargs,
+            "is_eager": False,
+            **embed,
+        }

@@ -1,0 +1,107 @@
+"""Runs many `async def` tasks at once on one event loop.
+
+Celery's tracer is synchronous, and it blocks when it stores a result or publishes a retry. So only a task's body runs
+on the loop. Its tracer runs in a greenlet on one of a few other threads, and is suspended while the body runs.
+"""
+
+import asyncio
+import concurrent.futures
+import itertools
+import queue
+import threading
+from collections.abc import Callable, Coroutine
+from typing import Any
+
+from ..channel import Channel
+from ..execution import Executor
+from ..job import Job
+from .shared import SharedPool, exception_type
+
+try:
+    import greenlet
+except ImportError:
+    greenlet = None
+
+_TRACER_THREADS = 4
+_Inbox = queue.SimpleQueue[Callable[[], object]]
+
+
+class EventLoopPool(SharedPool):
+    def __init__(self, channel: Channel, executor: Executor, loop: asyncio.AbstractEventLoop) -> None:
+        super().__init__(channel, executor)
+        self._loop = loop
+        self._thread = threading.local()
+        self._inboxes = itertools.cycle([self._start_thread() for _ in range(_TRACER_THREADS if greenlet else 0)])
+
+    def serve(self) -> None:
+        def read() -> None:
+            try:
+                SharedPool.serve(self)
+            finally:
+                self._loop.call_soon_threadsafe(self._loop.stop)
+
+        asyncio.set_event_loop(self._loop)
+        threading.Thread(target=read, daemon=True).start()
+        self._loop.run_forever()
+
+    def _start_thread(self) -> _Inbox:
+        def work() -> None:
+            self._thread.inbox = inbox
+            while True:
+                inbox.get()()
+
+        inbox = _Inbox()
+        threading.Thread(target=work, daemon=True).start()
+        return inbox
+
+    def start(self, job: Job) -> None:
+        def run() -> None:
+            self.finish(job, self._executor.run(job))
+
+        if greenlet:
+            next(self._inboxes).put(lambda: greenlet.greenlet(run).switch())
+        else:
+            threading.Thread(target=run, daemon=True).start()
+
+    def enter(self, job: Job) -> None:
+        """Only the body can be cancelled."""
+
+    def leave(self, job: Job) -> None:
+        job.handle = None
+
+    def interrupt(self, job: Job) -> None:
+        self._loop.call_soon_threadsafe(lambda: job.handle and job.handle.cancel())
+
+    def wait(self, job: Job, body: Coroutine[Any, Any, Any]) -> Any:
+        """Runs a task's body on the loop, with the tracer's context variables, and returns its value."""
+        resume: Callable[[], object]
+        suspend: Callable[[], object]
+        if greenlet:
+            tracer, inbox = greenlet.getcurrent(), self._thread.inbox
+            resume, suspend = lambda: inbox.put(tracer.switch), tracer.parent.switch
+        else:
+            done = threading.Event()
+            resume, suspend = done.set, done.wait
+
+        def begin() -> None:
+            job.handle = self._loop.create_task(_outcome(body))
+            job.handle.add_done_callback(lambda _: resume())
+            if job.interruption:
+                self._loop.call_soon(job.handle.cancel)
+
+        self._loop.call_soon_threadsafe(begin)
+        suspend()
+        value, error = (None, asyncio.CancelledError()) if job.handle.cancelled() else job.handle.result()
+        if isinstance(error, asyncio.CancelledError):
+            raise (exception_type(job) if job.interruption else concurrent.futures.CancelledError)() from error
+        if error is not None:
+            raise error
+        return value
+
+
+async def _outcome(body: Coroutine[Any, Any, Any]) -> tuple[Any, BaseException | None]:
+    """Catches SystemExit too, which would stop the loop."""
+    try:
+        return await body, None
+    except BaseException as error:
+        return None, error

@@ -1,0 +1,58 @@
+"""Celery's threads pool: a thread for each running job."""
+
+import ctypes
+import queue
+import threading
+
+from ..channel import Channel
+from ..execution import Executor
+from ..job import Job
+from .shared import SharedPool, exception_type
+
+
+class ThreadPool(SharedPool):
+    """The worker limits how many jobs run. Threads are reused, because each may hold database connections."""
+
+    def __init__(self, channel: Channel, executor: Executor) -> None:
+        super().__init__(channel, executor)
+        self._idle: list[queue.SimpleQueue[Job]] = []
+        self._interrupting = threading.Lock()
+
+    def start(self, job: Job) -> None:
+        if self._idle:
+            inbox = self._idle.pop()
+        else:
+            inbox = queue.SimpleQueue()
+            threading.Thread(target=self._work, args=(inbox,), daemon=True).start()
+        inbox.put(job)
+
+    def _work(self, inbox: queue.SimpleQueue[Job]) -> None:
+        while True:
+            job = inbox.get()
+            end = self._executor.run(job)
+            # Before the worker can send the next job.
+            self._idle.append(inbox)
+            self.finish(job, end)
+            del job, end
+
+    def enter(self, job: Job) -> None:
+        job.handle = threading.get_ident()
+        if job.interruption:
+            self.interrupt(job)
+
+    def leave(self, job: Job) -> None:
+        with self._interrupting:
+            thread, job.handle = job.handle, None
+            if job.interruption:
+                _raise_in(thread, None)
+
+    def interrupt(self, job: Job) -> None:
+        with self._interrupting:
+            if job.handle is not None:
+                _raise_in(job.handle, exception_type(job))
+
+
+def _raise_in(thread: int, exception: type[BaseException] | None) -> None:
+    """Raises at the thread's next Python instruction, so a blocking call is not cut short. None withdraws it."""
+    value = ctypes.py_object(exception) if exception else None
+    ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), value)
