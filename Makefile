@@ -1,6 +1,6 @@
 # Everything here installs what it needs and runs its own RabbitMQ and Redis on loopback; see scripts/.
 .DEFAULT_GOAL := help
-.PHONY: help run demo test lint test-cluster test-versions conformance soak bench build package format clean install services-up services-down services-status
+.PHONY: help run demo test lint test-cluster test-versions conformance soak bench build package wheel format clean install services-up services-down services-status
 
 help: ## List these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -37,6 +37,9 @@ build: install ## Build chard and the example worker for release
 
 package: ## Make a Debian package of chard, and a .tar.gz with the same tree (options: DEBIAN=13)
 	@scripts/package $(DEBIAN)
+
+wheel: ## Make the Python wheel chard-worker, with the executable and its libraries inside
+	@scripts/wheel
 
 install: ## Install missing Debian packages and the Python virtualenv
 	@scripts/install

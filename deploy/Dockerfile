@@ -22,6 +22,8 @@ RUN apt-get update && apt-get install -y --no-install-recommends librabbitmq4 li
  && rm -rf /var/lib/apt/lists/* \
  && useradd -u 10001 -d /data chard && install -d -o chard -g chard /data
 COPY --from=program /program /usr/lib/chard
+# Runs Python apps (chard -A). The interpreter and Celery come with the app: see deploy/README.md.
+COPY python/chard_worker /usr/lib/chard/python/chard_worker
 COPY monitor /chard/monitor
 COPY queues.yaml /chard/queues.yaml
 COPY deploy/healthcheck /usr/bin/healthcheck
