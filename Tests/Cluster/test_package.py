@@ -4,6 +4,7 @@ import uuid
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+import django_under_test
 import package_under_test
 import pytest
 from celery import Celery
@@ -71,10 +72,22 @@ def test_the_monitor_has_its_pages(clean: Container, package: Path, broker_url: 
     clean.run("kill $(cat /tmp/monitor.pid)")
 
 
+def test_a_python_app_runs_in_its_virtualenv(clean, package, release, tmp_path, queue, broker_url, backend_url,
+                                             make_app):
+    clean.run(f"apt-get update && apt-get install -y /package/{package.name} python3-venv")
+    django_under_test.copy_to(clean, tmp_path, release)
+    clean.run("python3 -m venv /venv && /venv/bin/pip install -r /srv/shop/requirements.txt")
+    shop = django_under_test.Shop(queue, broker_url, backend_url, make_app)
+    shop.run_a_task(clean, "chard --python /venv/bin/python", "/venv", user="chard")
+    # Root also writes compiled modules beside the package's, which must not outlive it.
+    shop.run_a_task(clean, "VIRTUAL_ENV=/venv chard", "/venv", user="root")
+    clean.run("apt-get purge -y chard && ! ls -d /usr/share/chard")
+
+
 def test_units_are_right(package: Path, tmp_path: Path) -> None:
     subprocess.run(["dpkg-deb", "-x", package, tmp_path], check=True)
     units = sorted((tmp_path / "usr/lib/systemd/system").iterdir())
-    assert len(units) == 4
+    assert len(units) == 5
     for unit in units:
         text = unit.read_text("utf-8")
         unit.write_text(text.replace("/usr/bin/chard", f"{tmp_path}/usr/bin/chard"), "utf-8")

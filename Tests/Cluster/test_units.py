@@ -2,12 +2,14 @@
 import re
 from collections.abc import Callable, Iterator
 
+import django_under_test
 import package_under_test
 import pytest
 from celery import Celery
 from celery.result import AsyncResult
 from package_under_test import RELEASES, Machine, engine_with
 from support.ports import own_port
+from support.services import ROOT
 from support.waiting import eventually
 
 pytestmark = [pytest.mark.chard, pytest.mark.limit(2400)]
@@ -50,6 +52,21 @@ def test_started_means_ready(machine: Machine, queue: str, send: Callable[..., A
     assert send("ai.inference.echo", 1).get(timeout=30) == 1
     machine.run("systemctl enable --now chard-beat chard-monitor && systemctl is-active chard-beat chard-monitor")
     machine.run("systemctl disable --now chard-beat chard-monitor")
+
+
+def test_the_override_of_the_manual_runs_a_python_app(machine, queue, tmp_path, broker_url, backend_url, make_app):
+    django_under_test.copy_to(machine, tmp_path, machine.run(". /etc/os-release; echo $VERSION_ID").strip())
+    machine.run(f"{UPGRADE} python3-venv && cd /srv/shop && python3 -m venv venv && venv/bin/pip install -r *.txt")
+    shop = django_under_test.Shop(queue, broker_url, backend_url, make_app)
+    examples = re.findall(r"^```ini\n(.*?)^```", (ROOT / "docs" / "installing.md").read_text("utf-8"), re.M | re.S)
+    lines = [next(text for text in examples if "-A proj" in text).replace("proj", "shop"),
+             *(f"Environment={key}={value}" for key, value in shop.environment.items())]
+    folder = f"/etc/systemd/system/chard-worker@{queue}.service.d"
+    machine.run("\n".join([f"mkdir {folder} && cat >{folder}/override.conf <<'END'", *lines, "END"]))
+    machine.run(f"systemctl daemon-reload && systemctl start chard-worker@{queue}")
+    shop.expect_a_worker_in("/srv/shop/venv")
+    machine.run(f"systemctl stop chard-worker@{queue}")
+    assert machine.shown(f"chard-worker@{queue}", "Result") == "success"
 
 
 def test_a_service_holds_its_tasks(machine: Machine, queue: str, send: Callable[..., AsyncResult]) -> None:
