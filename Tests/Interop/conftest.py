@@ -30,6 +30,7 @@ from support.management import Management
 from support.monitor import Monitor
 from support.process import WorkerProcess
 from support.proxy import FaultProxy
+from support.python_apps import PythonApp
 from support.services import ROOT, Services
 
 zstd.register()
@@ -313,6 +314,15 @@ def shared(_shared, request):
 def alone(_shared):
     """For tests that stop servers: nobody else is connected meanwhile."""
     _shared.stop()
+
+
+@pytest.fixture
+def proj(request, tmp_path, vhost, backend_url):
+    """A Python app of the test's own, for `chard -A`."""
+    app = PythonApp(tmp_path, vhost, backend_url, CHARD, clean_environment())
+    request.node.workers = app.workers
+    yield app
+    app.close()
 
 
 # --- clients ----------------------------------------------------------------------------------------------------------

@@ -7,7 +7,6 @@ from contextvars import ContextVar
 from typing import Any
 
 from celery import Task, _state
-from celery.app.trace import task_has_custom
 
 from .job import current_job
 from .pools.event_loop import EventLoopPool
@@ -26,7 +25,7 @@ def is_async(task: Any) -> bool:
     choice = (getattr(task, "chard", None) or {}).get("async")
     if choice is not None:
         return bool(choice)
-    if task_has_custom(task, "__call__"):
+    if type(task).__call__ is not Task.__call__:
         return inspect.iscoroutinefunction(type(task).__call__)
     return inspect.iscoroutinefunction(getattr(task, "_orig_run", task.run))
 

@@ -1,4 +1,4 @@
-"""Finds the extensions of Celery's worker that need its consumer, event loop or pool, which do not exist under Chard."""
+"""Finds the extensions of Celery's worker that need its consumer, event loop or pool, none of which runs here."""
 
 from collections.abc import Iterable, Iterator
 from typing import Any

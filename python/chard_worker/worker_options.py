@@ -34,7 +34,7 @@ _IGNORED = {
 
 
 class WorkerOptions:
-    """Options on the command line become arguments, which outrank queues.yaml. Their defaults become the app's settings."""
+    """Options on the command line outrank queues.yaml. Their defaults become settings of the app, below that file."""
 
     def __init__(self, worker: Any, pool: str) -> None:
         context = click.get_current_context()

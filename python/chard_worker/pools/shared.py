@@ -52,7 +52,8 @@ class SharedPool(abc.ABC):
         self._channel.send_call(job.order.job, fields)
 
     def call(self, job: Job, fields: dict[str, Any]) -> dict[str, Any]:
-        self._replies[fields["id"]] = waiting = queue.Queue()
+        waiting: queue.Queue[dict[str, Any]] = queue.Queue()
+        self._replies[fields["id"]] = waiting
         try:
             self.send(job, fields)
             # With a timeout, so that an interruption of this thread takes effect.

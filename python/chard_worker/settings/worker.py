@@ -85,7 +85,7 @@ def _check_serializers(app: Celery, types: list[str], report: Report) -> None:
         if not kinds <= SERIALIZERS.keys():
             report.note_for_swift(f"accept_content: {name} is left out; Swift tasks read json, msgpack and yaml")
     if conf.task_serializer not in SERIALIZERS.values() and conf.worker_enable_remote_control:
-        report.note(
+        report.note_for_swift(
             f"task_serializer is {conf.task_serializer}, and Celery also uses it for control commands such as revoke, "
-            "which Chard then cannot read; send them with chard control, or from an app that uses json"
+            "which Chard reads only under -A; send them with chard control, or from an app that uses json"
         )
