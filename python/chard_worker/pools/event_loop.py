@@ -12,6 +12,7 @@ import threading
 from collections.abc import Callable, Coroutine
 from typing import Any
 
+from ..async_orm import AsyncORM
 from ..channel import Channel
 from ..execution import Executor
 from ..job import Job
@@ -30,6 +31,7 @@ class EventLoopPool(SharedPool):
     def __init__(self, channel: Channel, executor: Executor, loop: asyncio.AbstractEventLoop) -> None:
         super().__init__(channel, executor)
         self._loop = loop
+        self._orm = AsyncORM()
         self._thread = threading.local()
         self._inboxes = itertools.cycle([self._start_thread() for _ in range(_TRACER_THREADS if greenlet else 0)])
 
@@ -84,7 +86,9 @@ class EventLoopPool(SharedPool):
             resume, suspend = done.set, done.wait
 
         def begin() -> None:
+            self._orm.task_started()
             job.handle = self._loop.create_task(_outcome(body))
+            job.handle.add_done_callback(self._orm.task_ended)
             job.handle.add_done_callback(lambda _: resume())
             if job.interruption:
                 self._loop.call_soon(job.handle.cancel)
