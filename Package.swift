@@ -35,10 +35,12 @@ let package = Package(
         .systemLibrary(name: "CCurl", pkgConfig: "libcurl", providers: [.apt(["libcurl4-openssl-dev"])]),
         .systemLibrary(name: "CRhonabwy", pkgConfig: "librhonabwy", providers: [.apt(["librhonabwy-dev"])]),
         .systemLibrary(name: "CProcess"),
+        .target(name: "ChardSystemCalls"),
         .target(
             name: "Connections",
             dependencies: [
                 "CRabbitMQ", "CHiredis", "CLibpq", "CCompression", "COpenSSL", "CCurl", "CProcess",
+                "ChardSystemCalls",
                 .product(name: "DequeModule", package: "swift-collections"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),

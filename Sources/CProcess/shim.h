@@ -1,15 +1,12 @@
 #pragma once
 #include <errno.h>
 #include <fcntl.h>
-#include <grp.h>
 #include <malloc.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdint.h>
-#include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
-#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/types.h>
 #include <sys/wait.h>
@@ -114,33 +111,6 @@ __attribute__((noinline)) static pid_t chard_spawn(const struct chard_spawn_requ
   int status;
   while (waitpid(pid, &status, 0) < 0 && errno == EINTR) {}
   return -failure;
-}
-
-// Sends bytes without blocking, and with them a descriptor unless that is negative. The CMSG macros are not in Swift.
-static inline long chard_send_descriptor(int socket, const void *bytes, long count, int descriptor) {
-  struct iovec part = {(void *)bytes, (size_t)count};
-  union { struct cmsghdr header; char space[CMSG_SPACE(sizeof(int))]; } control = {0};
-  struct msghdr message = {.msg_iov = &part, .msg_iovlen = 1};
-  if (descriptor >= 0) {
-    message.msg_control = &control;
-    message.msg_controllen = sizeof control;
-    control.header = (struct cmsghdr){.cmsg_len = CMSG_LEN(sizeof(int)), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS};
-    memcpy(CMSG_DATA(&control.header), &descriptor, sizeof(int));
-  }
-  return sendmsg(socket, &message, MSG_NOSIGNAL | MSG_DONTWAIT);
-}
-
-// The groups first: changing them needs the privileges that setuid gives up.
-static inline int chard_become_user(uid_t user, gid_t group, const gid_t *groups, long count) {
-  return setgroups((size_t)count, groups) < 0 || setgid(group) < 0 ? -1 : setuid(user);
-}
-
-// Swift's threads block all signals, and a new program would inherit that.
-static inline void chard_exec(char *const *arguments) {
-  sigset_t none;
-  sigemptyset(&none);
-  pthread_sigmask(SIG_SETMASK, &none, 0);
-  execvp(arguments[0], arguments);
 }
 
 // pipe2 is not in Swift's Glibc module.

@@ -1,3 +1,4 @@
+import CRabbitMQ
 import Glibc
 import Synchronization
 

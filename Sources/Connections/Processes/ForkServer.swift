@@ -1,4 +1,5 @@
-import CProcess
+import CRabbitMQ
+import ChardSystemCalls
 import Foundation
 import Glibc
 import Synchronization

@@ -1,4 +1,4 @@
-import CProcess
+import ChardSystemCalls
 import Glibc
 
 /// Changes to this process that daemons make at startup.
@@ -9,6 +9,12 @@ package enum OwnProcess {
         guard chard_become_user(user, group, groups, groups.count) == 0 else {
             throw ProcessError("switching to user \(user) and group \(group)", code: errno)
         }
+    }
+
+    /// Until other handlers are installed, TERM ends the process with status 0, and HUP does nothing.
+    package static func exitOnTermination() {
+        signal(SIGTERM) { _ in _exit(0) }
+        signal(SIGHUP) { _ in }
     }
 
     /// Appends standard error to a file from now on.
