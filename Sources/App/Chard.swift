@@ -30,7 +30,7 @@ struct Chard: AsyncParsableCommand {
     static func main() async {
         WorkerConfiguration.register(sections: Sections.all)
         do {
-            let arguments = ResultWait.completed(try await PythonApp.resolve(Array(CommandLine.arguments.dropFirst())))
+            let arguments = ResultWait.completed(try PythonApp.resolve(Array(CommandLine.arguments.dropFirst())))
             var command = try await asyncParseAsRoot(arguments)
             if let options = command as? WorkerCommand {
                 try await BuiltinWorker.run(options)

@@ -16,7 +16,7 @@ extension Celery {
         _ register: @Sendable (Celery) throws -> Void
     ) async -> Never {
         do {
-            let arguments = try await PythonApp.resolve(Array(CommandLine.arguments.dropFirst()), isWorkerProgram: true)
+            let arguments = try PythonApp.resolve(Array(CommandLine.arguments.dropFirst()), isWorkerProgram: true)
             let command = try await WorkerCommand.asyncParse(arguments)
             let celery = Celery(configuration: try WorkerConfiguration.load(overrides: command.overrides))
             celery.startTraces()

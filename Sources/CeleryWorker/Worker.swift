@@ -214,8 +214,10 @@ public final class Worker: Service {
                 && core.broker.movingCount.load(ordering: .acquiring) == 0
         }
         if !coldShutdown.hasBegun {
+            // The longest grace period stands for Celery's, which has no limit.
+            let limit = settings.gracePeriod < .seconds(30 * 86400) ? ", at most \(settings.gracePeriod.secondsText) s" : ""
             logger.notice(
-                "worker: Warm shutdown (MainProcess): waiting for \(core.runs.running.count) running tasks, at most \(settings.gracePeriod.secondsText) s"
+                "worker: Warm shutdown (MainProcess): waiting for \(core.runs.running.count) running tasks\(limit)"
             )
             _ = await waitUntil(settings.gracePeriod) { isIdle() || coldShutdown.hasBegun }
         }

@@ -99,6 +99,18 @@ def test_queues_yaml_may_not_name_another_broker(proj):
     assert done.returncode == 1 and "names another broker" in done.stderr
 
 
+def test_a_url_from_a_secret_file_outranks_the_app_and_queues_yaml(proj):
+    (proj.folder / "secret").write_text(proj.broker + "\n")
+    proj.write("app.conf.broker_url += '-app'").configure(broker={"url": proj.broker + "-file"})
+    proj.start("-c", "1", CELERY_BROKER_URL_FILE="secret")
+    assert (proj.s("add", 1, 2) | proj.s("add", 3)).delay().get(timeout=WAIT) == 6
+
+
+def test_chards_built_in_tasks_need_a_queues_yaml(proj):
+    worker = proj.write().start("-c", "1")
+    assert proj.client.control.inspect(limit=1, timeout=WAIT).registered() == {worker.name: ["add", "held", "pid"]}
+
+
 def test_celerys_options_are_honoured_or_named(proj):
     proj.write("""
         from click import Option
@@ -144,6 +156,8 @@ def test_ready_depends_on_live_children_and_a_dead_loader_is_replaced(proj):
     assert type(ended(running).result).__name__ == "WorkerLostError"
     proj.open("init")
     assert waiting.get(timeout=WAIT) == 3 and status(port, "/ready") == 200
+    metrics = urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics").read().decode()
+    assert 'chard_worker_python_children_ended_total{reason="lost"} 2\n' in metrics, "the child and the helper"
 
 
 def test_every_process_dies_with_the_worker(proj):

@@ -249,7 +249,7 @@ def test_pickle_is_read_by_python_only_if_the_app_accepts_it(proj):
     # Remote control is pickled too.
     assert proj.client.control.ping(limit=1, timeout=WAIT) == [{worker.name: {"ok": "pong"}}]
     # Swift's tasks never get a pickle.
-    assert type(ended(proj.send("ai.inference.echo", "x")).result).__name__ == "ContentDisallowed"
+    assert type(ended(proj.send("celery.ping")).result).__name__ == "ContentDisallowed"
 
 
 def test_pickle_is_refused_by_default(proj):

@@ -15,6 +15,10 @@ def _import_package() -> None:
     spec.loader.exec_module(package)
 
 
+def _refuse() -> None:
+    sys.exit("error: the eventlet pool is not supported; use -P gevent or -P threads")
+
+
 def main() -> None:
     mode, *arguments = sys.argv[1:]
     # Python put this folder first. The `celery` command has neither it nor the working directory on the path.
@@ -23,6 +27,8 @@ def main() -> None:
     # A service manager signals every process of the service, and the worker decides what ends when.
     for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
         signal.signal(number, lambda *_: None)
+    # Celery's thread-local variant of the request stack cannot be replaced; see request_stacks.py.
+    os.environ.pop("USE_FAST_LOCALS", None)
     try:
         import celery
     except ImportError as error:
@@ -31,8 +37,8 @@ def main() -> None:
             "activate the app's virtualenv, or name its Python with --python"
         )
     # gevent must patch the standard library before anything else imports it.
-    if "eventlet" not in " ".join(arguments):
-        celery.maybe_patch_concurrency(["chard", *arguments])
+    patch = celery.maybe_patch_concurrency
+    patch(["chard", *arguments], patches={"gevent": lambda: patch(["chard", "-P", "gevent"]), "eventlet": _refuse})
     if not __package__:
         _import_package()
     from chard_worker.commands import run

@@ -14,7 +14,7 @@ from typing import Any, NoReturn
 from celery.app import trace
 from celery.concurrency import prefork
 
-from . import async_tasks
+from . import async_tasks, request_stacks
 from .channel import Channel, Role
 from .execution import Executor
 from .helper import Helper
@@ -60,11 +60,14 @@ def run_forked(setup: Setup, role: Role, channel: Channel) -> NoReturn:
 
 def _run_tasks(setup: Setup, role: Role, channel: Channel) -> None:
     app, hostname = setup.worker.app, setup.worker.hostname
+    request_stacks.install(app)
     loop = None
     if role is Role.ASYNC_TASKS:
         # First, so that `worker_process_init` handlers can attach their clients to it.
         asyncio.set_event_loop(loop := asyncio.new_event_loop())
         async_tasks.prepare(app, setup.async_tasks)
+    else:
+        async_tasks.prepare_wrapped(app)
     inherited = {number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGHUP)}
     prefork.process_initializer(app, hostname)
     for number, handler in inherited.items():
@@ -91,8 +94,9 @@ def _reset_signals_in_forks(channel: Channel | None) -> None:
 def prepare_in_process(setup: Setup) -> Callable[[Role, Channel], None]:
     """For the pools that do not fork: returns the function that serves a role on the calling thread."""
     app, hostname = setup.worker.app, setup.worker.hostname
-    if setup.async_tasks:
-        async_tasks.prepare(app, setup.async_tasks)
+    request_stacks.install(app)
+    async_tasks.prepare_wrapped(app)
+    async_tasks.prepare(app, setup.async_tasks)
     for name, task in app.tasks.items():
         task.__trace__ = trace.build_tracer(name, task, app.loader, hostname, app=app)
     executor = Executor(app, hostname)

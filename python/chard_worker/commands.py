@@ -6,6 +6,7 @@ So `-A`, `--workdir`, the app's own options and settings after `--` all mean wha
 import os
 import sys
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any, NoReturn
 
 import click
@@ -35,6 +36,7 @@ def run(mode: str, arguments: list[str]) -> NoReturn:
         # Standard output belongs to the command, not to what the app prints.
         os.dup2(2, 1)
     try:
+        _read_secret_files()
         if is_daemon:
             _load_daemon(line, loader, serves=mode == "run")
         else:
@@ -42,6 +44,20 @@ def run(mode: str, arguments: list[str]) -> NoReturn:
     except Unsupported as error:
         loader.report({"error": str(error)})
     loader.exit()
+
+
+def _read_secret_files() -> None:
+    """Chard takes both URLs from files too, such as Docker secrets, and the app must use the same servers."""
+    for name in manifest.URL_VARIABLES.values():
+        if not (path := os.environ.get(f"{name}_FILE")):
+            continue
+        if os.environ.get(name):
+            raise Unsupported(f"give either {name} or {name}_FILE, not both")
+        try:
+            os.environ[name] = Path(path).read_text("utf-8-sig").strip()
+        except (OSError, UnicodeError) as error:
+            raise Unsupported(f"reading {name}_FILE: {error}") from None
+        del os.environ[f"{name}_FILE"]
 
 
 def _load(line: CommandLine, use: Callable[[Any], None]) -> None:
@@ -60,8 +76,6 @@ def _load_daemon(line: CommandLine, loader: Loader, serves: bool) -> None:
     async_concurrency = line.take_value("--async-concurrency")
     if line.take({"-D": False, "--detach": False}):
         raise Unsupported("--detach is not supported; run Chard in the foreground under systemd or in a container")
-    if "eventlet" in (line.rest + [word.rpartition("=")[2] for word in line.rest]):
-        raise Unsupported("the eventlet pool is not supported; use -P gevent or -P threads")
 
     def start_worker(worker: Any) -> None:
         description, setup = manifest.of_worker(worker, own, async_concurrency)

@@ -11,8 +11,9 @@ from .message import Message
 
 
 def own_commands() -> list[str]:
-    """The names of the commands that the app has registered."""
-    return sorted(name for name, command in Panel.data.items() if command.__module__ != Panel.__module__)
+    """The names of the commands that the app has registered, and of those that show its settings."""
+    own = [name for name, command in Panel.data.items() if command.__module__ != Panel.__module__]
+    return sorted({*own, "conf", "dump_conf", "report"})
 
 
 class Control:

@@ -3,16 +3,18 @@
 import contextlib
 import importlib
 from collections.abc import Iterator
+from signal import Signals
 from typing import Any
 
 from billiard.einfo import ExceptionInfo
 from celery import signals, states
 from celery.app.trace import Context, task_has_custom
 from celery.exceptions import TimeLimitExceeded
+from celery.utils.log import get_logger
 from celery.worker.request import Request
 from kombu.utils.encoding import safe_repr
 
-from . import channel
+from . import channel, chords
 from .celery_request import RecordedRequest
 from .channel import End
 from .message import Message
@@ -26,6 +28,9 @@ class Endings:
         self._worker = worker
         self._app = worker.app
         self._accept = accept
+
+    def log_error(self, line: str) -> None:
+        get_logger("celery.worker.consumer.consumer").error("%s", line)
 
     def received(self, message: Message) -> None:
         signals.task_received.send(sender=self._worker.consumer, request=self._request(message).request)
@@ -48,6 +53,8 @@ class Endings:
         with _running(request, acks_late=late, reject_on_worker_lost=requeues):
             request.on_failure(_info(error))
             if "task-succeeded" in recorded.events:
+                if late:
+                    chords.count_again(request.task.backend, request._context)
                 return End(channel.SUCCEEDED, text=recorded.events["task-succeeded"]["result"])
             if "task-retried" in recorded.events:
                 return End(channel.RETRIED, text=safe_repr(error), delay=int(request.task.default_retry_delay))
@@ -65,7 +72,8 @@ class Endings:
         return End(channel.FAILED, text=safe_repr(error))
 
     def revoked(self, message: Message, reason: str, signal: int | None = None, late: bool = False) -> End:
-        self._request(message).request._announce_revoked(reason, signal is not None, signal, reason == "expired")
+        signum = next((known for known in Signals if known == signal), signal)
+        self._request(message).request._announce_revoked(reason, signal is not None, signum, reason == "expired")
         return End(channel.REVOKED, text=reason)
 
     def mark_revoked(self, ids: list[str]) -> None:

@@ -1,5 +1,6 @@
 """Runs one task with Celery's own tracer, so that handlers, signals and instrumentation work unchanged."""
 
+import contextvars
 import logging
 import os
 import time
@@ -16,7 +17,7 @@ from kombu import Exchange, Queue
 from kombu.serialization import prepare_accept_content
 from kombu.utils.encoding import safe_repr
 
-from . import channel, confirms, handover, monitor_log
+from . import channel, chords, confirms, handover, monitor_log, shortcuts
 from .celery_request import RecordedRequest, has_own_request
 from .channel import End
 from .job import Job, current_job
@@ -41,6 +42,7 @@ class Executor:
         self._handover = handover.Handover(app)
         confirms.install()
         monitor_log.install()
+        shortcuts.install()
 
     def run(self, job: Job) -> End:
         order = job.order
@@ -59,17 +61,25 @@ class Executor:
         if not info["exchange"] and info["routing_key"] not in self._queues:
             self._know_queue(info["routing_key"])
         if _received.isEnabledFor(logging.INFO):
-            _log_received(request)
+            # In an empty context: libraries such as structlog still have the previous task's variables in this one.
+            contextvars.Context().run(_log_received, request)
         token = current_job.set(job)
         try:
+            if info["redelivered"] and flags & channel.LATE and request.get("chord"):
+                chords.release_claim(task.backend, request.get("group"))
             return self._trace(job, message)
         except Exception as error:
             # The tracer raises only when it can store neither the outcome nor that error.
             logger.exception("Task %s[%s] could not be completed: %r", task.name, request["id"], error)
             return End(channel.UNSTORED, text=safe_repr(error), traceback=traceback.format_exc())
-        except BaseException as error:
-            code = error.code if isinstance(error, SystemExit) else 1
+        except (SystemExit, KeyboardInterrupt) as error:
+            code = getattr(error, "code", 1)
             return End(channel.EXITED, text=f"exitcode {code if isinstance(code, int) else int(code is not None)}")
+        except BaseException as error:
+            # Such as `asyncio.CancelledError`. Celery's pool reports these to the request, not the tracer.
+            recorded = RecordedRequest(task, message, self._hostname, bool(flags & channel.LATE))
+            _notify(recorded.request.on_failure, ExceptionInfo())
+            return End(channel.FAILED, recorded.answer, safe_repr(error), traceback.format_exc())
         finally:
             current_job.reset(token)
 

@@ -10,8 +10,8 @@ from typing import Any
 
 from celery import signals, states
 from celery.app.trace import task_has_custom
-from kombu import serialization
 
+from . import shortcuts
 from .job import current_job
 
 #: Packages whose `task_success` and `task_postrun` receivers never look at the stored result.
@@ -73,9 +73,9 @@ def _intercept(backend_class: Any) -> None:
             and task_id == job.request["id"]
             and not (request.chord or request._children or request.ignore_result or request.is_eager)
         ):
-            text = serialization.dumps(self.prepare_value(result), "json")[2]
+            text = shortcuts.dumps(self.prepare_value(result))
             if len(text) < _MOST_BYTES:
-                job.result = text.encode() if isinstance(text, str) else text
+                job.result = text
                 return None
         return original(self, task_id, result, request, store_result, state)
 

@@ -1,5 +1,6 @@
 """The helper's part in startup and shutdown: the worker's signals, the app's bootsteps, and Celery's embedded beat."""
 
+from types import SimpleNamespace
 from typing import Any
 
 from celery import signals
@@ -22,6 +23,7 @@ class Lifecycle:
         worker, self._started = self._worker, []
         # Celery's timer needs its event loop. This one has a thread.
         worker.timer = worker.consumer.timer = Timer(max_interval=1.0)
+        self._connect_consumer()
         for step in own_steps(worker.steps):
             step.start(worker)
             self._started.append(step)
@@ -31,6 +33,23 @@ class Lifecycle:
             )
             self._beat.start()
         signals.worker_ready.send(sender=worker.consumer)
+
+    def _connect_consumer(self) -> None:
+        """Celery's consumer does not run. Its methods for queues become control commands to this worker."""
+        consumer, app, own = self._worker.consumer, self._worker.app, [self._worker.hostname]
+
+        def add(
+            queue: str,
+            exchange: str | None = None,
+            exchange_type: str | None = None,
+            routing_key: str | None = None,
+            **options: Any,
+        ) -> None:
+            app.control.add_consumer(queue, exchange, exchange_type or "direct", routing_key, options, destination=own)
+
+        consumer.add_task_queue = add
+        consumer.cancel_task_queue = lambda queue: app.control.cancel_consumer(queue, destination=own)
+        consumer.task_consumer = SimpleNamespace(queues=list(app.amqp.queues.consume_from.values()))
 
     def heartbeat(self) -> None:
         signals.heartbeat_sent.send(sender=self._worker.consumer)

@@ -15,6 +15,7 @@ import struct
 import sys
 import threading
 import traceback
+from multiprocessing.process import AuthenticationString  # type: ignore[attr-defined]
 from typing import Any, NoReturn
 
 import billiard
@@ -121,6 +122,8 @@ class Loader:
             children.die_with_parent(parent)
             signal.set_wakeup_fd(-1)
             signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+            # billiard's process stands in for multiprocessing's here, and "spawn" can pickle only its own type of key.
+            process._config["authkey"] = AuthenticationString(process.authkey)
             self._socket.close()
             for end in self._wakeup:
                 os.close(end)

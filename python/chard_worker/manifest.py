@@ -23,6 +23,7 @@ from .worker_options import WorkerOptions
 
 #: Changes with the manifest or the frames.
 PROTOCOL = 1
+URL_VARIABLES = {"broker": "CELERY_BROKER_URL", "result_backend": "CELERY_RESULT_BACKEND"}
 _SIGNALS = ("heartbeat_sent", "task_received", "task_rejected", "task_unknown", "worker_shutting_down")
 _DEFAULT_ASYNC_CONCURRENCY = 100
 _FIRST_DIRECTORY = os.getcwd()
@@ -95,6 +96,7 @@ def _common(translation: Translation, arguments: list[str]) -> dict[str, Any]:
         "notes": translation.notes,
         "content_types": sorted(translation.content_types),
         "shares_backend": translation.shares_backend,
+        "given_urls": [section for section, name in URL_VARIABLES.items() if os.environ.get(name)],
         "workdir": None if os.getcwd() == _FIRST_DIRECTORY else os.getcwd(),
     }
 
@@ -133,7 +135,7 @@ def _async_tasks(app: Any, pool: str, notes: list[str]) -> list[str]:
         ):
             notes.append(
                 f"{name} is `async def` behind a synchronous wrapper, so it runs as an ordinary task; give it the "
-                'option chard={"async": True} to have it awaited, or False if the wrapper runs it'
+                'option chard={"async": True} to run it on the event loop, or False if the wrapper runs it'
             )
     return names
 

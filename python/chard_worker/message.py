@@ -4,7 +4,9 @@ from typing import Any
 
 from celery.exceptions import InvalidTaskError
 from celery.worker.strategy import hybrid_to_proto2, proto1_to_proto2
-from kombu import compression, serialization
+from kombu import compression
+
+from . import shortcuts
 
 
 class Message:
@@ -14,6 +16,10 @@ class Message:
 
     def __init__(self, fields: list[Any], body: bytes) -> None:
         headers, properties, exchange, routing_key, redelivered = fields
+        if "chard-route" in headers and isinstance(route := headers.pop("chard-route"), list) and len(route) == 2:
+            exchange, routing_key = map(str, route)
+        if "x-death" in headers:
+            _remove_delay_headers(headers)
         properties["application_headers"] = headers
         self.headers: dict[str, Any] = headers
         self.properties: dict[str, Any] = properties
@@ -38,7 +44,7 @@ class Message:
                 body = body.decode()
             except UnicodeDecodeError:
                 pass
-        return serialization.loads(body, self.content_type, self.content_encoding, accept)
+        return shortcuts.loads(body, self.content_type, self.content_encoding, accept)
 
     def unpack(self, accept: set[str]) -> None:
         """Sets `payload`, and converts the headers of protocol 1 to those of protocol 2."""
@@ -67,3 +73,13 @@ class Message:
             "is_eager": False,
             **embed,
         }
+
+
+def _remove_delay_headers(headers: dict[str, Any]) -> None:
+    """Chard delays a message by letting it expire, which the broker records. Apps count these records as failures."""
+    deaths = headers["x-death"]
+    if isinstance(deaths, list) and all(
+        str(one.get("queue")).startswith("chard.") for one in deaths if type(one) is dict
+    ):
+        for name in [name for name in headers if name.startswith(("x-death", "x-first-death-", "x-last-death-"))]:
+            del headers[name]

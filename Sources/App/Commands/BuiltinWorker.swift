@@ -8,7 +8,8 @@ enum BuiltinWorker {
         let celery = Celery(configuration: try WorkerConfiguration.load(overrides: options.overrides).drivingProcesses)
         celery.startTraces()
         let stores = Stores(celery)
-        Tasks.register(in: celery, stores)
+        // An unchanged app's worker must not accept tasks that its owner has never heard of.
+        if !celery.configuration.isOnlyPythonApp { Tasks.register(in: celery, stores) }
         let companion = try ClusterMember.member(of: celery, targets: stores.targets(celery.configuration))
         let processes = ProcessEngine.driving(celery)
         try await options.run(celery, companion: companion)

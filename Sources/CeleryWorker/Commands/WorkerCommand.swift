@@ -15,9 +15,10 @@ public struct WorkerCommand: AsyncParsableCommand {
             A second Ctrl-C, or QUIT, stops what runs; the broker then delivers its messages again. HUP restarts the \
             worker, USR1 logs what it is doing. REMAP_SIGTERM=SIGQUIT makes TERM mean QUIT.
 
-            With -A APP it runs the tasks of a Python Celery app, and takes the options of `celery worker` too. \
+            With -A APP it runs the tasks of a Python Celery app, and also takes the options of `celery worker`, such as \
+            --pool, --include, --logfile, --pidfile and --uid. \
             --python names the interpreter (default: the active virtualenv), and --async-concurrency limits how many \
-            `async def` tasks run at once (default: 100). HUP then reloads the app's code.
+            `async def` tasks run at once (default: 100). With -A, HUP reloads the app's code and restarts only if it must.
             """
     )
 

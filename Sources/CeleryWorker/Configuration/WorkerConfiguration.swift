@@ -24,6 +24,8 @@ public struct WorkerConfiguration: Sendable {
     public var consumesPartitions = false
     /// The Python app that `-A` names.
     var python: AppSettings?
+    /// Whether a Python app is all that the worker is to run: there is no queues.yaml.
+    package var isOnlyPythonApp: Bool { python != nil && file == nil }
     /// What is odd but not wrong, one line each, to be logged at start.
     public var warnings: [String] = []
 

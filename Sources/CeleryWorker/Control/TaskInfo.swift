@@ -29,7 +29,7 @@ struct TaskInfo: WorkerPart {
     ///   - safe: Show the arguments as the texts that the sender made of them.
     func one(_ message: TaskMessage, run: TaskRun? = nil, safe: Bool = false) -> CeleryValue {
         let delivery = message.deliveryInfo
-        let arguments = safe ? nil : try? message.body.values(limits: site.limits)
+        let arguments = safe || message.isOpaque ? nil : try? message.body.values(limits: site.limits)
         let start = run.flatMap { startTime(of: $0) }
         return [
             "id": .string(message.id),

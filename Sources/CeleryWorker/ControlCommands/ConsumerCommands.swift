@@ -49,21 +49,18 @@ struct AddConsumer: ControlCommand {
     private func settings(_ catalogue: QueueCatalogue) throws(ExceptionRecord) -> QueueSettings {
         if let known = catalogue[queue] { return known }
         var settings = catalogue.queue(named: queue)
-        if let exchangeType, !exchangeType.isEmpty, exchangeType != settings.exchangeType.rawValue {
-            guard exchangeType == QueueSettings.ExchangeType.fanout.rawValue else {
-                throw .valueError(
-                    "this worker binds queues to \(settings.exchangeType) exchanges only; bind \(queue) to a \(exchangeType) "
-                        + "exchange by hand"
-                )
-            }
-            settings.exchangeType = .fanout
+        if let routingKey, !routingKey.isEmpty { settings.routingKey = routingKey }
+        let type = exchangeType.flatMap { $0.isEmpty ? nil : $0 } ?? settings.exchangeType.rawValue
+        // The broker closes the whole connection over a type that it does not know.
+        guard let known = QueueSettings.ExchangeType(rawValue: type) else {
+            throw .valueError("unknown exchange type \(type); use direct, topic or fanout, or set bindings in queues.yaml")
         }
         if let exchange, !exchange.isEmpty, exchange != settings.exchange {
-            throw .valueError(
-                "this worker binds a queue to the exchange of its name only; bind \(queue) to \(exchange) by hand"
-            )
+            if let objection = QueueNames.objection(to: exchange) { throw .valueError(objection) }
+            settings.bindings = [QueueBinding(exchange: exchange, type: type, routingKey: settings.routingKey)]
+        } else {
+            settings.exchangeType = known
         }
-        if let routingKey, !routingKey.isEmpty { settings.routingKey = routingKey }
         let arguments = options["queue_arguments"]?.mapValue ?? [:]
         if arguments["x-queue-type"]?.stringValue == "quorum" { settings.kind = .quorum }
         let priority = options["max_priority"] ?? arguments["x-max-priority"]

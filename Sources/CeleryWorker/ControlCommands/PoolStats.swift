@@ -6,10 +6,12 @@ import Synchronization
 enum PoolStats {
     static func value(_ core: WorkerCore) -> CeleryMap {
         let children = core.control.actions.childProcesses(core)
+        // Scripts that measure or kill the children of a Python app must not hit the worker.
+        let own = core.python == nil ? [core.celery.processID] : []
         return [
             "implementation": "chard.concurrency.runners:TaskPool",
             "max-concurrency": .int(core.control.actions.poolSize(core)),
-            "processes": .array(([core.celery.processID] + children).map { .int(Int($0)) }),
+            "processes": .array((own + children).map { .int(Int($0)) }),
             "max-tasks-per-child": core.configuration.worker.maxTasksPerChild.map(CeleryValue.int) ?? "N/A",
             "put-guarded-by-semaphore": false,
             "timeouts": timeouts(core),

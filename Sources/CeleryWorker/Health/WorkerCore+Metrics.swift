@@ -9,7 +9,8 @@ extension WorkerCore {
         }
         let tasks =
             runtimes.isEmpty ? [] : [HealthMetric("chard_worker_task_seconds", "How long runs took, by task", runtimes)]
-        return tasks + [
+        let running = counts.running + pool.lentSlots.load(ordering: .relaxed)
+        return tasks + (pool.python?.metrics ?? []) + [
             HealthMetric(
                 "chard_worker_connected",
                 "Whether it is connected to a broker",
@@ -22,7 +23,7 @@ extension WorkerCore {
                 "Deliveries of tasks that had succeeded before",
                 Double(runs.totals.duplicates.load(ordering: .relaxed))
             ),
-            HealthMetric("chard_worker_running", "Tasks that run now", Double(counts.running)),
+            HealthMetric("chard_worker_running", "Tasks that run now", Double(running)),
             HealthMetric("chard_worker_waiting", "Messages here that wait for a slot", Double(counts.waiting)),
             HealthMetric(
                 "chard_worker_held",

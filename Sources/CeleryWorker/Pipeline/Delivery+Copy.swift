@@ -27,6 +27,10 @@ extension Delivery {
         var headers = headers
         // The copy is not marked as delivered before; that it may have been started before must not be forgotten.
         if frame.redelivered { headers[TaskMessage.againHeader] = true }
+        // A Python task sees its exchange and routing key, and its retries use them.
+        if lane.hasPythonTasks, let route = PythonMessage.originalRoute(of: self) {
+            headers[PythonMessage.routeHeader] = [.string(route.exchange), .string(route.routingKey)]
+        }
         if !headers.isEmpty { properties.headers = (properties.headers ?? [:]).merging(headers) { $1 } }
         if !mayExpire { properties.expiration = nil }
         return TaskPublication(

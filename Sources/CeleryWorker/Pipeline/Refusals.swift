@@ -54,11 +54,15 @@ final class Refusals: WorkerPart {
     func refuse(_ delivery: Delivery, _ refusal: Admission.Refusal) async {
         let isKept = delivery.lane.queue.deadLetter
         runs.totals.turnedAway.add(1, ordering: .relaxed)
-        logger.log(
-            level: refusal.reason == nil ? .info : .error,
-            "\(refusal.line(isKept: isKept))",
-            metadata: refusal.message.flatMap { log.details($0) }
-        )
+        let line = refusal.line(isKept: isKept)
+        // The app's log handlers, such as Sentry's, get errors as they do under Celery.
+        if await refusal.reason == nil ? true : python?.helper.logError(line) != true {
+            logger.log(
+                level: refusal.reason == nil ? .info : .error,
+                "\(line)",
+                metadata: refusal.message.flatMap { log.details($0) }
+            )
+        }
         events.turnedAway(refusal, from: delivery.lane.queue.name)
         let plan = SettlementPlan(refusal, keepsRejected: isKept)
         if case .deadLetter(let reason, let text) = plan.publication,

@@ -21,8 +21,11 @@ extension Settlement {
     private func exceedHardLimit(_ run: TaskRun, _ limit: Duration) {
         guard run.state.withLock({ !$0.isSettled }) else { return }
         let hint =
-            run.known.rules.pool == .processes || run.known.rules.isPython ? "" : "; it was told to stop, and its thread is free again when it does"
-        logger.error("Hard time limit (\(limit.secondsText)s) exceeded for \(run.message.label)\(hint)")
+            run.known.rules.pool == .processes ? "" : "; it was told to stop, and its thread is free again when it does"
+        // Celery writes the line for a Python task.
+        if !run.known.rules.isPython {
+            logger.error("Hard time limit (\(limit.secondsText)s) exceeded for \(run.message.label)\(hint)")
+        }
         end(run, .hardTimeLimit, as: .failed(.timeLimitExceeded(limit.secondsValue), traceback: ""))
     }
 

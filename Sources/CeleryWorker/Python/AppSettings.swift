@@ -49,12 +49,17 @@ struct AppSettings: Sendable {
     /// The environment without Celery's own variables, which the app has read already. They may name what only Python
     /// can use, such as `django-db`.
     static func environment(_ environment: [String: String]) -> [String: String] {
-        environment.filter { !["CELERY_BROKER_URL", "CELERY_RESULT_BACKEND"].contains($0.key) }
+        environment.filter { !$0.key.hasPrefix("CELERY_BROKER_URL") && !$0.key.hasPrefix("CELERY_RESULT_BACKEND") }
     }
 
     /// The file's settings on top of the app's.
     func layered(below file: Node?) -> Node {
         var base = app.manifest.settings
+        var file = file
+        for section in app.manifest.givenURLs where base[section]?["url"] != nil && file?[section]?.mapping != nil {
+            file?[section]?.mapping?["url"] = nil
+            file?[section]?.mapping?["urls"] = nil
+        }
         func remove(_ key: String, from section: String) {
             guard var map = base[section]?.mapValue else { return }
             map[key] = nil

@@ -28,15 +28,34 @@ package final class PythonApp: Sendable {
     ///
     /// - Parameter isWorkerProgram: Whether the program is a worker without subcommands. Its own tasks then take
     ///   precedence, so that a task can be ported to Swift while its Python definition stays for senders.
-    package static func resolve(_ arguments: [String], isWorkerProgram: Bool = false) async throws -> [String] {
+    package static func resolve(_ arguments: [String], isWorkerProgram: Bool = false) throws -> [String] {
         guard let line = PythonCommandLine(arguments) else { return arguments }
         if line.asksForHelp { return line.withoutApp }
+        // Blocks on purpose. The main thread exits when `main` first suspends, and would then keep the old user.
+        let result = Mutex<Result<[String], any Error>>(.success([]))
+        let isDone = DispatchSemaphore(value: 0)
+        Task.detached {
+            do {
+                let rest = try await load(line, isWorkerProgram: isWorkerProgram)
+                result.withLock { $0 = .success(rest) }
+            } catch {
+                result.withLock { $0 = .failure(error) }
+            }
+            isDone.signal()
+        }
+        isDone.wait()
+        return try result.withLock { $0 }.get()
+    }
+
+    private static func load(_ line: PythonCommandLine, isWorkerProgram: Bool) async throws -> [String] {
         let program = PythonProgram(
             interpreter: line.interpreter,
             arguments: isWorkerProgram ? line.asWorker : line.arguments
         )
         // A child of the process pool needs only the settings.
         let isChild = PoolMembership.current != nil
+        // An import may take long, and the worker's own signal handlers come later.
+        if !isChild, program.arguments.contains("worker") { OwnProcess.exitOnTermination() }
         let loader = try await PythonLoader.start(program, isChild ? .describe : .run)
         if !isChild { try await prepareProcess(loader) }
         loaded.withLock { $0 = PythonApp(program: program, loader: loader, overridesSwiftTasks: !isWorkerProgram) }
@@ -63,6 +82,11 @@ package final class PythonApp: Sendable {
         }
         if let (user, group, groups) = manifest.user { try OwnProcess.become(user: user, group: group, groups: groups) }
         if let path = manifest.pidFile { try PIDFile.create(path) }
-        if let path = manifest.logFile { try OwnProcess.redirectErrors(to: path) }
+        guard let path = manifest.logFile else { return }
+        try OwnProcess.redirectErrors(to: path)
+        // Follows logrotate, as Python's handler does.
+        Task {
+            while (try? await Task.sleep(for: .seconds(1))) != nil { try? OwnProcess.redirectErrors(to: path) }
+        }
     }
 }

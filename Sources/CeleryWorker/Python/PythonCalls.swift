@@ -29,6 +29,7 @@ final class PythonCalls: Sendable {
         case "log":
             let level = call["level"]?.stringValue.flatMap(Logger.Level.init(rawValue:)) ?? .info
             context.services.events.logged(context.run, level, call["text"]?.stringValue ?? "")
+        case "alive": break
         case "step": state.withLock { $0.steps[id] }?.yield(call)
         case let name:
             state.withLock { state in

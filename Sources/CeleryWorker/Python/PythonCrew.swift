@@ -16,8 +16,10 @@ struct PythonCrew {
         var isClosed = false
         var jobs: [UInt32: PythonJob] = [:]
         var jobsDone = 0
+        /// Jobs that were told to stop and have not. One of them may block an event loop.
+        var overdue: Set<UInt32> = []
 
-        var takesJobs: Bool { isReady && !isRetiring }
+        var takesJobs: Bool { isReady && !isRetiring && overdue.isEmpty }
     }
 
     /// How many children there should be.
@@ -61,6 +63,7 @@ struct PythonCrew {
     mutating func removeJob(_ number: UInt32, at position: Int) -> PythonJob? {
         guard let job = children[position].jobs.removeValue(forKey: number) else { return nil }
         children[position].jobsDone += 1
+        if !children[position].overdue.isEmpty { children[position].overdue.remove(number) }
         running -= 1
         return job
     }

@@ -86,12 +86,23 @@ struct PythonMessage: Sendable {
         self.info = info
     }
 
+    /// Holds the exchange and routing key of a message that Chard has sent on a detour. Python removes it.
+    static let routeHeader = "chard-route"
+
+    /// Nil if the message came through the default exchange, or through one of the delay exchanges.
+    static func originalRoute(of delivery: Delivery) -> DeliveryInfo? {
+        let info = delivery.info
+        let isDetour = info.exchange.hasPrefix("chard.") || info.exchange.hasPrefix("celery_delayed_")
+        return info.exchange.isEmpty || isDetour ? nil : info
+    }
+
     init(_ delivery: Delivery) {
-        var info = delivery.info
-        // A retry is sent to the exchange that the message came from, which must not be one of the delay exchanges.
-        if info.exchange.hasPrefix("chard.") || info.exchange.hasPrefix("celery_delayed_") {
-            (info.exchange, info.routingKey) = ("", delivery.lane.queue.name)
-        }
+        let direct = DeliveryInfo(
+            exchange: "",
+            routingKey: delivery.lane.queue.name,
+            redelivered: delivery.frame.redelivered
+        )
+        let info = Self.originalRoute(of: delivery) ?? direct
         self.init(delivery.frame, in: delivery.batch.bytes, info)
     }
 

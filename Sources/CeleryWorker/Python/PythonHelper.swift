@@ -77,6 +77,11 @@ struct PythonHelper: Sendable {
         }
     }
 
+    /// Writes a line to the app's log. Returns whether that has worked.
+    func logError(_ line: String) async -> Bool {
+        (try? await request("log_error", ["line": .string(line)]))?.kind == .succeeded
+    }
+
     /// Copies a final state in the app's backend to another task id.
     func copyResult(of task: String, from id: String, to other: String) async throws {
         _ = try await request("copy_result", ["task": .string(task), "source": .string(id), "target": .string(other)])

@@ -35,6 +35,8 @@ final class PythonJob: Sendable {
         var fork: Fork?
         /// Whether its run was settled while the child still works on it.
         var isAbandoned = false
+        /// Whether its child has sent a call for it since this was last cleared.
+        var hasCalled = false
         var calls: PythonCalls?
     }
 

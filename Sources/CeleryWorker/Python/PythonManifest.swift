@@ -49,6 +49,8 @@ struct PythonManifest: Sendable, Equatable {
     var signals: Set<String> { Set(strings("signals")) }
     /// The names of the app's own control commands.
     var commands: Set<String> { Set(strings("commands")) }
+    /// The sections whose URL the app has from the command line or the environment, which outrank queues.yaml.
+    var givenURLs: [String] { strings("given_urls") }
     var asyncConcurrency: Int { value["async_concurrency"]?.intValue ?? 1 }
     var disablesPrefetch: Bool { value["disable_prefetch"]?.boolValue ?? false }
     var workingDirectory: String? { value["workdir"]?.stringValue }

@@ -88,11 +88,23 @@ extension PythonPool {
             do {
                 let fork = try loader.server.fork(UInt32(index) << 8 | role.rawValue, callbacks)
                 state[role].children.append(PythonCrew.Child(id: id, fork: fork, loader: loader, index: index))
-                state.counts.started += 1
+                reportIfSlow(id, role)
             } catch {
                 logger.error("\(error); trying again")
                 return postponeStarts(&state)
             }
+        }
+    }
+
+    /// A slow start is allowed, but a child that hangs must not go unnoticed.
+    private func reportIfSlow(_ id: Int, _ role: PythonRole) {
+        Task { [weak self] in
+            try? await Task.sleep(for: .seconds(60))
+            guard let self, let child = state.withLock({ $0[role].children.first { $0.id == id && !$0.isReady } })
+            else { return }
+            logger.warning(
+                "the Python child \(child.fork.pid ?? 0) is still starting after 60 s; check worker_process_init"
+            )
         }
     }
 
@@ -225,6 +237,21 @@ extension PythonPool {
 
     /// Whether the missing children are expected to become ready.
     var isStarting: Bool { state.withLock { $0.loader != nil && $0.failedStarts == 0 } }
+
+    var metrics: [HealthMetric] {
+        let (ready, counts) = state.withLock { state in
+            ((state[.tasks].children + state[.asyncTasks].children).count(where: \.takesJobs), state.counts)
+        }
+        return [
+            HealthMetric("chard_worker_python_children", "Python children that take tasks", Double(ready)),
+            HealthMetric(
+                "chard_worker_python_children_ended_total",
+                isCounter: true,
+                "Python children that crashed (lost) or reached their task or memory limit (recycled)",
+                [([("reason", "lost")], Double(counts.lost)), ([("reason", "recycled")], Double(counts.recycled))]
+            ),
+        ]
+    }
 
     /// The processes that run tasks.
     var processes: [Int32] {

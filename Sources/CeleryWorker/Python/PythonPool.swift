@@ -86,7 +86,7 @@ final class PythonPool: Sendable {
         job.state.withLock { $0.fork = fork }
         // A stop that came earlier could not reach the child.
         guard job.run?.state.withLock({ $0.stop != nil }) == true else { return }
-        job.interrupt()
+        if job.state.withLock(\.isAbandoned) { send(.stop, job, fork, wakes: false) } else { job.interrupt() }
     }
 
     // MARK: Stopping jobs
@@ -121,6 +121,7 @@ final class PythonPool: Sendable {
         let found = state.withLock { state -> (fork: Fork, isExclusive: Bool)? in
             guard let position = state[job.role].position(of: job) else { return nil }
             let isExclusive = state[job.role].isExclusive
+            if job.role == .asyncTasks, kind.forks { state[job.role].children[position].overdue.insert(job.number) }
             if isExclusive, kind.forks { state[job.role].children[position].isRetiring = true }
             return (state[job.role].children[position].fork, isExclusive)
         }
@@ -149,11 +150,24 @@ final class PythonPool: Sendable {
         }
         guard let (fork, isExclusive) = found else { return }
         if isExclusive { return fork.kill() }
-        let fate = kind.forks ? "its child process is replaced" : "only the prefork pool can kill a task"
+        let fate =
+            job.role == .asyncTasks ? "its child is killed if it blocks the event loop" : "only prefork can kill a task"
         logger.error(
             "Task \(job.run?.message.label ?? "") still runs \(Self.exitLimit.secondsText) s after it was stopped; \(fate)"
         )
         maintain()
+        if job.role == .asyncTasks { Task { await killIfLoopIsBlocked(by: job, fork) } }
+    }
+
+    /// The loop replies to each interruption. While it does, its other tasks can finish.
+    private func killIfLoopIsBlocked(by job: PythonJob, _ fork: Fork) async {
+        let isRunning = { self.state.withLock { $0[job.role].position(of: job) != nil } }
+        while isRunning() {
+            job.state.withLock { $0.hasCalled = false }
+            send(.stop, job, fork, wakes: false)
+            try? await Task.sleep(for: .seconds(3))
+            if isRunning(), !job.state.withLock(\.hasCalled) { return fork.kill() }
+        }
     }
 
     /// Returns the tasks that wait for a child, and accepts no more.
@@ -182,6 +196,7 @@ final class PythonPool: Sendable {
             let job = state.withLock { state in
                 state[role].position(of: id).flatMap { state[role].children[$0].jobs[number] }
             }
+            job?.state.withLock { $0.hasCalled = true }
             if let job, let json = frame.content() { job.observer?.job(job, didCall: json) }
         }
     }
@@ -203,6 +218,7 @@ final class PythonPool: Sendable {
         }
         job?.finish(.reported(end))
         if let (job, fork) = next { begin(job, on: fork) }
+        if role == .asyncTasks { handOut(role) }
         if isRetiring { maintain() }
     }
 

@@ -177,7 +177,7 @@ import Testing
         let options: CeleryMap = ["queue": "y", "routing_key": "k", "max_priority": 3, "durable": true]
         #expect(Self.answer(core, "add_consumer", options) == ["ok": "add consumer y"])
         #expect(Self.answer(core, "cancel_consumer", ["queue": "x"]) == ["ok": "no longer consuming from x"])
-        #expect(Self.answer(core, "add_consumer", ["queue": "z", "exchange_type": "topic"])?["error"] != nil)
+        #expect(Self.answer(core, "add_consumer", ["queue": "z", "exchange_type": "odd"])?["error"] != nil)
         #expect(Self.answer(core, "add_consumer", ["queue": ""])?["error"] != nil)
         #expect(calls.values == ["x x classic 0", "y k classic 3", "no x"])
     }

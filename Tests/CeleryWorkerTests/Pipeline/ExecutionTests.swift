@@ -44,6 +44,7 @@ struct ExecutionTests {
         case .cancelled: "cancelled"
         case .ignored: "ignored"
         case .interrupted: "interrupted"
+        case .python: "python"
         }
     }
 

@@ -6,6 +6,7 @@ on the loop. Its tracer runs in a greenlet on one of a few other threads, and is
 
 import asyncio
 import concurrent.futures
+import contextlib
 import itertools
 import queue
 import threading
@@ -13,7 +14,7 @@ from collections.abc import Callable, Coroutine
 from typing import Any
 
 from ..async_orm import AsyncORM
-from ..channel import Channel
+from ..channel import STOP, Channel
 from ..execution import Executor
 from ..job import Job
 from .shared import SharedPool, exception_type
@@ -44,7 +45,10 @@ class EventLoopPool(SharedPool):
 
         asyncio.set_event_loop(self._loop)
         threading.Thread(target=read, daemon=True).start()
-        self._loop.run_forever()
+        while True:
+            # A task's subtask that calls `sys.exit` must not end the other tasks.
+            with contextlib.suppress(SystemExit, KeyboardInterrupt):
+                return self._loop.run_forever()
 
     def _start_thread(self) -> _Inbox:
         def work() -> None:
@@ -72,7 +76,13 @@ class EventLoopPool(SharedPool):
         job.handle = None
 
     def interrupt(self, job: Job) -> None:
-        self._loop.call_soon_threadsafe(lambda: job.handle and job.handle.cancel())
+        def cancel() -> None:
+            if job.handle:
+                job.handle.cancel()
+            # The worker kills a child whose loop does not get here.
+            self.send(job, {"name": "alive"})
+
+        self._loop.call_soon_threadsafe(cancel)
 
     def wait(self, job: Job, body: Coroutine[Any, Any, Any]) -> Any:
         """Runs a task's body on the loop, with the tracer's context variables, and returns its value."""
@@ -96,7 +106,8 @@ class EventLoopPool(SharedPool):
         self._loop.call_soon_threadsafe(begin)
         suspend()
         value, error = (None, asyncio.CancelledError()) if job.handle.cancelled() else job.handle.result()
-        if isinstance(error, asyncio.CancelledError):
+        # A task that was stopped has its final state already, whatever its body has done since.
+        if isinstance(error, asyncio.CancelledError) or job.interruption == STOP:
             raise (exception_type(job) if job.interruption else concurrent.futures.CancelledError)() from error
         if error is not None:
             raise error

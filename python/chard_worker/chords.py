@@ -1,0 +1,27 @@
+"""Completes a chord whose last part died between storing its result and sending the callback.
+
+Celery 5.7's Redis backend lets that part claim the callback. A second run finds the claim and sends nothing,
+so the chord would never end. If the claim's holder is alive after all, the callback runs twice, as late acks allow.
+"""
+
+from typing import Any
+
+from celery import states
+
+_RELEASE = "if redis.call('GET', KEYS[1]) ~= 'done' then redis.call('DEL', KEYS[1]) end"
+
+
+def release_claim(backend: Any, group: str | None) -> None:
+    if group and _has_claims(backend):
+        backend.client.eval(_RELEASE, 1, backend.get_key_for_group(group, ".c"))
+
+
+def count_again(backend: Any, request: Any) -> None:
+    """For a part that has stored its success and will not run again. A backend with claims counts each part once."""
+    if request.chord and _has_claims(backend):
+        release_claim(backend, request.group)
+        backend.on_chord_part_return(request, states.SUCCESS, backend.get_task_meta(request.id)["result"])
+
+
+def _has_claims(backend: Any) -> bool:
+    return hasattr(type(backend), "_chord_claim_extend_script")

@@ -1,0 +1,46 @@
+"""Keeps the current task and its request in context variables.
+
+Celery keeps them for each thread, so coroutines on one loop would see each other's. This is also faster.
+"""
+
+from contextvars import ContextVar
+from typing import Any
+
+from celery import Task, _state
+from celery.utils.threads import _LocalStack
+
+
+def install(app: Any) -> None:
+    """Call it before the tracers are built."""
+    for stack in (_state._task_stack, *(task.request_stack for task in (Task, *app.tasks.values()))):
+        # In place, because Celery's modules have imported the object itself.
+        if type(stack) is _LocalStack:
+            stack.__class__ = _ContextStack
+            stack._items = ContextVar("celery_stack", default=())
+    _state.push_current_task, _state.pop_current_task = _state._task_stack.push, _state._task_stack.pop
+
+
+class _ContextStack:
+    """Has the interface of Celery's `LocalStack`."""
+
+    _items: ContextVar[tuple[Any, ...]]
+
+    def push(self, item: Any) -> None:
+        self._items.set((*self._items.get(), item))
+
+    def pop(self) -> Any:
+        items = self._items.get()
+        self._items.set(items[:-1])
+        return items[-1] if items else None
+
+    @property
+    def stack(self) -> tuple[Any, ...]:
+        return self._items.get()
+
+    @property
+    def top(self) -> Any:
+        items = self._items.get()
+        return items[-1] if items else None
+
+    def __len__(self) -> int:
+        return len(self._items.get())
