@@ -9,6 +9,7 @@ import threading
 import time
 
 import kombu
+from celery.canvas import Signature
 from celery.exceptions import ChordError
 from celery.result import AsyncResult, ResultSet
 from celery.signals import task_received
@@ -30,6 +31,9 @@ class Bridge(threading.Thread):
         # Nobody sees a result before the signal of its task.
         for cls, get in self.own_gets.items():
             cls.get = self._waiting(get)
+        # Nor does a signal come before `delay` has returned: some tests only then reset what their handler sets.
+        self.sending, self.own_delay = threading.RLock(), Signature.delay
+        Signature.delay = self._holding_signals(self.own_delay)
         self.start()
         self.ready.wait(10)
 
@@ -54,6 +58,7 @@ class Bridge(threading.Thread):
     def close(self):
         for cls, get in self.own_gets.items():
             cls.get = get
+        Signature.delay = self.own_delay
         self.ended.set()
         self.join(5)
 
@@ -68,7 +73,9 @@ class Bridge(threading.Thread):
             content_encoding=properties.get("content_encoding"), accept=set(CONTENT),
             delivery_info={"exchange": traced.headers["exchange_name"], "routing_key": "celery",
                            "redelivered": bool(traced.headers.get("redelivered"))})
-        task_received.send(sender=None, request=Request(message, app=self.app, task=task, hostname=self.nodename))
+        with self.sending:
+            request = Request(message, app=self.app, task=task, hostname=self.nodename)
+            task_received.send(sender=None, request=request)
         self.received[headers["id"]] = self.received.get(headers["id"], 0) + 1
 
     def on_events(self, body, _message):
@@ -81,6 +88,12 @@ class Bridge(threading.Thread):
         end = time.monotonic() + 1
         while not all(task_id in self.received for task_id in ids) and time.monotonic() < end:
             time.sleep(0.005)
+
+    def _holding_signals(self, delay):
+        def holding_delay(*args, **kwargs):
+            with self.sending:
+                return delay(*args, **kwargs)
+        return holding_delay
 
     def _waiting(self, get):
         def waiting_get(result, *args, **kwargs):

@@ -1,4 +1,4 @@
-"""The app of the control run: Celery's own worker with the suite's tasks, in a process of its own.
+"""The suite's tasks as an app, for `chard -A` (--python) and for Celery's own worker (--control).
 
 Its settings are those of the fixture `celery_config` of t/integration/conftest.py.
 """

@@ -13,26 +13,26 @@ FILES = (
     "test_loader.py", "test_worker.py",
 )
 
-# The files of t/integration that do not run, because no task of theirs is for the worker under test.
+# The files of t/integration that do not run, because they test something else than the worker.
 OTHER_FILES = {
     "test_backend.py": "Azure's result backend",
     "test_backend_leak_in_fixture_teardown.py": "starts pytest with fixtures of Celery's own worker",
-    "test_beat.py": "Python's beat in the test's own process",
+    "test_beat.py": "Python's beat in the test's own process; the worker only runs `add` for it",
     "test_cache_backend.py": "memcached",
     "test_connection_recovery.py": "a Python worker's and client's sockets",
-    "test_database_backend.py": "the SQLAlchemy result backend",
+    "test_database_backend.py": "the SQLAlchemy result backend in the test's own process, without a worker",
     "test_events_state_memory_leak.py": "Python's event state in the test's own process",
-    "test_logfile_format.py": "starts `celery worker` and reads its log file's name",
+    "test_logfile_format.py": "Celery's logging setup in a subprocess, without a worker",
     "test_mem_leak_in_exception_handling.py": "memory of the test's own process",
     "test_request_backend_down.py": "Python's Request object in the test's own process",
     "test_security.py": "signed messages; the suite expects it to fail",
-    "test_serialization.py": "starts `celery worker` with pickle",
+    "test_serialization.py": "starts `celery worker` and terminates it at once, before it handles any message",
     "test_upgrade.py": "`celery upgrade settings`",
 }
 
 # Seconds: what takes longer with Celery is not among the tests of --fixed.
 FIXED_SECONDS = 4
-# Seconds a test may take; with Celery's worker five times as long.
+# Seconds a test may take; five times as long with Python tasks, under Chard or Celery's worker.
 LIMIT = 20
 SLOW = {
     # Seconds of waiting for what must not happen, for several headers each:

@@ -1,4 +1,4 @@
-"""A worker in a process of its own, on the suite's broker: Chard's, or Celery's for the control run."""
+"""A worker in a process of its own, on the suite's broker: Chard's with Swift or Python tasks, or Celery's."""
 import ctypes
 import os
 import pathlib
@@ -27,8 +27,11 @@ class ExternalWorker:
     @property
     def command(self):
         same = ["-n", self.nodename, "-E", "--without-mingle", "--without-gossip", "--without-heartbeat"]
+        app = ["-A", "celery_worker:app", "worker", "-c", "1", "-P", "prefork", *same]
         if self.kind == "celery":
-            return [sys.executable, "-m", "celery", "-A", "celery_worker:app", "worker", "-c", "1", "-P", "prefork", *same]
+            return [sys.executable, "-m", "celery", *app]
+        if self.kind == "python":
+            return [os.environ["CHARD"], *app, "--python", sys.executable]
         return [os.environ["CONFORMANCE_WORKER"], "--config", str(HERE / "queues.yaml"), "-b", os.environ["TEST_BROKER"],
                 "--result-backend", os.environ["TEST_BACKEND"], *same]
 
@@ -41,7 +44,7 @@ class ExternalWorker:
                 self.command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
                 preexec_fn=die_with_parent)
         end = time.monotonic() + 30
-        while not (" ready." in self.since(begun) if self.kind == "chard" else answers()):
+        while not (answers() if self.kind == "celery" else " ready." in self.since(begun)):
             time.sleep(0.02)
             if self.process.poll() is not None:
                 raise RuntimeError(f"the worker ended with status {self.process.returncode}; its log is {self.log}")

@@ -1,7 +1,7 @@
 """Lets Celery's own integration suite run against a worker in another process. Loaded with `pytest -p plugin`.
 
-No file of the suite is changed. CONFORMANCE_KIND says which worker: chard, or celery for the control run;
-CONFORMANCE_LOG is the worker's log and CONFORMANCE_RESULTS the file for the outcomes. See scripts/conformance.
+No file of the suite is changed. CONFORMANCE_KIND says which worker: chard (Swift tasks), python (`chard -A`), or celery
+for the control run. CONFORMANCE_LOG is the worker's log and CONFORMANCE_RESULTS the file for the outcomes. See scripts/conformance.
 """
 import contextlib
 import json
@@ -90,14 +90,14 @@ def pytest_collection_modifyitems(config, items):
     items[:] = kept
     for item in items:
         reason = expectations.reason(short(item.nodeid), {**expectations.EXTERNAL, **expectations.CHARD})
-        if reason and KIND == "chard":
+        if reason and KIND != "celery":
             item.add_marker(pytest.mark.skip(reason=reason))
 
 
 @contextlib.contextmanager
 def limited(item, least):
     """Ends what a test does when its time is up, and again every few seconds, for subtests catch that and go on."""
-    limit = expectations.limit(short(item.nodeid)) * (5 if KIND == "celery" else 1)
+    limit = expectations.limit(short(item.nodeid)) * (1 if KIND == "chard" else 5)
     begun = item.__dict__.setdefault("begun", time.monotonic())
 
     def give_up(*_):
