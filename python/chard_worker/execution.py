@@ -17,7 +17,7 @@ from kombu import Exchange, Queue
 from kombu.serialization import prepare_accept_content
 from kombu.utils.encoding import safe_repr
 
-from . import channel, chords, confirms, handover, monitor_log, shortcuts
+from . import channel, chords, confirms, handover, monitor_log, retry_state, shortcuts
 from .celery_request import RecordedRequest, has_own_request
 from .channel import End
 from .job import Job, current_job
@@ -42,6 +42,7 @@ class Executor:
         self._handover = handover.Handover(app)
         confirms.install()
         monitor_log.install()
+        retry_state.install(app.backend)
         shortcuts.install()
 
     def run(self, job: Job) -> End:
