@@ -1,4 +1,6 @@
 """The books of a soak: what the broker accepted, and what became of it."""
+import json
+import re
 import threading
 import time
 from collections import Counter
@@ -8,13 +10,14 @@ from urllib.parse import urlsplit
 
 import amqp
 import pika
-from jobs import MAIN, ONCE, Job, Jobs, Message
+from jobs import EARLY, MAIN, ONCE, PYTHON, PYTHON_EARLY, REJECTED, Job, Jobs, Message
 from redis import Redis
 from redis.exceptions import RedisError
 from support.broker import Bare
 from support.ledger import key
 
 ENDS = {b"SUCCESS", b"FAILURE", b"REVOKED"}
+REDIS_ERRORS = re.compile("BusyLoadingError|ConnectionError|TimeoutError")
 
 
 class Channel:
@@ -79,14 +82,18 @@ class Books(threading.Thread):
     #: Tasks that may wait at a time; above that nothing new is sent.
     MOST_OPEN = 20_000
 
-    def __init__(self, broker: str, backend: str, seed: int, rate: float) -> None:
+    def __init__(self, broker: str, backend: str, seed: int, rate: float, has_python: bool) -> None:
         super().__init__(daemon=True)
         self.redis = Redis.from_url(backend, socket_timeout=20)
-        self.jobs = Jobs(f"{seed}.tasks", self.prepare_chord)
+        self.jobs = Jobs(f"{seed}.tasks", self.prepare_chord, has_python)
         self.channel, self.bare, self.rate = Channel(broker), Bare(broker), rate
         self.open: dict[str, Open] = {}
         # By kind.
         self.accepted, self.finished, self.failed, self.dead = Counter(), Counter(), Counter(), Counter()
+        # Acknowledged early: failed because their child was killed, and gone because their worker was.
+        self.killed, self.gone = Counter(), Counter()
+        # Celery's own backend does not retry the bookkeeping of a chord: it fails the chord if Redis is unavailable.
+        self.failed_by_celery = Counter()
         self.unknown = 0
         # Dead letters of tasks that the broker had not confirmed yet.
         self.early: set[str] = set()
@@ -135,11 +142,20 @@ class Books(threading.Thread):
             for one in part:
                 pipeline.getrange(key(one), 12, 18)
             for one, state in zip(part, pipeline.execute(), strict=True):
-                if state.split(b'"')[0] in ENDS and self.open[one].kind != "rejected":
-                    kind = self.open.pop(one).kind
-                    (self.finished if state == b"SUCCESS" else self.failed)[kind] += 1
-        for queue in (f"{MAIN}.dead", f"{ONCE}.dead"):
-            self.take_dead(queue)
+                if state.split(b'"')[0] in ENDS and self.open[one].kind not in REJECTED:
+                    counter = self.finished if state == b"SUCCESS" else self.counter_of_failure(one)
+                    counter[self.open.pop(one).kind] += 1
+        for queue in (MAIN, ONCE, PYTHON):
+            self.take_dead(f"{queue}.dead")
+
+    def counter_of_failure(self, task_id: str) -> Counter[str]:
+        kind, stored = self.open[task_id].kind, json.loads(self.redis.get(key(task_id)))
+        if kind in PYTHON_EARLY and stored["result"] and stored["result"]["exc_type"] == "WorkerLostError":
+            return self.killed
+        if kind == "python chord" and REDIS_ERRORS.search(str(stored["result"])):
+            return self.failed_by_celery
+        print(f"FAILED: {task_id}, {kind}: {stored['result']}", flush=True)
+        return self.failed
 
     def take_dead(self, queue: str) -> None:
         while True:
@@ -158,15 +174,15 @@ class Books(threading.Thread):
                     self.early.add(task_id)
             self.bare.channel.basic_ack(method.delivery_tag)
 
-    def lost_once(self, age: float) -> int:
+    def write_off(self, age: float) -> None:
         """What was delivered at most once and is not heard of: its worker was killed."""
         before = time.time() - age
-        gone = [one for one, task in list(self.open.items()) if task.kind == "at most once" and task.since < before]
+        gone = [one for one, task in list(self.open.items()) if task.kind in EARLY and task.since < before]
         for one in gone:
-            del self.open[one]
-        return len(gone)
+            self.gone[self.open.pop(one).kind] += 1
 
     def line(self) -> str:
-        counts = {"finished": self.finished.total(), "failed": self.failed.total(), "dead-lettered": self.dead.total(),
-                  "waiting": len(self.open)}
+        failed = self.failed.total() + self.failed_by_celery.total()
+        counts = {"finished": self.finished.total(), "failed": failed, "dead-lettered": self.dead.total(),
+                  "killed after an early ack": self.killed.total() + self.gone.total(), "waiting": len(self.open)}
         return f"{self.accepted.total():,} accepted = " + " + ".join(f"{n:,} {name}" for name, n in counts.items())

@@ -1,14 +1,21 @@
 """The workers of a soak, each with a program that reads its log."""
+import contextlib
 import os
 import signal
 import subprocess
+import time
 from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
 
 
 class Worker:
+    #: Added to its environment.
+    variables: dict[str, str] = {}
+
     def __init__(self, command: list[str], log: Path) -> None:
         self.command, self.log = command, log
-        self.starts = 0
+        self.starts = self.kills = 0
         self.start()
 
     def start(self) -> None:
@@ -18,15 +25,26 @@ class Worker:
             self.reader = subprocess.Popen(["cat"], stdin=read, stdout=log)
         environment = {name: value for name, value in os.environ.items() if not name.startswith(("CELERY_", "CHARD_"))}
         self.process = subprocess.Popen(self.command, stdin=subprocess.DEVNULL, stdout=write, stderr=write,
-                                        env=environment, cwd=self.log.parent)
+                                        env=environment | self.variables, cwd=self.log.parent)
         os.close(read)
         os.close(write)
 
     def signal(self, number: int) -> None:
+        """A worker that is still starting gets TERM and HUP once it handles them."""
+        end = time.monotonic() + 120
+        while number in (signal.SIGTERM, signal.SIGHUP) and self.process.poll() is None and not self.handles(number):
+            assert time.monotonic() < end, f"a worker did not start in two minutes; its log is {self.log}"
+            time.sleep(0.05)
         if self.process.poll() is None:
             os.kill(self.process.pid, number)
 
+    def handles(self, number: int) -> bool:
+        lines = Path(f"/proc/{self.process.pid}/status").read_text().splitlines()
+        masks = [int(line.split()[1], 16) for line in lines if line.startswith(("SigBlk:", "SigIgn:", "SigCgt:"))]
+        return any(mask >> (number - 1) & 1 for mask in masks)
+
     def kill(self) -> None:
+        self.kills += 1
         self.signal(signal.SIGKILL)
         self.process.wait()
         self.end_reader()
@@ -50,3 +68,40 @@ class Worker:
         except FileNotFoundError:
             return 0
         return next((int(line.split()[1]) // 1024 for line in status.splitlines() if line.startswith("VmRSS:")), 0)
+
+
+class PythonWorker(Worker):
+    """Runs soak_app.py. Its children are loaders, and theirs run the tasks."""
+
+    #: How many synchronous and how many `async def` tasks it runs at a time.
+    CONCURRENCY, ASYNC_CONCURRENCY = 4, 8
+    variables = {"PYTHONPATH": str(HERE), "PYTHONDONTWRITEBYTECODE": "1", "C_FORCE_ROOT": "1"}
+
+    def loaders(self) -> list[int]:
+        return children(self.process.pid)
+
+    def has_started(self) -> bool:
+        """Whether it has imported the app. Before that, a dead loader is an import error and ends the worker."""
+        with contextlib.suppress(OSError):
+            threads = Path(f"/proc/{self.process.pid}/task").iterdir()
+            return any((thread / "comm").read_text().startswith("chard-worker") for thread in threads)
+        return False
+
+    def pool(self) -> list[int]:
+        """The processes that the loaders have forked, the helper included. The threads pool has none."""
+        return [child for loader in self.loaders() for child in children(loader)]
+
+
+def children(pid: int) -> list[int]:
+    found = []
+    with contextlib.suppress(OSError):
+        for thread in os.listdir(f"/proc/{pid}/task"):
+            with contextlib.suppress(OSError):
+                found += map(int, Path(f"/proc/{pid}/task/{thread}/children").read_text().split())
+    return found
+
+
+def kill(pids: list[int]) -> None:
+    for pid in pids:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGKILL)

@@ -9,6 +9,13 @@ from support import messages
 
 #: The queues: delivered at least once, and at most once.
 MAIN, ONCE = "soak", "soak.once"
+#: The queue of soak_app.py.
+PYTHON = "soak.python"
+#: Kinds that are acknowledged before they run, so that a killed worker takes the running ones with it.
+PYTHON_EARLY = ("python early ack", "python async early ack")
+EARLY = ("at most once", *PYTHON_EARLY)
+#: Kinds that are meant to become dead letters.
+REJECTED = ("rejected", "python rejected")
 
 
 @dataclass
@@ -28,13 +35,19 @@ class Job:
 
 
 class Jobs:
-    def __init__(self, seed: str, prepare_chord: Callable[[str, int], None]) -> None:
+    def __init__(self, seed: str, prepare_chord: Callable[[str, int], None], has_python: bool) -> None:
         """`prepare_chord` notes how many parts a group has, as Celery's client does."""
         self.dice, self.prepare_chord = random.Random(seed), prepare_chord
         self.kinds: dict[Callable[[], Job], int] = {
             self.plain: 60, self.slow: 6, self.retry: 5, self.later: 8, self.chain: 5, self.chord: 4, self.leased: 4,
             self.limited: 3, self.at_most_once: 4, self.rejected: 1,
         }
+        if has_python:
+            self.kinds |= {
+                self.python_plain: 16, self.python_slow: 8, self.python_early: 8, self.python_retry: 4,
+                self.python_later: 2, self.python_chain: 4, self.python_chord: 3, self.python_leased: 2,
+                self.python_rejected: 1,
+            }
 
     def next(self) -> Job:
         return self.dice.choices(list(self.kinds), list(self.kinds.values()))[0]()
@@ -48,8 +61,8 @@ class Jobs:
     def single(self, kind: str, message: Message) -> Job:
         return Job(kind, message.id, [message])
 
-    def signature(self, task: str, args: tuple[Any, ...]) -> dict[str, Any]:
-        options = {"task_id": messages.new_id(), "queue": MAIN, "reply_to": ""}
+    def signature(self, task: str, args: tuple[Any, ...], queue: str = MAIN) -> dict[str, Any]:
+        options = {"task_id": messages.new_id(), "queue": queue, "reply_to": ""}
         return {"task": task, "args": list(args), "kwargs": {}, "options": options, "subtask_type": None,
                 "immutable": False}
 
@@ -89,3 +102,50 @@ class Jobs:
 
     def rejected(self) -> Job:
         return self.single("rejected", self.message("examples.reject", ()))
+
+    def either(self, name: str) -> str:
+        """The synchronous or the `async def` form of a task of soak_app.py."""
+        return self.dice.choice([f"python.{name}", f"python.async_{name}"])
+
+    def python(self, kind: str, name: str, args: tuple[Any, ...], **headers: str) -> Job:
+        task = self.either(name)
+        kind = f"python async {kind}" if "async" in task else f"python {kind}"
+        return self.single(kind, self.message(task, args, PYTHON, **headers))
+
+    def python_plain(self) -> Job:
+        return self.python("plain", "add", (self.dice.randrange(1000), 1))
+
+    def python_slow(self) -> Job:
+        return self.python("slow", "sleep", (self.dice.choice([0.01, 0.1, 0.5]),))
+
+    def python_early(self) -> Job:
+        kind, task = self.dice.choice(list(zip(PYTHON_EARLY, ["early_sleep", "early_async_sleep"], strict=True)))
+        return self.single(kind, self.message(f"python.{task}", (self.dice.choice([0, 0.1, 0.5]),), PYTHON))
+
+    def python_retry(self) -> Job:
+        return self.python("retry", "retry", (2, self.dice.choice([0, 1, 5])))
+
+    def python_later(self) -> Job:
+        eta = datetime.now(UTC) + timedelta(seconds=self.dice.choice([1, 4, 20, 60]))
+        return self.python("countdown", "add", (1, 2), eta=eta.isoformat())
+
+    def python_chain(self) -> Job:
+        """One step is a Swift task."""
+        rest = [self.signature(task, (1,), PYTHON) for task in (self.either("add"), "examples.add", self.either("add"))]
+        rest.append(self.signature("python.expect", (5,), PYTHON))
+        first = self.message(self.either("add"), (1, 1), PYTHON, {"chain": rest[::-1]})
+        return Job("python chain", rest[-1]["options"]["task_id"], [first])
+
+    def python_chord(self) -> Job:
+        group, parts = messages.new_id(), self.dice.randrange(2, 8)
+        body = self.signature("python.expect", (list(range(1, parts + 1)),), PYTHON)
+        self.prepare_chord(group, parts)
+        sent = [self.message(self.either("add"), (1, index), PYTHON, {"chord": body}, group=group, group_index=index)
+                for index in range(parts)]
+        return Job("python chord", body["options"]["task_id"], sent)
+
+    def python_leased(self) -> Job:
+        return self.single("python leased", self.message("python.leased", (3,), PYTHON))
+
+    def python_rejected(self) -> Job:
+        return self.single("python rejected", self.message("python.reject", (), PYTHON))

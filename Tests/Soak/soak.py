@@ -1,8 +1,10 @@
 """make soak: tasks of every kind while everything around them fails, and books that must balance.
 
-Ends with status 0 when each task that the broker accepted has finished or is a dead letter.
+Ends with status 0 when each task that the broker accepted has finished or is a dead letter. Only a task that is
+acknowledged early may end with its child or its worker, and only a Python chord may fail because Redis is unavailable.
 """
 import argparse
+import itertools
 import os
 import random
 import sys
@@ -15,8 +17,8 @@ sys.path.insert(0, str(ROOT / "Tests" / "Interop"))
 
 import pika  # noqa: E402
 from books import Books  # noqa: E402
-from fleet import Worker  # noqa: E402
-from jobs import MAIN, ONCE  # noqa: E402
+from fleet import PythonWorker, Worker  # noqa: E402
+from jobs import EARLY, MAIN, ONCE, PYTHON, PYTHON_EARLY  # noqa: E402
 from redis.exceptions import RedisError  # noqa: E402
 from support import catalogue  # noqa: E402
 from support.services import Services  # noqa: E402
@@ -32,7 +34,9 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--tasks", type=int, help="until so many are accepted, spread over the minutes or, where the "
                                                   "troubles cost time, more (default: 100 a second)")
     parser.add_argument("--seed", type=int, default=random.randrange(10 ** 6), help="repeats tasks and troubles")
-    parser.add_argument("--workers", type=int, default=3)
+    parser.add_argument("--workers", type=int, default=3, help="with Swift tasks only")
+    parser.add_argument("--python-workers", type=int, default=2,
+                        help="that run a Python app, with the prefork and the threads pool in turn")
     parser.add_argument("--pause", type=float, default=8, help="seconds between two troubles, on average")
     parser.add_argument("--type", choices=["classic", "quorum"],
                         help="of the queues; default: quorum from RabbitMQ 4 on")
@@ -49,12 +53,11 @@ def settings(folder: Path, kind: str) -> Path:
 
 def broker_holds(services: Services) -> int:
     """Messages of all queues but the dead letters and those of control and events."""
-    total = 0
-    for line in services.output("ctl", "list_queues", "name", "messages", "--no-table-headers").splitlines():
-        name, _, count = line.rpartition("\t")
-        if count.isdigit() and not name.endswith((".dead", ".pidbox")) and not name.startswith("celeryev"):
-            total += int(count)
-    return total
+    # Not by rabbitmqctl, which takes minutes on a busy machine, and no trouble happens meanwhile.
+    return int(services.output("eval", """lists:sum([Count ||
+        Info <- rabbit_amqqueue:info_all(<<"/">>, [name, messages]),
+        {name, {resource, _, _, Name}} <- Info, {messages, Count} <- Info, is_integer(Count),
+        re:run(Name, "^celeryev|[.](dead|pidbox)$") =:= nomatch])."""))
 
 
 def look(books: Books) -> bool:
@@ -73,7 +76,7 @@ def balance(books: Books, troubles: Troubles, services: Services) -> str:
         # A broker that has just started does not know all its queues yet.
         for _ in range(20):
             look(books)
-            earlier = {one for one, task in list(books.open.items()) if task.kind != "at most once"}
+            earlier = {one for one, task in list(books.open.items()) if task.kind not in EARLY}
             held = broker_holds(services)
             leased = sum(books.redis.zcard(name) for name in books.redis.scan_iter("chard-leases-*", count=10_000))
             missing = len(earlier & books.open.keys()) - held - leased if look(books) else 0
@@ -90,10 +93,29 @@ def start_workers(folder: Path, services: Services, kind: str, count: int) -> li
             for number in range(1, count + 1)]
 
 
-def wait_for_the_last(books: Books) -> None:
+def start_python_workers(folder: Path, services: Services, kind: str, count: int) -> list[PythonWorker]:
+    config = catalogue.write(folder / "python.yaml", {PYTHON: catalogue.queue(type=kind, max_deliveries=50)})
+    command = [os.environ["CHARD_WORKER"], "-A", "soak_app", "--python", sys.executable, "--config", str(config),
+               "-b", services.broker, "--result-backend", services.backend, "-Q", PYTHON,
+               "-c", str(PythonWorker.CONCURRENCY), "--async-concurrency", str(PythonWorker.ASYNC_CONCURRENCY)]
+    return [PythonWorker([*command, "-P", pool, "-n", f"python{number}@%h"], folder / f"python-{number}.log")
+            for number, pool in zip(range(1, count + 1), itertools.cycle(["prefork", "threads"]))]
+
+
+def wait_for_consumers(books: Books, workers: list[Worker], queues: list[str]) -> None:
+    end = time.monotonic() + 120
+    while not all(books.bare.consumers(queue) for queue in queues):
+        for worker in workers:
+            assert worker.process.poll() is None, f"a worker did not start; its log is {worker.log}"
+        assert time.monotonic() < end, f"not all of {queues} have a consumer after two minutes"
+        time.sleep(0.1)
+
+
+def wait_for_the_last(books: Books, services: Services) -> None:
     end = time.monotonic() + LAST
     while time.monotonic() < end:
-        if look(books) and all(task.kind == "at most once" for task in books.open.values()):
+        # A task that is acknowledged early must not be written off while it is still in the broker.
+        if look(books) and all(task.kind in EARLY for task in books.open.values()) and not broker_holds(services):
             return
         time.sleep(1)
 
@@ -104,17 +126,26 @@ def main() -> int:
     version = services.output("ctl", "version").strip()
     kind = options.type or ("quorum" if int(version.split(".")[0]) >= 4 else "classic")
     rate = options.tasks / options.minutes / 60 if options.tasks else 100
-    print(f"RabbitMQ {version}, {kind} queues, {options.workers} workers, {rate:.0f} tasks a second for "
-          f"{options.minutes:g} minutes; --seed {options.seed} repeats it", flush=True)
+    print(f"RabbitMQ {version}, {kind} queues, {options.workers} Swift and {options.python_workers} Python workers, "
+          f"{rate:.0f} tasks a second for {options.minutes:g} minutes; --seed {options.seed} repeats it", flush=True)
     folder = Path(tempfile.mkdtemp(prefix="chard-soak-"))
     workers = start_workers(folder, services, kind, options.workers)
-    books = Books(services.broker, services.backend, options.seed, rate)
+    workers += start_python_workers(folder, services, kind, options.python_workers)
+    try:
+        return soak(options, rate, workers, services, folder)
+    finally:
+        for worker in workers:
+            worker.kill()
+
+
+def soak(options: argparse.Namespace, rate: float, workers: list[Worker], services: Services, folder: Path) -> int:
+    has_python = options.python_workers > 0
+    books = Books(services.broker, services.backend, options.seed, rate, has_python)
     troubles = Troubles(workers, services, options.seed, options.pause)
-    while not books.bare.consumers(MAIN) or not books.bare.consumers(ONCE):
-        time.sleep(0.1)
+    wait_for_consumers(books, workers, [MAIN, ONCE, PYTHON] if has_python else [MAIN, ONCE])
     books.start()
     troubles.start()
-    end, minute, lost_once = time.monotonic() + options.minutes * 60, 0, 0
+    end, minute = time.monotonic() + options.minutes * 60, 0
     while time.monotonic() < end or books.accepted.total() < (options.tasks or 0):
         if troubles.error is not None:
             break
@@ -123,27 +154,37 @@ def main() -> int:
         minute += 1
         memory = max(worker.memory() for worker in workers)
         print(f"minute {minute}: {balance(books, troubles, services)}; largest worker {memory} MB", flush=True)
-        lost_once += books.lost_once(LAST)
+        books.write_off(LAST)
     troubles.end()
     books.ending.set()
     books.join()
-    wait_for_the_last(books)
-    lost_once += books.lost_once(0)
-    for worker in workers:
-        assert worker.stop() == 0, f"a worker did not stop in order; its log is {worker.log}"
-    return verdict(books, troubles, lost_once, folder)
+    wait_for_the_last(books, services)
+    disorderly = [str(worker.log) for worker in workers if worker.stop() != 0]
+    look(books)
+    books.write_off(0)
+    status = verdict(books, troubles, folder)
+    assert not disorderly, f"a worker did not stop in order; see {', '.join(disorderly)}"
+    return status
 
 
-def verdict(books: Books, troubles: Troubles, lost_once: int, folder: Path) -> int:
-    print(f"in the end: {books.line()}; {lost_once} that are delivered at most once went with their workers; "
+def verdict(books: Books, troubles: Troubles, folder: Path) -> int:
+    print(f"in the end: {books.line()}; "
           f"of {books.unknown} more the sender does not know whether they were accepted")
-    counts = {"troubles": troubles.done, "failed": books.failed, "dead-lettered": books.dead}
+    counts = {"troubles": troubles.done, "failed": books.failed, "dead-lettered": books.dead,
+              "failed by Celery's backend while Redis was unavailable": books.failed_by_celery,
+              "failed with their child": books.killed, "gone with their worker": books.gone,
+              "finished in Python": {kind: n for kind, n in books.finished.items() if kind.startswith("python")}}
     for name, counter in counts.items():
         if counter:
             print(f"{name}: " + ", ".join(f"{kind} {count}" for kind, count in sorted(counter.items())))
     for one, task in list(books.open.items())[:20]:
         print(f"LOST: {one}, {task.kind}, accepted at {time.strftime('%H:%M:%S', time.localtime(task.since))}")
-    good = not books.open and not books.failed
+    gone = sum(books.gone[kind] for kind in PYTHON_EARLY)
+    slots = PythonWorker.CONCURRENCY + PythonWorker.ASYNC_CONCURRENCY
+    most = slots * sum(worker.kills for worker in troubles.python_workers)
+    if gone > most:
+        print(f"LOST: {gone} Python tasks with early acks, but the killed workers were running at most {most}")
+    good = not books.open and not books.failed and gone <= most
     print(f"{'the books balance' if good else 'THE BOOKS DO NOT BALANCE'}; the workers' logs are in {folder}")
     return 0 if good else 1
 

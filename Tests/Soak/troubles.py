@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Callable
 from urllib.error import URLError
 
-from fleet import Worker
+from fleet import PythonWorker, Worker, kill
 from support.management import Management, quoted
 from support.services import Services
 
@@ -23,6 +23,9 @@ class Troubles(threading.Thread):
             self.cut_connections: 4, self.restart_broker: 1, self.kill_broker: 1, self.restart_redis: 1,
             self.freeze_redis: 1, self.raise_alarm: 2,
         }
+        self.python_workers = [worker for worker in workers if isinstance(worker, PythonWorker)]
+        if self.python_workers:
+            self.kinds |= {self.kill_child: 4, self.kill_all_children: 3, self.kill_loader: 4, self.reload_app: 4}
         self.done = Counter[str]()
         self.error: Exception | None = None
         self.calm = threading.Lock()
@@ -63,6 +66,26 @@ class Troubles(threading.Thread):
 
     def hang_up(self) -> None:
         self.worker().signal(signal.SIGHUP)
+
+    def python_children(self) -> list[int]:
+        return [child for worker in self.python_workers for child in worker.pool()]
+
+    def kill_child(self) -> None:
+        # Drawn even if there is no child, so that the seed repeats the later troubles.
+        position, children = self.dice.random(), self.python_children()
+        kill(children[int(position * len(children)):][:1])
+
+    def kill_all_children(self) -> None:
+        kill(self.python_children())
+
+    def kill_loader(self) -> None:
+        worker = self.dice.choice(self.python_workers)
+        loaders = worker.loaders()
+        if worker.has_started():
+            kill(loaders)
+
+    def reload_app(self) -> None:
+        self.dice.choice(self.python_workers).signal(signal.SIGHUP)
 
     def end_log_reader(self) -> None:
         self.worker().end_reader()
