@@ -19,6 +19,7 @@ How it is done, so that the figures can be trusted:
 * A quorum queue of a cluster of three nodes, with 1, 2 and 4 workers: see cluster.py.
 * Beside the fastest Python peers: peers.py. Four workers on one queue: scaling.py. Tasks in processes of their own:
   pool.py. Sending: sending.py. Memory and the time until the first task: footprint.py. Ten times the work: growth.py.
+* A Python app under `chard -A` and under Celery: python_apps.py.
 * Events, chords and replies to remote control are measured for Chard and Celery, taking turns: see events.py, chords.py
   and control.py.
 """
@@ -37,6 +38,7 @@ import growth
 import monitor
 import peers
 import pool
+import python_apps
 import report
 import scaling
 import sending
@@ -51,7 +53,8 @@ from stores import stores
 from workers import ALL, running
 
 # Each has a table and options of its own.
-MORE = {"peers": peers, "scaling": scaling, "pool": pool, "sending": sending, "footprint": footprint, "growth": growth}
+MORE = {"peers": peers, "scaling": scaling, "pool": pool, "sending": sending, "footprint": footprint, "growth": growth,
+        "python": python_apps}
 SOAK_TASKS, SOAK_PART, SOAK_EARLY = 1_000_000, 100_000, 200_000
 
 
@@ -254,7 +257,7 @@ def parse():
     parser.add_argument("--cluster-tasks", type=int, default=300_000, help="tasks in each of its runs (300000): with fewer, starting four workers counts")
     parser.add_argument("--store-runs", type=int, default=5, help="rounds of rows, vectors and sessions (5)")
     parser.add_argument("--soak-tasks", type=int, default=SOAK_TASKS, help="tasks of the memory run (1000000)")
-    for part in (monitor, scaling, pool, sending, footprint, growth):
+    for part in (monitor, scaling, pool, sending, footprint, growth, python_apps):
         part.add_options(parser)
     parser.add_argument("--output", type=pathlib.Path, default=".run/bench/results.json", help="every figure as JSON")
     return parser.parse_args()

@@ -10,6 +10,7 @@ import os
 import shutil
 import subprocess
 from collections.abc import Callable
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import report
@@ -62,15 +63,17 @@ class Dramatiq(Peer):
 PEERS = [Taskiq(), Dramatiq()]
 
 
-def install(progress: Callable[[str], None]) -> None:
+def install(
+    progress: Callable[[str], None], wanted: Path = HERE / "requirements-peers.txt", folder: Path = FOLDER
+) -> None:
     """The copy of the requirements, written last, tells a finished virtualenv, as with those of scripts/install."""
-    wanted, mark = HERE / "requirements-peers.txt", FOLDER / "requirements.txt"
+    mark = folder / "requirements.txt"
     if mark.exists() and mark.read_text() == wanted.read_text():
         return
-    progress("making the virtualenv of the peers, for half a minute")
-    shutil.rmtree(FOLDER, ignore_errors=True)
-    subprocess.run(["/usr/bin/python3", "-m", "venv", FOLDER], check=True)
-    subprocess.run([FOLDER / "bin" / "pip", "install", "-q", "--disable-pip-version-check", "-r", wanted], check=True)
+    progress(f"making the virtualenv {folder.name}, for half a minute")
+    shutil.rmtree(folder, ignore_errors=True)
+    subprocess.run(["/usr/bin/python3", "-m", "venv", folder], check=True)
+    subprocess.run([folder / "bin" / "pip", "install", "-q", "--disable-pip-version-check", "-r", wanted], check=True)
     shutil.copy(wanted, mark)
 
 

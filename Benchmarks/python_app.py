@@ -1,0 +1,41 @@
+"""The app that python_apps.py runs under both workers. With BENCH_DJANGO it is a Django project's.
+
+The names of its tasks differ from those of the example worker, whose Swift tasks would take precedence.
+"""
+
+import asyncio
+import os
+import time
+
+from celery import Celery
+
+if os.environ.get("BENCH_DJANGO"):
+    os.environ["DJANGO_SETTINGS_MODULE"] = "python_app_django"
+
+app = Celery("bench", broker=os.environ["CELERY_BROKER_URL"], backend=os.environ["CELERY_RESULT_BACKEND"])
+app.conf.update(
+    task_default_queue=os.environ["BENCH_QUEUE"],
+    task_acks_late=True,
+    worker_prefetch_multiplier=int(os.environ["BENCH_PREFETCH_MULTIPLIER"]),
+    broker_connection_retry_on_startup=True,
+)
+
+
+@app.task(name="python.add")
+def add(x: int, y: int) -> int:
+    return x + y
+
+
+@app.task(name="python.burn")
+def burn(seconds: float) -> None:
+    end = time.process_time() + seconds
+    while time.process_time() < end:
+        pass
+
+
+@app.task(name="python.sleep")
+async def sleep(seconds: float) -> list[float]:
+    """Returns when it began and ended."""
+    began = time.time()
+    await asyncio.sleep(seconds)
+    return [began, time.time()]
