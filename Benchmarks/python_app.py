@@ -33,9 +33,13 @@ def burn(seconds: float) -> None:
         pass
 
 
-@app.task(name="python.sleep")
 async def sleep(seconds: float) -> list[float]:
     """Returns when it began and ended."""
     began = time.time()
     await asyncio.sleep(seconds)
     return [began, time.time()]
+
+
+# Only where it is needed: Chard starts further children for async tasks, which an app for Celery does not have.
+if not os.environ.get("BENCH_DJANGO"):
+    app.task(name="python.sleep")(sleep)

@@ -35,12 +35,13 @@ CASES = [
 
 
 class LateObserver(Observer):
-    """Finds the worker's processes again at each look until tasks run: Chard writes a key before it has children."""
+    """Looks for the worker's processes only once tasks run: Chard writes a key before it has children."""
 
-    def sample(self) -> int:
-        if not self.samples or self.samples[-1].done < 10:
-            self.members = self.own()
-        return super().sample()
+    def watch(self, tasks: int, seconds: float, alive: Callable[[], bool]) -> None:
+        deadline = time.monotonic() + seconds
+        while self.results.count() < 5 and alive() and time.monotonic() < deadline:
+            time.sleep(self.INTERVAL)
+        super().watch(tasks, seconds, alive)
 
 
 class AppWorker(Worker):

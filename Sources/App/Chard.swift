@@ -1,5 +1,6 @@
 import ArgumentParser
 import CeleryWorker
+import Connections
 import Foundation
 
 /// The `chard` executable. Its subcommands stand in Commands/, its tasks in Tasks/.
@@ -28,6 +29,7 @@ struct Chard: AsyncParsableCommand {
     )
 
     static func main() async {
+        ProcessImage.rememberPath()
         WorkerConfiguration.register(sections: Sections.all)
         do {
             let arguments = ResultWait.completed(try PythonApp.resolve(Array(CommandLine.arguments.dropFirst())))

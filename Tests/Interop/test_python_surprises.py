@@ -2,11 +2,13 @@
 
 import os
 import pwd
+import shutil
 import signal
 from pathlib import Path
 
 import pytest
 from support.python_apps import WAIT, descendants, ended
+from support.services import ROOT
 from support.waiting import eventually
 
 pytestmark = pytest.mark.chard
@@ -136,6 +138,26 @@ def test_the_workers_own_lines_follow_a_rotated_log_file(proj):
     eventually(log.exists)
     worker.stop()
     assert "Warm shutdown" in log.read_text()
+
+
+def test_hup_starts_the_new_program_after_pip_has_replaced_it(proj):
+    """pip renames the old folder, installs the new one, and deletes the old."""
+    folder = proj.folder / "installed"
+
+    def install():
+        folder.mkdir()
+        shutil.copy(proj.chard, folder / "chard")
+        (folder / "python").symlink_to(ROOT / "python")
+
+    install()
+    worker = proj.write().start("-c", "1", command=[str(folder / "chard"), "-A", "proj", "worker"])
+    old = folder.rename(proj.folder / "~nstalled")
+    install()
+    shutil.rmtree(old)
+    worker.signal(signal.SIGHUP)
+    worker.wait_for_log(" ready.", count=2)
+    assert os.readlink(f"/proc/{worker.pid}/exe") == str(folder / "chard")
+    assert proj.call("add", 1, 2) == 3
 
 
 def test_signals_during_a_slow_import(proj):

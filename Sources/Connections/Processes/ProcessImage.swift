@@ -43,11 +43,13 @@ package enum ProcessImage {
     /// Whether an upgrade has replaced the program's file.
     package static var isReplaced: Bool { replaced != nil }
 
+    /// Call it at startup: pip renames a package's folder before it deletes it, and the program's path follows that.
+    package static func rememberPath() { _ = firstPath }
+
+    private static let firstPath = path.map { $0.hasSuffix(" (deleted)") ? String($0.dropLast(" (deleted)".count)) : $0 }
+
+    private static var path: String? { try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe") }
+
     /// The path of the program's file when another one is there now (proc(5)).
-    private static var replaced: String? {
-        guard let path = try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe"),
-            path.hasSuffix(" (deleted)")
-        else { return nil }
-        return String(path.dropLast(" (deleted)".count))
-    }
+    private static var replaced: String? { path == firstPath ? nil : firstPath }
 }

@@ -1,5 +1,6 @@
 """A Celery app of the test's own, in its own virtual host, and `chard -A` workers that run it."""
 
+import contextlib
 import json
 import os
 import subprocess
@@ -139,8 +140,10 @@ def is_alive(pid):
 def descendants(pid):
     found = []
     for thread in os.listdir(f"/proc/{pid}/task"):
-        for child in map(int, Path(f"/proc/{pid}/task/{thread}/children").read_text().split()):
-            found += [child, *descendants(child)]
+        # The thread or the child may end meanwhile.
+        with contextlib.suppress(OSError):
+            for child in map(int, Path(f"/proc/{pid}/task/{thread}/children").read_text().split()):
+                found += [child, *descendants(child)]
     return found
 
 
