@@ -52,7 +52,8 @@ extension ConsumerLoop: AMQPSessionDelegate {
 
     /// What came while the consumer was being cancelled.
     func giveBackOfFullLanes(_ lanes: [Lane]) {
-        for lane in lanes where lane.hasLeases && channels[lane.index] == false && parts.pool.isFull(lane) {
+        let isBusy = parts.pool.areChildrenBusy
+        for lane in lanes where (isBusy || parts.pool.isFull(lane)) && channels[lane.index] == false {
             _ = giveBackWaiting(lane: lane.index)
         }
     }

@@ -108,10 +108,12 @@ final class WorkerPool: WorkerPart {
 
     /// Whether nothing is to be consumed for the lane now: a message would wait here for long, or its result would.
     func isHeldUp(_ lane: Lane) -> Bool {
-        lane.isPaused.load(ordering: .relaxed) || isFull(lane)
-            || disablesPrefetch && pythonTasks.load(ordering: .relaxed) >= size
+        lane.isPaused.load(ordering: .relaxed) || isFull(lane) || areChildrenBusy
             || lane.hasEarlyAcknowledgements && hasBacklog.load(ordering: .relaxed)
     }
+
+    /// Whether prefetching is disabled and every Python child has a task, so that no message may wait here.
+    var areChildrenBusy: Bool { disablesPrefetch && pythonTasks.load(ordering: .relaxed) >= size }
 
     /// Whether tasks with leases have all slots of the lane, so that a message would wait here for long.
     func isFull(_ lane: Lane) -> Bool {
