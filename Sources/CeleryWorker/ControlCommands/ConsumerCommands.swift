@@ -53,7 +53,9 @@ struct AddConsumer: ControlCommand {
         let type = exchangeType.flatMap { $0.isEmpty ? nil : $0 } ?? settings.exchangeType.rawValue
         // The broker closes the whole connection over a type that it does not know.
         guard let known = QueueSettings.ExchangeType(rawValue: type) else {
-            throw .valueError("unknown exchange type \(type); use direct, topic or fanout, or set bindings in queues.yaml")
+            throw .valueError(
+                "unknown exchange type \(type); use direct, topic or fanout, or set bindings in queues.yaml"
+            )
         }
         if let exchange, !exchange.isEmpty, exchange != settings.exchange {
             if let objection = QueueNames.objection(to: exchange) { throw .valueError(objection) }

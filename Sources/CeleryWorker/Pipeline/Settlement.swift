@@ -137,7 +137,9 @@ final class Settlement: WorkerPart {
             guard await isReported(report, plan, run) else { return }
             outbox.append(run.delivery, plan.answer)
         } else {
-            if messages.rpc != nil, await !runners.uncancelled({ [plan] in await self.messages.send(plan, of: run) }) { return }
+            if messages.rpc != nil, await !runners.uncancelled({ [plan] in await self.messages.send(plan, of: run) }) {
+                return
+            }
             store(run, plan)
         }
         conclude(outcome, plan.answer, of: run)
