@@ -108,7 +108,7 @@ def test_documentation_has_no_warning(module: str, tmp_path: Path) -> None:
 OTHER_TEXT = re.compile(r"(ACL|CREATE|GRANT|\w+_prefix|quorum_queue\.|minute) ?")
 #: Programs that are not Chard's. What they are given is not looked at, but for files of this repository.
 OTHERS = {"apt", "cd", "curl", "docker", "eval", "git", "install", "rabbitmqctl", "set", "sudoedit", ".", "swift",
-          "systemctl"}
+          "systemctl", "pip", "celery"}
 PUNCTUATION = set("();<>|&")
 
 
@@ -194,7 +194,7 @@ def mistake(command: dict[str, Any], words: list[str]) -> str | None:
 def check(program: dict[str, Any], words: list[str]) -> str | None:
     name, makefile = words[0], (ROOT / "Makefile").read_text("utf-8")
     if name in ("chard", ".build/debug/chard"):
-        return mistake(program, words[1:])
+        return mistake(program, words[3:] if words[1:2] == ["-A"] else words[1:])    # the loader takes -A APP
     if words[:2] == ["swift", "run"]:                                    # a worker of one's own takes the same options
         return mistake(program, ["worker", *words[3:]])
     if name == "make":
@@ -235,6 +235,7 @@ def test_options_of_the_table_are_there(program: dict[str, Any]) -> None:
 
 @pytest.mark.parametrize(("line", "right"), [
     ("chard call x --args '[1]' --wait=3", True), ("chard call x --arguments '[1]'", False), ("chard cal x", False),
+    ("chard -A proj beat list", True), ("chard -A proj cal x", False),
     ("chard beat list --json", True), ("chard beat show", False), ("make test TESTS=x", True), ("make tests", False),
     ("make test WORDS=x", False), ("scripts/install today", True), ("scripts/install tomorrow", False),
     ("eval \"$(scripts/swarms up)\"", False), ("sudo systemctl start chard-workers@a", False),
