@@ -149,12 +149,7 @@ package final class ForkServer: Sendable {
     }
 
     private func spawn(_ request: SpawnRequest, _ socket: Int32) throws(ProcessError) -> ChildProcess {
-        let null = Descriptors.null()
-        defer {
-            Descriptors.close(null)
-            Descriptors.close(socket)
-        }
-        let process = try ChildProcess(request, descriptors: [null, 1, 2, socket])
+        let process = try ChildProcess.start(request, socket: socket)
         let isKilled = state.withLock { state in
             state.process = process
             return state.isKilled

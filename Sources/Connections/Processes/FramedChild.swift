@@ -137,12 +137,7 @@ package final class FramedChild: Sendable {
             defer { state.other = -1 }
             return state.other
         }
-        let null = Descriptors.null()
-        defer {
-            Descriptors.close(null)
-            Descriptors.close(other)
-        }
-        let process = try ChildProcess(request, descriptors: [null, 1, 2, other])
+        let process = try ChildProcess.start(request, socket: other)
         let isKilled = state.withLock { state in
             state.process = process
             return state.isKilled
@@ -223,5 +218,17 @@ package final class FramedChild: Sendable {
             state.output = []
             state.sent = 0
         }
+    }
+}
+
+extension ChildProcess {
+    /// Starts a process without input and with `socket` as its descriptor 3. The socket is closed here, also on failure.
+    static func start(_ request: SpawnRequest, socket: Int32) throws(ProcessError) -> ChildProcess {
+        let null = Descriptors.null()
+        defer {
+            Descriptors.close(null)
+            Descriptors.close(socket)
+        }
+        return try ChildProcess(request, descriptors: [null, 1, 2, socket])
     }
 }
