@@ -43,9 +43,7 @@ package struct PythonProgram: Sendable {
     /// The entry point of the package that came with this executable: in a wheel, a Debian package or a checkout.
     /// Without one, the interpreter must have the wheel installed.
     private static let script: String? = {
-        guard let program = try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe") else {
-            return nil
-        }
+        guard let program = ProcessImage.path else { return nil }
         let folder = URL(fileURLWithPath: program).deletingLastPathComponent().path
         let parents = (0...5).map { String(repeating: "../", count: $0) + "python/chard_worker" }
         return (["../../chard_worker", "../share/chard/python/chard_worker"] + parents)

@@ -48,7 +48,7 @@ package enum ProcessImage {
 
     private static let firstPath = path.map { $0.hasSuffix(" (deleted)") ? String($0.dropLast(" (deleted)".count)) : $0 }
 
-    private static var path: String? { try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe") }
+    package static var path: String? { try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe") }
 
     /// The path of the program's file when another one is there now (proc(5)).
     private static var replaced: String? { path == firstPath ? nil : firstPath }
