@@ -26,6 +26,7 @@ PROGRAMS = {"celery": str(VENV / "bin" / "celery"), "chard": CHARD}
 ENVELOPES = "/api/1/envelope/"
 UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 REPORTS = 20
+GZIP_MAGIC = b"\x1f\x8b"
 
 pytestmark = [pytest.mark.chard, pytest.mark.skipif(not VENV.exists(), reason="needs scripts/install tests")]
 
@@ -37,7 +38,8 @@ class Deployment:
         self.stack, self.app, self.folder, self.database = stack, APPS / app, folder, database
         self.sentry = stack.enter_context(contextlib.closing(Endpoint()))
         # A slow server, so that events are still queued when the worker shuts down.
-        self.sentry.on(ENVELOPES, (200, 0.05))
+        # It closes each connection: a forked child would share an open one with its parent, and mix their requests.
+        self.sentry.on(ENVELOPES, (200, 0.05, {"Connection": "close"}))
         self.client = stack.enter_context(Celery(broker=broker, set_as_current=False))
         self.environment = {
             **{name: value for name, value in clean_environment().items() if not name.startswith(("SENTRY", "OTEL"))},
@@ -94,8 +96,8 @@ class Deployment:
         envelopes = [
             gzip.decompress(body).splitlines()
             for _, headers, body, _ in self.sentry.asked(ENVELOPES)
-            # A process may exit in the middle of a request.
-            if len(body) == int(headers["Content-Length"])
+            # A process may exit or fork in the middle of a request.
+            if len(body) == int(headers["Content-Length"]) and body.startswith(GZIP_MAGIC)
         ]
         events = [json.loads(lines[2]) for lines in envelopes if json.loads(lines[1])["type"] == "event"]
         # Sentry drops an event whose id it knows.
