@@ -19,7 +19,7 @@ How it is done, so that the figures can be trusted:
 * A quorum queue of a cluster of three nodes, with 1, 2 and 4 workers: see cluster.py.
 * Beside the fastest Python peers: peers.py. Four workers on one queue: scaling.py. Tasks in processes of their own:
   pool.py. Sending: sending.py. Memory and the time until the first task: footprint.py. Ten times the work: growth.py.
-* A Python app under `chard -A` and under Celery: python_apps.py.
+* A Python app under `chard -A` and under Celery: python_apps.py. chart.py draws its results.
 * Events, chords and replies to remote control are measured for Chard and Celery, taking turns: see events.py, chords.py
   and control.py.
 """
@@ -33,6 +33,7 @@ import subprocess
 import sys
 import time
 
+import chart
 import footprint
 import growth
 import monitor
@@ -276,6 +277,8 @@ def main():
         progress("interrupted: what follows is what was measured until then")
     bench.found["seconds"] = time.monotonic() - begun
     options.output.write_text(json.dumps(bench.found, indent=1, default=str) + "\n")
+    if "python" in bench.found:
+        options.output.with_suffix(".svg").write_text(chart.svg(bench.found))
     print(report.text(bench.found, [part.text(bench.found) for name, part in MORE.items() if name in bench.found]))
     return 1 if bench.found["discarded"] else 0
 
