@@ -11,7 +11,8 @@ from celery.app.defaults import NAMESPACES, flatten
 from conftest import CHARD, clean_environment
 from support.services import ROOT
 
-PAGES = [ROOT / "README.md", ROOT / "deploy" / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
+MANUAL = sorted((ROOT / "docs").glob("*.md"))
+PAGES = [*(ROOT / name for name in ("README.md", "CHANGELOG.md", "CONTRIBUTING.md", "deploy/README.md")), *MANUAL]
 EXAMPLE = re.compile(r"^```(\w+)\n(.*?)^```", re.M | re.S)
 
 
@@ -60,7 +61,22 @@ def test_settings_are_taken_as_they_stand(page: Path, tmp_path: Path) -> None:
 
 def test_every_page_is_found_from_the_first() -> None:
     readme = (ROOT / "README.md").read_text("utf-8")
-    assert not [page.name for page in PAGES[2:] if f"(docs/{page.name}" not in readme]
+    assert not [page.name for page in MANUAL if f"(docs/{page.name}" not in readme]
+
+
+def test_the_page_of_metrics_is_current() -> None:
+    done = subprocess.run([ROOT / "scripts" / "metrics.py"], capture_output=True, encoding="utf-8", check=False)
+    assert done.returncode == 0, done.stderr
+    page = (ROOT / "docs" / "metrics.md").read_text("utf-8")
+    assert page == done.stdout, "run  scripts/metrics.py >docs/metrics.md"
+
+
+def test_the_chart_and_the_readme_show_measured_results() -> None:
+    page = (ROOT / "docs" / "performance.md").read_text("utf-8")
+    chart = re.findall(r">([\d,]+)</text>", (ROOT / "docs" / "performance.svg").read_text("utf-8"))
+    readme = re.findall(r"(?<=\| )([\d,]+)(?: µs)? \|", (ROOT / "README.md").read_text("utf-8"))
+    assert chart and readme
+    assert not [number for number in chart + readme if f"| {number} |" not in page]
 
 
 def test_every_setting_of_celery_has_an_answer() -> None:

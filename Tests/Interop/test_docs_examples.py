@@ -108,7 +108,7 @@ def test_documentation_has_no_warning(module: str, tmp_path: Path) -> None:
 OTHER_TEXT = re.compile(r"(ACL|CREATE|GRANT|\w+_prefix|quorum_queue\.|minute) ?")
 #: Programs that are not Chard's. What they are given is not looked at, but for files of this repository.
 OTHERS = {"apt", "cd", "curl", "docker", "eval", "git", "install", "rabbitmqctl", "set", "sudoedit", ".", "swift",
-          "systemctl", "pip", "celery"}
+          "systemctl", "pip", "celery", "python", "kill", "cat"}
 PUNCTUATION = set("();<>|&")
 
 
@@ -147,7 +147,9 @@ def commands(line: str) -> list[list[str]]:
     lexer.whitespace_split = True
     found: list[list[str]] = [[]]
     for word in lexer:
-        if set(word) <= PUNCTUATION:
+        if word == ">":
+            next(lexer)                                                  # the file is not a command
+        elif set(word) <= PUNCTUATION:
             found.append([])
         elif found[-1] or not re.match(r"[A-Z_]+=", word):
             found[-1].append(word)
@@ -194,6 +196,8 @@ def mistake(command: dict[str, Any], words: list[str]) -> str | None:
 def check(program: dict[str, Any], words: list[str]) -> str | None:
     name, makefile = words[0], (ROOT / "Makefile").read_text("utf-8")
     if name in ("chard", ".build/debug/chard"):
+        if words[1:2] == ["-A"]:                                         # an option of Celery's, for the loader
+            words = [word for word in words if not word.startswith("--pidfile=")]
         return mistake(program, words[3:] if words[1:2] == ["-A"] else words[1:])    # the loader takes -A APP
     if words[:2] == ["swift", "run"]:                                    # a worker of one's own takes the same options
         return mistake(program, ["worker", *words[3:]])
