@@ -8,7 +8,7 @@ let package = Package(
         .library(name: "ChardTesting", targets: ["ChardTesting"]),
         .library(name: "Cluster", targets: ["Cluster"]),
         .library(name: "ProcessEngine", targets: ["ProcessEngine"]),
-        .executable(name: "chard", targets: ["App"]),
+        .executable(name: "chard", targets: ["ChardCLI"]),
     ],
     dependencies: [
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
@@ -24,28 +24,58 @@ let package = Package(
         .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
     ],
     targets: [
-        .systemLibrary(name: "CRabbitMQ", pkgConfig: "librabbitmq", providers: [.apt(["librabbitmq-dev"])]),
-        .systemLibrary(name: "CHiredis", providers: [.apt(["libhiredis-dev"])]),
-        .systemLibrary(name: "CLibpq", pkgConfig: "libpq", providers: [.apt(["libpq-dev"])]),
+        .systemLibrary(name: "CChardRabbitMQ", pkgConfig: "librabbitmq", providers: [.apt(["librabbitmq-dev"])]),
+        .systemLibrary(name: "CChardHiredis", providers: [.apt(["libhiredis-dev"])]),
+        .systemLibrary(name: "CChardLibpq", pkgConfig: "libpq", providers: [.apt(["libpq-dev"])]),
         .systemLibrary(
-            name: "CCompression",
+            name: "CChardCompression",
             providers: [.apt(["zlib1g-dev", "libbz2-dev", "liblzma-dev", "libzstd-dev"])]
         ),
-        .systemLibrary(name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
-        .systemLibrary(name: "CCurl", pkgConfig: "libcurl", providers: [.apt(["libcurl4-openssl-dev"])]),
-        .systemLibrary(name: "CRhonabwy", pkgConfig: "librhonabwy", providers: [.apt(["librhonabwy-dev"])]),
-        .systemLibrary(name: "CProcess"),
+        .systemLibrary(name: "CChardOpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
+        .systemLibrary(name: "CChardCurl", pkgConfig: "libcurl", providers: [.apt(["libcurl4-openssl-dev"])]),
+        .systemLibrary(name: "CChardRhonabwy", pkgConfig: "librhonabwy", providers: [.apt(["librhonabwy-dev"])]),
+        .systemLibrary(name: "CChardProcess"),
+        .systemLibrary(name: "CChardReactor"),
         .target(name: "ChardSystemCalls"),
+        .target(name: "ChardIO", dependencies: ["CChardOpenSSL", "CChardReactor"]),
+        .target(name: "ChardCompression", dependencies: ["CChardCompression"]),
         .target(
-            name: "Connections",
+            name: "ChardAMQP",
             dependencies: [
-                "CRabbitMQ", "CHiredis", "CLibpq", "CCompression", "COpenSSL", "CCurl", "CProcess",
-                "ChardSystemCalls",
+                "CChardOpenSSL", "CChardRabbitMQ", "CChardReactor", "ChardIO",
                 .product(name: "DequeModule", package: "swift-collections"),
                 .product(name: "Logging", package: "swift-log"),
-                .product(name: "NIOCore", package: "swift-nio"),
+            ]
+        ),
+        .target(
+            name: "ChardRedis",
+            dependencies: [
+                "CChardHiredis", "CChardReactor", "ChardIO",
+                .product(name: "DequeModule", package: "swift-collections"),
+            ]
+        ),
+        .target(
+            name: "ChardPostgres",
+            dependencies: [
+                "CChardLibpq", "ChardIO",
+                .product(name: "DequeModule", package: "swift-collections"),
+                .product(name: "Logging", package: "swift-log"),
+            ]
+        ),
+        .target(
+            name: "ChardHTTP",
+            dependencies: [
+                "CChardCurl", "CChardOpenSSL", "CChardProcess", "ChardIO",
                 .product(name: "Tracing", package: "swift-distributed-tracing"),
             ]
+        ),
+        .target(name: "ChardDocker", dependencies: ["ChardHTTP", "ChardIO"]),
+        .target(name: "ChardMail", dependencies: ["CChardCurl", "ChardHTTP", "ChardIO"]),
+        .target(name: "ChardNIOTLS", dependencies: ["ChardIO", .product(name: "NIOCore", package: "swift-nio")]),
+        .target(name: "ChardAIClients", dependencies: ["ChardHTTP", "ChardIO"]),
+        .target(
+            name: "ChardChildProcesses",
+            dependencies: ["CChardProcess", "CChardReactor", "ChardIO", "ChardSystemCalls"]
         ),
         .target(
             name: "CeleryProtocol",
@@ -55,7 +85,7 @@ let package = Package(
             ]
         ),
         .target(
-            name: "Processes",
+            name: "ChardDurableProcesses",
             dependencies: [
                 "CeleryProtocol",
                 .product(name: "OrderedCollections", package: "swift-collections"),
@@ -63,9 +93,9 @@ let package = Package(
             ]
         ),
         .target(
-            name: "Telemetry",
+            name: "ChardTelemetry",
             dependencies: [
-                "Connections",
+                "ChardHTTP", "ChardIO",
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "Tracing", package: "swift-distributed-tracing"),
             ]
@@ -73,7 +103,8 @@ let package = Package(
         .target(
             name: "CeleryWorker",
             dependencies: [
-                "Connections", "CeleryProtocol", "Telemetry",
+                "CeleryProtocol", "ChardAMQP", "ChardChildProcesses", "ChardCompression", "ChardHTTP", "ChardIO",
+                "ChardRedis", "ChardTelemetry",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "DequeModule", package: "swift-collections"),
@@ -85,22 +116,27 @@ let package = Package(
             ]
         ),
         .target(name: "ChardTesting", dependencies: ["CeleryWorker"]),
-        .target(name: "Sharding", dependencies: ["COpenSSL"]),
+        .target(name: "ChardSharding", dependencies: ["CChardOpenSSL"]),
         .target(
-            name: "TenantStore",
-            dependencies: ["Connections", "Sharding", .product(name: "Logging", package: "swift-log")]
+            name: "ChardTenantStore",
+            dependencies: [
+                "ChardAIClients", "ChardCompression", "ChardHTTP", "ChardIO", "ChardPostgres", "ChardRedis",
+                "ChardSharding",
+                .product(name: "Logging", package: "swift-log"),
+            ]
         ),
         .target(
-            name: "Inference",
+            name: "ChardInference",
             dependencies: [
-                "Connections",
+                "ChardAIClients", "ChardHTTP", "ChardIO", "ChardRedis",
                 .product(name: "Logging", package: "swift-log"),
             ]
         ),
         .target(
             name: "ProcessEngine",
             dependencies: [
-                "CeleryProtocol", "CeleryWorker", "Connections", "Processes",
+                "CeleryProtocol", "CeleryWorker", "ChardCompression", "ChardDurableProcesses", "ChardIO",
+                "ChardPostgres",
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "OrderedCollections", package: "swift-collections"),
             ]
@@ -108,7 +144,9 @@ let package = Package(
         .target(
             name: "CeleryMonitor",
             dependencies: [
-                "CeleryProtocol", "CeleryWorker", "Connections", "CRhonabwy", "ProcessEngine", "Processes",
+                "CChardRhonabwy", "CeleryProtocol", "CeleryWorker", "ChardAMQP", "ChardCompression",
+                "ChardDurableProcesses", "ChardHTTP", "ChardIO", "ChardMail", "ChardNIOTLS", "ChardPostgres",
+                "ChardRedis", "ProcessEngine",
                 .product(name: "GRDB", package: "GRDB.swift"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
@@ -124,7 +162,7 @@ let package = Package(
         .target(
             name: "Cluster",
             dependencies: [
-                "CeleryProtocol", "CeleryWorker", "Connections",
+                "CeleryProtocol", "CeleryWorker", "ChardAMQP", "ChardDocker", "ChardHTTP", "ChardIO", "ChardRedis",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "Logging", package: "swift-log"),
@@ -133,11 +171,11 @@ let package = Package(
             ]
         ),
         .executableTarget(
-            name: "App",
+            name: "ChardCLI",
             dependencies: [
-                "CeleryMonitor", "Cluster", "CeleryWorker", "Connections", "Inference", "ProcessEngine", "Processes",
-                "Sharding",
-                "TenantStore",
+                "CeleryMonitor", "CeleryWorker", "ChardAIClients", "ChardAMQP", "ChardChildProcesses",
+                "ChardDurableProcesses", "ChardHTTP", "ChardIO", "ChardInference", "ChardPostgres", "ChardRedis",
+                "ChardSharding", "ChardTenantStore", "Cluster", "ProcessEngine",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
                 .product(name: "UnixSignals", package: "swift-service-lifecycle"),
@@ -150,66 +188,85 @@ let package = Package(
         ),
         .executableTarget(
             name: "conformance-worker",
-            dependencies: ["CeleryWorker", "Connections"],
+            dependencies: ["CeleryWorker", "ChardRedis"],
             path: "Tests/Conformance/worker"
         ),
         .executableTarget(
             name: "store-bench",
             dependencies: [
-                "CeleryWorker", "Connections", "Inference", "Sharding", "TenantStore",
+                "CeleryWorker", "ChardAIClients", "ChardChildProcesses", "ChardHTTP", "ChardInference", "ChardPostgres",
+                "ChardRedis", "ChardSharding", "ChardTenantStore",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "Logging", package: "swift-log"),
             ],
             path: "Benchmarks/store-bench"
         ),
-        .target(name: "TestPorts", path: "Tests/Ports"),
+        .target(name: "ChardTestPorts", path: "Tests/Ports"),
         .testTarget(name: "ChardTestingTests", dependencies: ["ChardTesting", "CeleryWorker"]),
         .testTarget(name: "CeleryProtocolTests", dependencies: ["CeleryProtocol"], resources: [.copy("Fixtures")]),
         .testTarget(
             name: "ConnectionsTests",
             dependencies: [
-                "Connections", "TestPorts", .product(name: "NIOCore", package: "swift-nio"),
+                "CChardRabbitMQ", "ChardAIClients", "ChardAMQP", "ChardChildProcesses", "ChardCompression",
+                "ChardDocker", "ChardHTTP", "ChardIO", "ChardMail", "ChardNIOTLS", "ChardPostgres", "ChardRedis",
+                "ChardTestPorts",
+                .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOEmbedded", package: "swift-nio"),
-                .product(name: "NIOHTTP1", package: "swift-nio"), .product(name: "NIOPosix", package: "swift-nio"),
+                .product(name: "NIOHTTP1", package: "swift-nio"),
+                .product(name: "NIOPosix", package: "swift-nio"),
             ]
         ),
         .testTarget(
             name: "TelemetryTests",
-            dependencies: ["Telemetry", .product(name: "Tracing", package: "swift-distributed-tracing")]
+            dependencies: ["ChardTelemetry", .product(name: "Tracing", package: "swift-distributed-tracing")]
         ),
-        .testTarget(name: "ShardingTests", dependencies: ["Sharding"]),
-        .testTarget(name: "ProcessesTests", dependencies: ["Processes", "CeleryProtocol"]),
-        .testTarget(name: "ProcessEngineIntegrationTests", dependencies: ["ProcessEngine", "Connections"]),
-        .testTarget(name: "TenantStoreTests", dependencies: ["TenantStore", "Connections", "Sharding"]),
+        .testTarget(name: "ShardingTests", dependencies: ["ChardSharding"]),
+        .testTarget(name: "ProcessesTests", dependencies: ["CeleryProtocol", "ChardDurableProcesses"]),
+        .testTarget(name: "ProcessEngineIntegrationTests", dependencies: ["ChardPostgres", "ProcessEngine"]),
+        .testTarget(
+            name: "TenantStoreTests",
+            dependencies: ["ChardAIClients", "ChardPostgres", "ChardRedis", "ChardSharding", "ChardTenantStore"]
+        ),
         .testTarget(
             name: "TenantStoreIntegrationTests",
             dependencies: [
-                "TenantStore", "Connections", "Sharding", "TestPorts", .product(name: "Logging", package: "swift-log"),
+                "ChardAIClients", "ChardPostgres", "ChardRedis", "ChardSharding", "ChardTenantStore", "ChardTestPorts",
+                .product(name: "Logging", package: "swift-log"),
             ]
         ),
         .testTarget(
             name: "InferenceTests",
-            dependencies: ["Inference", "Connections", .product(name: "Logging", package: "swift-log")]
+            dependencies: [
+                "ChardAIClients", "ChardHTTP", "ChardIO", "ChardInference",
+                .product(name: "Logging", package: "swift-log"),
+            ]
         ),
         .testTarget(
             name: "InferenceIntegrationTests",
-            dependencies: ["Inference", "Connections", .product(name: "Logging", package: "swift-log")]
+            dependencies: [
+                "ChardAIClients", "ChardHTTP", "ChardInference", "ChardRedis",
+                .product(name: "Logging", package: "swift-log"),
+            ]
         ),
         .testTarget(
             name: "ConnectionsIntegrationTests",
-            dependencies: ["Connections", "TestPorts", .product(name: "Logging", package: "swift-log")]
+            dependencies: [
+                "ChardIO", "ChardPostgres", "ChardTestPorts",
+                .product(name: "Logging", package: "swift-log"),
+            ]
         ),
         .testTarget(
             name: "ClusterTests",
             dependencies: [
-                "CeleryProtocol", "CeleryWorker", "Cluster", "Connections",
+                "CeleryProtocol", "CeleryWorker", "ChardDocker", "ChardHTTP", "Cluster",
                 .product(name: "Logging", package: "swift-log"),
             ]
         ),
         .testTarget(
             name: "CeleryMonitorTests",
             dependencies: [
-                "CeleryMonitor", "CeleryProtocol", "CeleryWorker", "Connections",
+                "CeleryMonitor", "CeleryProtocol", "CeleryWorker", "ChardAMQP", "ChardCompression", "ChardHTTP",
+                "ChardIO", "ChardRedis",
                 .product(name: "GRDB", package: "GRDB.swift"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "Logging", package: "swift-log"),
@@ -217,7 +274,10 @@ let package = Package(
         ),
         .testTarget(
             name: "CeleryWorkerTests",
-            dependencies: ["CeleryWorker", "CeleryProtocol", "Connections"],
+            dependencies: [
+                "CeleryProtocol", "CeleryWorker", "ChardAMQP", "ChardChildProcesses", "ChardCompression", "ChardHTTP",
+                "ChardIO", "ChardRedis",
+            ],
             resources: [.copy("Fixtures")]
         ),
     ],

@@ -1,6 +1,7 @@
 import ArgumentParser
-import Connections
-import Inference
+import ChardAIClients
+import ChardInference
+import ChardRedis
 import Logging
 
 /// How long an inference takes that a cache answers, in the process or in Redis, and one that an instance answers.

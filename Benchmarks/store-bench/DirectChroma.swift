@@ -1,7 +1,8 @@
 import ArgumentParser
-import Connections
+import ChardAIClients
+import ChardHTTP
+import ChardTenantStore
 import Foundation
-import TenantStore
 
 /// Chroma as anybody may call it: requests whose bodies are ready.
 final class DirectChroma {

@@ -1,4 +1,4 @@
-import Connections
+import ChardChildProcesses
 
 extension ProcessUsage {
     /// Seconds of processor time that this process has used.

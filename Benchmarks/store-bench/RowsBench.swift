@@ -1,9 +1,9 @@
 import ArgumentParser
-import Connections
+import ChardPostgres
+import ChardSharding
+import ChardTenantStore
 import Foundation
 import Logging
-import Sharding
-import TenantStore
 
 /// Rows a second into the partitioned table: by `TenantRows`, and by `psql`'s COPY of the same rows into the same table.
 ///

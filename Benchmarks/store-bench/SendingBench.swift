@@ -1,6 +1,6 @@
 import ArgumentParser
 import CeleryWorker
-import Connections
+import ChardChildProcesses
 
 /// Sends tasks as a client does, one by one or many with one wait, and says how long it took and what it cost.
 ///

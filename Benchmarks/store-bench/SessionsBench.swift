@@ -1,7 +1,8 @@
 import ArgumentParser
-import Connections
+import ChardChildProcesses
+import ChardRedis
+import ChardTenantStore
 import Logging
-import TenantStore
 
 /// Session creations a second on one Redis: in pipelined batches, and one by one from many tasks.
 struct SessionsBench: AsyncParsableCommand {

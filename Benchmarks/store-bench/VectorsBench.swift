@@ -1,8 +1,8 @@
 import ArgumentParser
-import Connections
+import ChardAIClients
+import ChardTenantStore
 import Foundation
 import Logging
-import TenantStore
 
 /// Upserts and searches through `Vectors`, beside the same requests to Chroma with bodies that are ready, over the same
 /// HTTP client. Each round does both kinds in turn, so that what the machine does besides hits both.

@@ -1,5 +1,5 @@
 public import CeleryProtocol
-import Connections
+import ChardAMQP
 
 /// One of many tasks that are sent together.
 public struct TaskCall: Sendable {

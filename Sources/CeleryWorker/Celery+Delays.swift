@@ -1,5 +1,6 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
+import ChardIO
 import Synchronization
 
 /// Messages that are to come later wait in the broker, not in a worker's memory.

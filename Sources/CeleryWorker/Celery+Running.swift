@@ -1,5 +1,5 @@
 import ArgumentParser
-import Connections
+import ChardAMQP
 import Foundation
 
 extension Celery {

@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardIO
 
 extension Celery {
     /// Sends the task of a signature, whatever else the signature asks for going with its message.

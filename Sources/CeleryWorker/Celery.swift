@@ -1,5 +1,7 @@
 public import CeleryProtocol
-import Connections
+import ChardAMQP
+import ChardIO
+import ChardRedis
 import Foundation
 public import Logging
 import OrderedCollections

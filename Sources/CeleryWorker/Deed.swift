@@ -1,5 +1,6 @@
 import CeleryProtocol
-import Connections
+import ChardIO
+import ChardRedis
 
 /// What somebody did on the command line. Monitors take it into their audit logs.
 package struct Deed: Sendable, Hashable {

@@ -1,4 +1,4 @@
-import Connections
+import ChardAMQP
 
 /// Messages on their way to the broker, a part after the other: each part has a time of its own to be confirmed, and however
 /// many there are, only so many wait here.

@@ -1,4 +1,4 @@
-import Connections
+import ChardIO
 
 /// Makes ids for tasks: random UUIDs, version 4 (RFC 9562), in lower case as Python prints them.
 ///

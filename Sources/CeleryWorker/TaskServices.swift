@@ -1,5 +1,4 @@
 import CeleryProtocol
-import Connections
 import Logging
 import Synchronization
 

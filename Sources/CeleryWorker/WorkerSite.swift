@@ -1,5 +1,6 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
+import ChardCompression
 import Logging
 
 /// Who a worker is and how it was set up: what each of its parts may read.

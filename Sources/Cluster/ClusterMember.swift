@@ -1,5 +1,5 @@
 public import CeleryWorker
-import Connections
+import ChardHTTP
 import Logging
 import Synchronization
 

@@ -1,5 +1,5 @@
 import CeleryWorker
-import Connections
+import ChardHTTP
 import Foundation
 
 extension ConsulService {

@@ -1,5 +1,4 @@
 import CeleryWorker
-import Connections
 import Foundation
 import HTTPTypes
 import Hummingbird

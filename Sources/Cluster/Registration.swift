@@ -1,4 +1,4 @@
-import Connections
+import ChardHTTP
 import Logging
 import Synchronization
 

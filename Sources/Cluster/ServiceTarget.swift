@@ -1,5 +1,7 @@
 import CeleryWorker
-import Connections
+import ChardAMQP
+import ChardIO
+import ChardRedis
 
 /// A service whose instances somebody here uses.
 package struct ServiceTarget: Sendable {

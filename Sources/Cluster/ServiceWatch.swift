@@ -1,5 +1,6 @@
 import CeleryWorker
-import Connections
+import ChardHTTP
+import ChardIO
 import Logging
 import Synchronization
 

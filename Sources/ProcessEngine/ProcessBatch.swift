@@ -1,7 +1,7 @@
 import CeleryProtocol
-import Connections
+import ChardDurableProcesses
+import ChardPostgres
 import OrderedCollections
-import Processes
 
 /// Carries out what is wanted of many processes in one transaction. It only computes; the engine reads and writes.
 struct ProcessBatch {

@@ -1,4 +1,4 @@
-import Connections
+import ChardPostgres
 import Synchronization
 
 /// This engine among those that drive processes: as long as it is seen, nobody else sends its messages.

@@ -1,6 +1,6 @@
 import CeleryProtocol
-import Connections
-import Processes
+import ChardDurableProcesses
+import ChardPostgres
 
 /// A version of a process that was published.
 package struct PublishedDefinition: Sendable {

@@ -1,6 +1,6 @@
 import CeleryProtocol
-import Connections
-import Processes
+import ChardDurableProcesses
+import ChardPostgres
 
 extension ProcessEngine {
     /// Processes that have ended since then and are no parts of others, the newest first.

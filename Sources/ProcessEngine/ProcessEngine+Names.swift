@@ -1,4 +1,4 @@
-import Connections
+import ChardPostgres
 
 extension ProcessEngine {
     /// What published processes are called, in order; of very many the first.

@@ -1,9 +1,9 @@
 import CeleryProtocol
 import CeleryWorker
-import Connections
+import ChardDurableProcesses
+import ChardPostgres
 import Logging
 import OrderedCollections
-import Processes
 import Synchronization
 
 /// Drives processes: carries out what is wanted of them and sends what follows.

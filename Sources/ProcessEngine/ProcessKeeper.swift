@@ -1,8 +1,8 @@
 import CeleryProtocol
 import CeleryWorker
-import Connections
+import ChardDurableProcesses
+import ChardPostgres
 import Logging
-import Processes
 
 /// Looks after what nobody reports: times that have come, messages of drivers that died, tasks whose reports were lost.
 extension ProcessEngine {

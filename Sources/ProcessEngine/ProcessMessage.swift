@@ -1,6 +1,6 @@
 import CeleryProtocol
+import ChardDurableProcesses
 import OrderedCollections
-import Processes
 
 /// Something that a transition causes: a task to be sent, or the end of a process that somebody waits for as for a task's.
 struct ProcessMessage: Sendable {

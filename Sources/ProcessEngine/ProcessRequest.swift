@@ -1,6 +1,6 @@
 import CeleryProtocol
+import ChardDurableProcesses
 import OrderedCollections
-import Processes
 import Synchronization
 
 /// A process that somebody asks for.

@@ -1,4 +1,4 @@
-import Connections
+import ChardCompression
 import HTTPTypes
 import Hummingbird
 import Testing

@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardHTTP
 import Foundation
 import OrderedCollections
 import Testing

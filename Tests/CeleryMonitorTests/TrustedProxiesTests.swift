@@ -1,5 +1,5 @@
 import CeleryWorker
-import Connections
+import ChardIO
 import Logging
 import Testing
 

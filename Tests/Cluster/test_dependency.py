@@ -15,7 +15,7 @@ from support.services import ROOT
 pytestmark = [pytest.mark.chard, pytest.mark.limit(2400),
               pytest.mark.skipif(not shutil.which("swift"), reason="no swift")]
 # Only a monitor, a store of tenants or a health page needs these.
-NOT_FOR_A_WORKER = ["GRDB", "Hummingbird", "CeleryMonitor", "TenantStore"]
+NOT_FOR_A_WORKER = ["GRDB", "Hummingbird", "CeleryMonitor", "ChardTenantStore"]
 
 
 def examples(page: str) -> list[str]:

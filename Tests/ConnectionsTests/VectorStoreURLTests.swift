@@ -1,6 +1,7 @@
 import Testing
 
-@testable import Connections
+@testable import ChardAIClients
+@testable import ChardIO
 
 struct VectorStoreURLTests {
     @Test(arguments: [

@@ -1,9 +1,10 @@
-import Connections
+import ChardAIClients
+import ChardHTTP
 import Foundation
 import Synchronization
 import Testing
 
-@testable import Inference
+@testable import ChardInference
 
 /// The clients against a model server that misbehaves as it is told; one test after the other, because it is one server.
 @Suite(.serialized, .timeLimit(.minutes(5)), .enabled(if: ServersUnderTest.areThere, ServersUnderTest.reason))

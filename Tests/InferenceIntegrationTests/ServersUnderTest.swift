@@ -1,6 +1,7 @@
-import Connections
+import ChardHTTP
+import ChardInference
+import ChardRedis
 import Foundation
-import Inference
 import Logging
 import Testing
 

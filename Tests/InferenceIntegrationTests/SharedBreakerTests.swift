@@ -1,8 +1,8 @@
-import Connections
+import ChardRedis
 import Logging
 import Testing
 
-@testable import Inference
+@testable import ChardInference
 
 /// One breaker in several workers, by way of a real Redis.
 @Suite(.timeLimit(.minutes(5)), .enabled(if: ServersUnderTest.areThere, ServersUnderTest.reason))

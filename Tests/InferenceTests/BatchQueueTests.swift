@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Inference
+@testable import ChardInference
 
 @Suite struct BatchQueueTests {
     private func sent(_ step: BatchQueue<Int>.Step) -> [Int]? {

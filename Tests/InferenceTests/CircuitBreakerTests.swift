@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import Inference
+@testable import ChardInference
 
 @Suite struct CircuitBreakerTests {
     private let settings: BreakerSettings = {

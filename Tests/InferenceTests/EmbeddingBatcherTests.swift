@@ -1,7 +1,7 @@
 import Synchronization
 import Testing
 
-@testable import Inference
+@testable import ChardInference
 
 @Suite(.timeLimit(.minutes(5))) struct EmbeddingBatcherTests {
     /// A model whose vector of a text is its length, and which refuses some texts.

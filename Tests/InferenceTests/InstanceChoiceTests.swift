@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Inference
+@testable import ChardInference
 
 @Suite struct InstanceChoiceTests {
     private func candidate(

@@ -1,7 +1,7 @@
-import Connections
+import ChardIO
 import Testing
 
-@testable import Inference
+@testable import ChardInference
 
 @Suite struct LRUCacheTests {
     private let now = MonotonicTime(nanoseconds: 1_000)

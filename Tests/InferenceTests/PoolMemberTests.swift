@@ -1,9 +1,9 @@
-import Connections
+import ChardAIClients
 import Logging
 import Synchronization
 import Testing
 
-@testable import Inference
+@testable import ChardInference
 
 /// A server that never begins an answer, and whose checks time out when told to.
 private final class StuckServer: ModelServer {

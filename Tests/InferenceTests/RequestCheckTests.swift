@@ -1,8 +1,9 @@
-import Connections
+import ChardAIClients
+import ChardHTTP
 import Logging
 import Testing
 
-@testable import Inference
+@testable import ChardInference
 
 /// What is refused before anybody is asked.
 @Suite struct RequestCheckTests {

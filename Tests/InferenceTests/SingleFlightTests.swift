@@ -1,7 +1,7 @@
 import Synchronization
 import Testing
 
-@testable import Inference
+@testable import ChardInference
 
 @Suite(.timeLimit(.minutes(5))) struct SingleFlightTests {
     private struct Broken: Error {}

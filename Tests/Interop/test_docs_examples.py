@@ -90,7 +90,8 @@ def test_swift_is_compiled(tmp_path: Path) -> None:
     swiftc("examples", "-typecheck", "-I", tmp_path, *files)
 
 
-@pytest.mark.parametrize("module", ["CeleryWorker", "ChardTesting", "Cluster", "ProcessEngine", "Processes"])
+@pytest.mark.parametrize("module",
+                         ["CeleryWorker", "ChardTesting", "Cluster", "ProcessEngine", "ChardDurableProcesses"])
 def test_documentation_has_no_warning(module: str, tmp_path: Path) -> None:
     """That of the public products, as `swift package generate-documentation` makes it."""
     if not (ROOT / ".build" / "debug" / "Modules" / f"{module}.swiftmodule").exists():

@@ -1,4 +1,4 @@
-import Connections
+import ChardPostgres
 import Foundation
 import Testing
 

@@ -2,7 +2,7 @@ import CeleryProtocol
 import OrderedCollections
 import Testing
 
-@testable import Processes
+@testable import ChardDurableProcesses
 
 /// Decisions hold for the input that they were taken for.
 struct DecisionTests {

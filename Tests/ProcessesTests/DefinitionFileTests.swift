@@ -2,7 +2,7 @@ import CeleryProtocol
 import OrderedCollections
 import Testing
 
-@testable import Processes
+@testable import ChardDurableProcesses
 
 struct DefinitionFileTests {
     static let order = """

@@ -1,7 +1,7 @@
 import CeleryProtocol
 import Testing
 
-@testable import Processes
+@testable import ChardDurableProcesses
 
 /// Definitions in code: the same as those in files.
 struct DurableProcessTests {

@@ -2,7 +2,7 @@ import CeleryProtocol
 import OrderedCollections
 import Testing
 
-@testable import Processes
+@testable import ChardDurableProcesses
 
 /// A process in memory, whose calls the test answers.
 struct TrialProcess {

@@ -3,7 +3,7 @@ import Foundation
 import OrderedCollections
 import Testing
 
-@testable import Processes
+@testable import ChardDurableProcesses
 
 /// Random processes with random faults, held against a ledger of what is in effect.
 struct RandomProcessTests {

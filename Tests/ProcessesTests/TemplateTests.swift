@@ -1,7 +1,7 @@
 import CeleryProtocol
 import Testing
 
-@testable import Processes
+@testable import ChardDurableProcesses
 
 struct TemplateTests {
     private static let values: CeleryValue = [

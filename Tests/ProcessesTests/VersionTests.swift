@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Processes
+@testable import ChardDurableProcesses
 
 struct VersionTests {
     @Test func ordersAsSemverDoes() throws {

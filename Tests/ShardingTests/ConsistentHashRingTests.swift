@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Sharding
+@testable import ChardSharding
 
 struct ConsistentHashRingTests {
     private static let names = (0..<20_000).map { "tenant-\($0)-docs" }

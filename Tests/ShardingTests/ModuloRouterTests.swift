@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Sharding
+@testable import ChardSharding
 
 struct ModuloRouterTests {
     /// Made by `int(hashlib.md5(name.encode()).hexdigest(), 16) % n` in Python 3.11, for these n.

@@ -1,4 +1,4 @@
-import Sharding
+import ChardSharding
 import Testing
 
 @Suite struct TenantMapTests {

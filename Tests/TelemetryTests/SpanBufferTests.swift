@@ -1,7 +1,7 @@
 import Testing
 import Tracing
 
-@testable import Telemetry
+@testable import ChardTelemetry
 
 /// What waits to be sent.
 struct SpanBufferTests {

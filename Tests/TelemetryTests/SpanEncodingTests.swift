@@ -1,7 +1,7 @@
 import Testing
 import Tracing
 
-@testable import Telemetry
+@testable import ChardTelemetry
 
 /// The bytes are those that OpenTelemetry's own protobuf writes for the same (PyPI opentelemetry-proto 1.45.2).
 struct SpanEncodingTests {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Telemetry
+@testable import ChardTelemetry
 
 /// W3C Trace Context, `traceparent` and `tracestate`.
 struct TraceContextTests {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Telemetry
+@testable import ChardTelemetry
 
 /// Which traces are recorded.
 struct TraceSamplerTests {

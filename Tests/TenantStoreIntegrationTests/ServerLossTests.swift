@@ -1,7 +1,7 @@
-import Connections
+import ChardPostgres
+import ChardSharding
+import ChardTenantStore
 import Foundation
-import Sharding
-import TenantStore
 import Testing
 
 @Suite(

@@ -1,6 +1,6 @@
-import Connections
+import ChardPostgres
+import ChardTenantStore
 import Foundation
-import TenantStore
 import Testing
 
 /// What hand-written SQL can do as the role the workers have, on a server whose URL names a superuser.

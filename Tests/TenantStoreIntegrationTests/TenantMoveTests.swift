@@ -1,7 +1,7 @@
-import Connections
+import ChardPostgres
+import ChardSharding
+import ChardTenantStore
 import Foundation
-import Sharding
-import TenantStore
 import Testing
 
 @Suite(.enabled(if: TestShards.isThere, "CHARD_TEST_POSTGRES_1 and _2 are not set; `make test` sets them"))

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import TenantStore
+@testable import ChardTenantStore
 
 @Suite struct BinaryCopyTests {
     @Test func aRowIsWrittenAsTheManualSays() {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import TenantStore
+@testable import ChardTenantStore
 
 @Suite struct PartitionCacheTests {
     @Test func aTenantFindsItsPartition() {

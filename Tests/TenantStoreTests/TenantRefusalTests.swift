@@ -1,8 +1,8 @@
-import Connections
-import Sharding
+import ChardPostgres
+import ChardSharding
 import Testing
 
-@testable import TenantStore
+@testable import ChardTenantStore
 
 @Suite struct TenantRefusalTests {
     private func refusal(_ state: String, _ message: String, detail: String? = nil) -> TenantRefusal {

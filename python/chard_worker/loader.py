@@ -1,6 +1,6 @@
 """The process that has imported the app. It starts children when the worker orders them, and opens no connection.
 
-`Sources/Connections/Processes/ForkServer.swift` is the other side.
+`Sources/ChardChildProcesses/ForkServer.swift` is the other side.
 """
 
 import contextlib

@@ -1,4 +1,4 @@
-import Connections
+import ChardIO
 import Logging
 
 /// Writes down who did what: into the history, and into the log, where nobody of the monitor's users can change it.

@@ -1,4 +1,4 @@
-import Connections
+import ChardIO
 import Foundation
 import HTTPTypes
 import Hummingbird

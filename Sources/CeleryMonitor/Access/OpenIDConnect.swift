@@ -1,4 +1,5 @@
-import Connections
+import ChardHTTP
+import ChardIO
 import Foundation
 import Logging
 

@@ -1,5 +1,5 @@
 import CeleryWorker
-import Connections
+import ChardIO
 
 /// Who is believed when he says for whom he asks (`monitor.access.proxies`): nobody by default.
 struct ProxySettings: Sendable, Hashable {

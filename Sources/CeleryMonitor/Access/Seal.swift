@@ -1,4 +1,4 @@
-import Connections
+import ChardIO
 import Foundation
 
 /// Signs what browsers keep for us (HMAC-SHA256), so that nobody else can have written it. It hides nothing.

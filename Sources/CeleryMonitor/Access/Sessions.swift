@@ -1,5 +1,5 @@
 import CeleryWorker
-import Connections
+import ChardIO
 import Foundation
 import HTTPTypes
 import Hummingbird

@@ -1,4 +1,4 @@
-import Connections
+import ChardIO
 import Foundation
 
 /// A password as the settings hold it: as it is, or as a hash (scrypt, RFC 7914).

@@ -1,4 +1,4 @@
-import CRhonabwy
+import CChardRhonabwy
 import Foundation
 
 /// Why a token or a login does not count, in words for whoever sent it.

@@ -1,5 +1,4 @@
 import CeleryWorker
-import Connections
 import Foundation
 
 /// Why something is paused, and for how long.

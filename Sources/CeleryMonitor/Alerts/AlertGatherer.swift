@@ -1,9 +1,9 @@
 import CeleryProtocol
 import CeleryWorker
-import Connections
+import ChardDurableProcesses
+import ChardRedis
 import Foundation
 import ProcessEngine
-import Processes
 import Synchronization
 
 /// Asks the sources what the rules want to know. What fails is left out: then the rules of it change nothing.

@@ -1,7 +1,7 @@
-import Connections
+import ChardRedis
 
 /// What inference services have counted, over the last while. They count in Redis under `metrics:inference:requests`,
-/// `…:local_hits` and `…:redis_hits`, as `TenantStore.Metrics` writes them: hashes of `node:p` and `node:n`.
+/// `…:local_hits` and `…:redis_hits`, as `ChardTenantStore.Metrics` writes them: hashes of `node:p` and `node:n`.
 struct CacheMemory: Sendable {
     private struct Sample: Sendable {
         var time: Double

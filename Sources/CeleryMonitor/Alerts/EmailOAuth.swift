@@ -1,5 +1,5 @@
 import CeleryWorker
-import Connections
+import ChardHTTP
 import Foundation
 
 /// Where access tokens for the mail server come from (`monitor.alerts.email.oauth:`): those of an application (RFC 6749

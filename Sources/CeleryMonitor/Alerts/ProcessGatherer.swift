@@ -1,7 +1,7 @@
 import CeleryProtocol
+import ChardDurableProcesses
 import OrderedCollections
 import ProcessEngine
-import Processes
 
 /// Asks for the processes that rules want to know of. Without an answer nothing begins and nothing ends.
 struct ProcessGatherer: Sendable {

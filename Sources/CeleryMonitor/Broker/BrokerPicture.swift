@@ -1,5 +1,6 @@
 import CeleryWorker
-import Connections
+import ChardAMQP
+import ChardHTTP
 
 /// What the broker says of itself, at a moment.
 struct BrokerPicture: Sendable {

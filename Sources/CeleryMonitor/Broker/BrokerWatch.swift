@@ -1,5 +1,7 @@
 import CeleryWorker
-import Connections
+import ChardAMQP
+import ChardHTTP
+import ChardIO
 import Logging
 import Synchronization
 

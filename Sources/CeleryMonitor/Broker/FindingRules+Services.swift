@@ -1,4 +1,4 @@
-import Connections
+import ChardHTTP
 
 /// Where Consul is not as it should be, or says something else than the workers' events.
 extension FindingRules {

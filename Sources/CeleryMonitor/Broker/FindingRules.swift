@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardHTTP
 
 /// The places where the sources disagree, or where something is not as it should be. Pure: the same situation always
 /// gives the same findings.

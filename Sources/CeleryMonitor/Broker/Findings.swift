@@ -1,6 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
-import Connections
+import ChardIO
 import Synchronization
 
 /// Gathers what the sources say, and keeps the findings for a moment, so that many who look cost no more than one.

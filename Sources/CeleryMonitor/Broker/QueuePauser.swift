@@ -1,5 +1,5 @@
 import CeleryWorker
-import Connections
+import ChardIO
 
 /// Takes a queue from all who consume it, and gives it back: Chard's workers read that it is paused, also those that begin later; workers
 /// of other makes are told by control commands.

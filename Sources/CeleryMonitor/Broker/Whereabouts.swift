@@ -1,6 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
-import Connections
+import ChardIO
 
 /// Where a task is that has not run, as far as anybody can tell.
 struct Whereabouts: Sendable {

@@ -1,6 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
-import Connections
+import ChardIO
 import Synchronization
 
 /// Counts events for `/metrics`: by worker, task and type, with the times that tasks ran.

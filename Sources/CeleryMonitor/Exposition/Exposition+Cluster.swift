@@ -1,5 +1,6 @@
 import CeleryWorker
-import Connections
+import ChardHTTP
+import ChardIO
 
 /// What the monitor knows of the cluster around the workers: nodes, services, replicas.
 extension Exposition {

@@ -1,5 +1,5 @@
 import CeleryWorker
-import Connections
+import ChardIO
 import Foundation
 
 /// What `/metrics` answers: Flower's families, and what Chard knows beside.

@@ -1,4 +1,4 @@
-import Connections
+import ChardIO
 import Logging
 
 /// Looks after the workers: writes them down, forgets the long dead, and marks the tasks of those that are gone.

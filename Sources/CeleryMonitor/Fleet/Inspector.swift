@@ -1,6 +1,7 @@
 import CeleryProtocol
 import CeleryWorker
-import Connections
+import ChardAMQP
+import ChardIO
 import Logging
 import Synchronization
 

@@ -1,4 +1,3 @@
-import Connections
 import GRDB
 
 /// What was changed, and may be why a chart looks as it does.

@@ -1,4 +1,3 @@
-import Connections
 import GRDB
 
 /// That a task was sent once more by somebody here.

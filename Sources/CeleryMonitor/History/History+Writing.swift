@@ -1,6 +1,6 @@
 import CeleryProtocol
-import Connections
 import CeleryWorker
+import ChardIO
 import GRDB
 
 extension History {

@@ -1,4 +1,5 @@
-import Connections
+import ChardAMQP
+import ChardIO
 import Foundation
 
 /// Where the history lies when the settings do not say it: always in the same folder, whichever the monitor is started

@@ -1,5 +1,5 @@
 import CeleryWorker
-import Connections
+import ChardHTTP
 
 /// The broker: its nodes, what they have left of memory and disk, alarms, partitions.
 struct BrokerPage: Page {

@@ -1,5 +1,3 @@
-import Connections
-
 /// What could not be run: the queues of dead letters, each with its groups.
 struct DeadLettersPage: Page {
     struct QueueCard: Sendable {

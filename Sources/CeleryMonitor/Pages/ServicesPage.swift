@@ -1,5 +1,5 @@
 import CeleryWorker
-import Connections
+import ChardHTTP
 
 /// What Consul knows: services, their instances and checks, who leads, and where the workers' events say otherwise.
 struct ServicesPage: Page {

@@ -1,7 +1,7 @@
+import ChardDurableProcesses
 import HTTPTypes
 import Hummingbird
 import ProcessEngine
-import Processes
 
 extension Monitor {
     /// Whether somebody may decide for a role; nil: the step names none.

@@ -1,8 +1,7 @@
 import CeleryProtocol
 import CeleryWorker
-import Connections
+import ChardDurableProcesses
 import ProcessEngine
-import Processes
 
 /// What operators do with one process: a form names it, and perhaps a step.
 protocol ProcessDeed: Action {

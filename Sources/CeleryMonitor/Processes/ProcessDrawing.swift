@@ -1,6 +1,6 @@
+import ChardDurableProcesses
 import OrderedCollections
 import ProcessEngine
-import Processes
 
 /// The steps of a process as SVG, each with how far it is and how long it took.
 struct ProcessDrawing: Sendable {

@@ -1,7 +1,7 @@
 import CeleryWorker
+import ChardDurableProcesses
 import OrderedCollections
 import ProcessEngine
-import Processes
 
 /// One process: its graph with where the time went, its steps, and all that has happened.
 struct ProcessPage: Page {

@@ -1,6 +1,6 @@
 import CeleryWorker
+import ChardDurableProcesses
 import ProcessEngine
-import Processes
 
 /// The published definitions, and two versions side by side.
 struct ProcessVersionsPage: Page {

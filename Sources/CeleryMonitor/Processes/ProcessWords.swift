@@ -1,8 +1,8 @@
 import CeleryProtocol
-import Connections
+import ChardDurableProcesses
+import ChardPostgres
 import OrderedCollections
 import ProcessEngine
-import Processes
 
 /// How pages speak of processes.
 enum ProcessWords {

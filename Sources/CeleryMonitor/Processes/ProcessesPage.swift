@@ -1,7 +1,7 @@
 import CeleryWorker
+import ChardDurableProcesses
 import Foundation
 import ProcessEngine
-import Processes
 
 /// All processes, by an address that can be kept, and the decisions that somebody waits for.
 struct ProcessesPage: Page {

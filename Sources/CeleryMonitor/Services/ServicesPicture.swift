@@ -1,5 +1,5 @@
 import CeleryWorker
-import Connections
+import ChardHTTP
 
 /// What Consul says of the cluster at a moment, and who leads.
 struct ServicesPicture: Sendable {

@@ -1,5 +1,6 @@
 import CeleryWorker
-import Connections
+import ChardHTTP
+import ChardIO
 import Synchronization
 
 /// Asks Consul again and again what it knows, and who leads, and keeps the newest answer. While Consul is away, what it

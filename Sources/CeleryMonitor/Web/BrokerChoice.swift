@@ -1,5 +1,5 @@
 import CeleryWorker
-import Connections
+import ChardAMQP
 
 /// The switch between the brokers of one monitor; empty where there is only one.
 struct BrokerChoice: Sendable {

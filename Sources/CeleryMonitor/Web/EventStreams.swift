@@ -1,4 +1,4 @@
-import Connections
+import ChardIO
 import HTTPTypes
 import Hummingbird
 import NIOCore

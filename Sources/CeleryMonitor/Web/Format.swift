@@ -1,4 +1,4 @@
-import Connections
+import ChardIO
 import Foundation
 
 /// How values are written for people, the same on every page.

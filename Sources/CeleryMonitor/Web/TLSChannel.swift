@@ -1,4 +1,4 @@
-import Connections
+import ChardNIOTLS
 import HummingbirdCore
 import Logging
 import NIOCore

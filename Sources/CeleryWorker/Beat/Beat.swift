@@ -1,4 +1,3 @@
-import Connections
 import Logging
 public import ServiceLifecycle
 import Synchronization

@@ -1,5 +1,5 @@
 public import CeleryProtocol
-import Connections
+import ChardIO
 import Foundation
 
 /// A periodic task that somebody has paused: what falls due is left out.

@@ -1,5 +1,5 @@
 public import CeleryProtocol
-import Connections
+import ChardIO
 public import Foundation
 
 /// The entries with their last and next runs, for those who look.

@@ -1,5 +1,4 @@
 import CeleryProtocol
-import Connections
 
 /// Which runs of an entry are to be sent now. Pure: the same times give the same answer.
 struct DueRuns: Hashable {

@@ -1,5 +1,5 @@
 public import CeleryProtocol
-import Connections
+import ChardRedis
 
 /// What was sent as a signature, and what becomes of it: a task, or a group of them (Celery's `AsyncResult` and
 /// `GroupResult`).

@@ -1,5 +1,6 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
+import ChardRedis
 
 extension Celery {
     /// Does what a plan says; returns when Redis has the chords' sizes and the broker has confirmed the messages.

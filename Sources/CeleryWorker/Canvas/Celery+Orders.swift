@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
 
 extension Celery {
     /// Why the broker did not take a message.

@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardCompression
 import OrderedCollections
 
 /// The message that a signature's application sends, and where it goes (`send_task` of `celery/app/base.py`,

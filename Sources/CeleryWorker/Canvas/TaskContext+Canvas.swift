@@ -1,5 +1,5 @@
 public import CeleryProtocol
-import Connections
+import ChardRedis
 public import OrderedCollections
 import Synchronization
 

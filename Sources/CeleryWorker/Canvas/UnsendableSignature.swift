@@ -1,5 +1,4 @@
 import CeleryProtocol
-import Connections
 
 /// A signature whose message will never be sent, however often it is tried: its options name an unknown serializer, a
 /// time that is no date, or an exchange that does not exist.

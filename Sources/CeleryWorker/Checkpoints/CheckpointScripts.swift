@@ -1,4 +1,4 @@
-import Connections
+import ChardRedis
 
 /// A task's last checkpoint, a hash: `fence`, `data`, `format` (of the compression, or empty), `size` (bytes without it).
 ///

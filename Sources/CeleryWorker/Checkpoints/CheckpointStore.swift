@@ -1,4 +1,5 @@
-import Connections
+import ChardCompression
+import ChardRedis
 
 /// Checkpoints in Redis, beside the results; compressed when that makes them smaller.
 struct CheckpointStore: Sendable {

@@ -1,5 +1,4 @@
 public import ArgumentParser
-import Connections
 import Foundation
 import Logging
 import Synchronization

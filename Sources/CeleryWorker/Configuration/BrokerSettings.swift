@@ -1,4 +1,5 @@
-public import Connections
+public import ChardAMQP
+public import ChardIO
 import Foundation
 
 /// Where RabbitMQ is and how to stay connected to it (`broker:` in queues.yaml).

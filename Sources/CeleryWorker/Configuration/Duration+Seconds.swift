@@ -1,5 +1,3 @@
-import Connections
-
 extension Duration {
     /// Seconds without a needless fraction: `30`, `0.5`.
     var secondsText: String {

@@ -1,4 +1,5 @@
-public import Connections
+public import ChardHTTP
+import ChardIO
 
 /// RabbitMQ's management API, for policies and for what the broker knows about itself (`management:` in queues.yaml).
 public struct ManagementSettings: Sendable, Hashable {

@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
 
 /// An exchange that a queue is bound to, for topologies that a queue's own exchange cannot express.
 struct QueueBinding: Sendable, Hashable {

@@ -1,4 +1,4 @@
-import Connections
+import ChardIO
 
 /// What RabbitMQ accepts as the name of a queue and of the exchange beside it.
 enum QueueNames {

@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
 import OrderedCollections
 
 /// What queues inherit, and which of it somebody chose.

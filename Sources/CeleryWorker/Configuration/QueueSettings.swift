@@ -1,4 +1,4 @@
-import Connections
+import ChardAMQP
 
 /// One queue of queues.yaml, with everything it inherits filled in.
 public struct QueueSettings: Sendable, Hashable {

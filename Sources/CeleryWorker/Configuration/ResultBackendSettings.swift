@@ -1,4 +1,5 @@
-public import Connections
+import ChardIO
+public import ChardRedis
 
 /// Where results are stored (`result_backend:` in queues.yaml).
 public struct ResultBackendSettings: Sendable, Hashable {

@@ -1,4 +1,4 @@
-package import Connections
+import ChardAMQP
 
 extension WorkerConfiguration {
     /// How connections to the broker are made.

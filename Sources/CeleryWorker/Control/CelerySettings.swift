@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
 import OrderedCollections
 
 /// A worker's configuration under the names of Celery's settings (`celery/app/defaults.py`).

@@ -1,4 +1,4 @@
-import Connections
+import ChardIO
 
 /// Which parts of the control connection are open, and when the others are tried again.
 struct ControlChannels {

@@ -1,5 +1,6 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
+import ChardIO
 import Synchronization
 
 /// The mailbox's side on the thread that owns its connection.

@@ -1,4 +1,4 @@
-import Connections
+import ChardIO
 import Synchronization
 
 /// What a worker remembers for `inspect` alone.

@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardIO
 
 /// Which worker is to act: of those that stand for it the one with the lowest clock, by name where clocks are alike
 /// (`celery/worker/consumer/gossip.py` `on_elect`).

@@ -1,4 +1,3 @@
-import Connections
 import Logging
 
 /// One setting that a running worker can take on, read from a path and a text.

@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardIO
 import Synchronization
 
 /// The messages whose time has not come, for `inspect scheduled` (or `reserved`, where a rate limit holds them): those that are held here, and those that this worker

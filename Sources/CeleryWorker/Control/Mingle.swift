@@ -1,5 +1,6 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
+import ChardIO
 import Foundation
 import Logging
 import OrderedCollections

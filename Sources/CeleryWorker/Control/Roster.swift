@@ -1,4 +1,4 @@
-import Connections
+import ChardIO
 import Synchronization
 
 /// Which other workers this one has heard of, by their heartbeats; kept by ``Gossip``, asked from everywhere.

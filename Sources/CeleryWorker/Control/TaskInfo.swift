@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardIO
 import OrderedCollections
 
 /// What `inspect` says of tasks (`celery/worker/request.py`, `Request.info`).

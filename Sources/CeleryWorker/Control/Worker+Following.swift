@@ -1,4 +1,3 @@
-import Connections
 import Logging
 import Synchronization
 

@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardChildProcesses
 import OrderedCollections
 
 /// What the control commands need of the other parts of a worker, each thing in one line.

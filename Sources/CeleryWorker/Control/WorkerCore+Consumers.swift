@@ -1,5 +1,4 @@
 import CeleryProtocol
-import Connections
 import Synchronization
 
 /// Consumers that operators begin and end.

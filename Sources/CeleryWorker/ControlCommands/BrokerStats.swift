@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
 import OrderedCollections
 
 /// The broker's part of `stats`: kombu's connection information, without the password

@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardChildProcesses
 import OrderedCollections
 
 /// `memsample`: the memory that the worker uses now, remembered for `memdump`.

@@ -1,5 +1,6 @@
 public import CeleryProtocol
-import Connections
+import ChardAMQP
+import ChardIO
 import Logging
 import Synchronization
 

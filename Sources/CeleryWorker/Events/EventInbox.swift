@@ -1,5 +1,5 @@
 package import CeleryProtocol
-import Connections
+import ChardIO
 import Synchronization
 
 /// Events on their way from the broker to somebody who writes them down, who may be slow.

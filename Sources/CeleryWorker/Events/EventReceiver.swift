@@ -1,5 +1,6 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
+import ChardIO
 import Logging
 
 /// Listens to all events, and asks the workers to show themselves when it begins (`celery/events/receiver.py`): on a channel

@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardIO
 import Synchronization
 
 /// Where runners put what happens to tasks, and where the control thread takes it from.

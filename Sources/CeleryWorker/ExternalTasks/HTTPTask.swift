@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardHTTP
 import Foundation
 
 /// Runs a task as an HTTP request: the request as JSON in its body, the result as JSON in the answer.

@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardIO
 
 /// The arguments of a message, as far as a rule asks for them.
 struct FlowArguments {

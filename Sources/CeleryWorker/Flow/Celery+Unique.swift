@@ -1,5 +1,4 @@
 import CeleryProtocol
-import Connections
 
 /// Tasks of which one of several equal ones is enough, as their sender sees it.
 extension Celery {

@@ -1,5 +1,4 @@
 import CeleryProtocol
-import Connections
 
 /// What was said about the flow of tasks while workers run: pauses, and rules that go before those of queues.yaml.
 struct FlowBook: Sendable {

@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardIO
 
 /// Steers which tasks begin, on all workers that share the Redis, over their restarts: pauses, and the rules `concurrency`, `unique` and
 /// `debounce` of a task.

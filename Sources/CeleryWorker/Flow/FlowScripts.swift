@@ -1,4 +1,4 @@
-import Connections
+import ChardRedis
 
 /// What workers agree upon in Redis; all keys are in one slot of a cluster.
 enum FlowScripts {

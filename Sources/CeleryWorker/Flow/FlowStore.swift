@@ -1,5 +1,7 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
+import ChardIO
+import ChardRedis
 
 /// Slots, waiting rooms and claims in Redis, under `chard-flow-`.
 struct FlowStore: Sendable {

@@ -1,5 +1,4 @@
 import CeleryProtocol
-import Connections
 
 /// Lets whoever sent a task that was dropped have the result of the one that counts.
 final class Followers: WorkerPart {

@@ -1,5 +1,5 @@
 public import CeleryProtocol
-import Connections
+import ChardIO
 
 /// What shall not begin anywhere until it is resumed: a queue, a kind of task, or what has an argument of this value. Of several
 /// conditions all must hold.

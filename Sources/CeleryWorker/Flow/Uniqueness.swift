@@ -1,5 +1,3 @@
-import Connections
-
 /// Which tasks are the same, and for how long one of them is enough (`unique` of a task in queues.yaml).
 public struct Uniqueness: Sendable, Hashable {
     public enum Stage: String, Sendable, Hashable, CaseIterable {

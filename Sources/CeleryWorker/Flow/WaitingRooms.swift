@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
 import Synchronization
 
 /// Where messages wait that may not begin yet, for others and not for a time: queues of the broker, `chard.waiting.<queue>.<n>`, one

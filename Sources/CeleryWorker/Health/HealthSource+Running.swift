@@ -1,4 +1,4 @@
-import Connections
+import ChardChildProcesses
 import Foundation
 import Logging
 import UnixSignals

@@ -1,4 +1,4 @@
-import Connections
+import ChardIO
 import Synchronization
 
 /// Asks a thread for a sign of life, and remembers since when it has given none.

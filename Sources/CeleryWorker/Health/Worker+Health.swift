@@ -1,4 +1,4 @@
-import Connections
+import ChardRedis
 import Synchronization
 
 extension Worker: HealthSource {

@@ -1,4 +1,3 @@
-import Connections
 import Synchronization
 
 extension WorkerCore {

@@ -1,4 +1,5 @@
-import Connections
+import ChardIO
+import ChardRedis
 
 extension Celery {
     /// Whether the workers' shared list names the task as revoked; nil without Redis, where each worker has its own.

@@ -1,4 +1,4 @@
-import Connections
+import ChardRedis
 
 /// Reserves starts for all workers together: the ledger of a task is a key of Redis, `chard-rate-<task>` with the global
 /// prefix, and the clock is Redis's.

@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardIO
 
 /// The time at which a task whose rate is limited may start. It goes along with the message on the detours of its wait,
 /// in the header `x-chard-slot`, so that the message does not queue up anew each time it comes back.

@@ -1,5 +1,4 @@
 import CeleryProtocol
-import Connections
 
 extension Admission.Refusal {
     /// - Parameter ignoresResult: Then nothing is stored (`celery/worker/request.py`, store_errors).

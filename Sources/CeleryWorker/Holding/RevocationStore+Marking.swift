@@ -1,5 +1,6 @@
 import CeleryProtocol
-import Connections
+import ChardIO
+import ChardRedis
 
 extension RevocationStore {
     private static let idsPerCall = 500

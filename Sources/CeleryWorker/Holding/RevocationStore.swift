@@ -1,5 +1,6 @@
 import CeleryProtocol
-import Connections
+import ChardIO
+import ChardRedis
 
 /// What is revoked, as Redis keeps it for all workers: two sorted sets whose scores are the times when their members
 /// expire, in seconds since 1970, and a Pub/Sub channel that tells what comes new.

@@ -1,5 +1,3 @@
-import Connections
-
 /// Who decides which of several processes leads.
 public enum LeaderLockKind: String, Sendable, CaseIterable {
     /// A key in the Redis of the results.

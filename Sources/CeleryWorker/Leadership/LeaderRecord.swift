@@ -1,4 +1,4 @@
-import Connections
+import ChardHTTP
 
 /// A lock that decides who leads, as anybody sees it who looks.
 package struct LeaderRecord: Sendable, Hashable {

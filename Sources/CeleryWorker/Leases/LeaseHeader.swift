@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
 import OrderedCollections
 
 /// What a message says that was enqueued because of a lease: `x-chard-lease: <fence>/<starts>`.

@@ -1,4 +1,3 @@
-import Connections
 import Synchronization
 
 /// A run's claim to its message when the broker does not hold it: a lease in Redis.

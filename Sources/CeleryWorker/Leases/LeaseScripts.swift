@@ -1,4 +1,4 @@
-import Connections
+import ChardRedis
 
 /// What happens to a lease, each in one atomic step of Redis.
 ///

@@ -1,5 +1,6 @@
 import CeleryProtocol
-import Connections
+import ChardIO
+import ChardRedis
 
 /// Leases in Redis: one hash per attempt of a task, and one sorted set per queue by the time when they lapse.
 ///

@@ -1,5 +1,6 @@
 import CeleryProtocol
-import Connections
+import ChardChildProcesses
+import ChardIO
 import Foundation
 public import Logging
 import OrderedCollections

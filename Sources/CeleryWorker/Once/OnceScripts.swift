@@ -1,4 +1,4 @@
-import Connections
+import ChardRedis
 
 /// A step that is to take effect once, a hash: `token` of the run that does it, `until` when that run counts as dead unless
 /// it says otherwise (milliseconds since 1970), and `answer` when it is done.

@@ -1,4 +1,4 @@
-import Connections
+import ChardRedis
 
 /// Which steps were done, and what they answered.
 protocol OnceLedger: Sendable {

@@ -1,4 +1,5 @@
-import Connections
+import ChardAMQP
+import ChardIO
 import Logging
 import Synchronization
 

@@ -1,4 +1,4 @@
-import Connections
+import ChardIO
 
 /// Which partition an agent belongs to: `int(md5(agent_id as UTF-8) in hex, 16) % count`.
 ///

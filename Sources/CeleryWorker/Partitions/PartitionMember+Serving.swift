@@ -1,5 +1,4 @@
 import CeleryProtocol
-import Connections
 import Synchronization
 
 /// Which partitions a worker consumes.

@@ -1,4 +1,5 @@
-import Connections
+import ChardIO
+import ChardRedis
 import Logging
 import Synchronization
 

@@ -1,4 +1,5 @@
-import Connections
+import ChardAMQP
+import ChardIO
 import Synchronization
 
 /// The door to the thread that owns the connection to the broker (``ConsumerLoop``): what others ask of it, and how it fares.

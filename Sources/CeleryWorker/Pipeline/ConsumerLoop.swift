@@ -1,5 +1,7 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
+import ChardIO
+import ChardRedis
 import DequeModule
 import Logging
 import Synchronization

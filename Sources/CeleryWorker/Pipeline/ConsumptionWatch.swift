@@ -1,4 +1,5 @@
-import Connections
+import ChardAMQP
+import ChardIO
 
 /// Notices a worker that gets nothing although its queues hold messages, and rebuilds its connection.
 ///

@@ -1,5 +1,6 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
+import ChardIO
 
 /// Keeps messages that will not be run where somebody can look at them.
 struct DeadLetters: WorkerPart {

@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
 import Synchronization
 
 /// One message that the broker lent us, until it is answered.

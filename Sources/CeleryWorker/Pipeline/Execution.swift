@@ -1,5 +1,4 @@
 import CeleryProtocol
-import Connections
 import Synchronization
 
 /// Runs one task's body and turns whatever happens into an `Outcome`. The only place that catches a task's errors.

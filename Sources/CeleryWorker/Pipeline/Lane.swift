@@ -1,4 +1,3 @@
-import Connections
 import Synchronization
 
 /// One consumed queue: its settings, its channel, and the tasks that may come through it.

@@ -1,5 +1,6 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
+import ChardIO
 import Synchronization
 
 /// What the runners have done, on its way to the thread that owns the connections.

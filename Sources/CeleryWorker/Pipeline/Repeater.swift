@@ -1,5 +1,4 @@
 import CeleryProtocol
-import Connections
 import Synchronization
 
 /// Repeats what a server refuses, until it is done.

@@ -1,5 +1,4 @@
 import CeleryProtocol
-import Connections
 import OrderedCollections
 import Synchronization
 

@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
 
 extension TaskRun {
     /// A run of one message that came by another way than the broker's.

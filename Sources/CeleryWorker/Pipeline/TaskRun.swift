@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardIO
 import Synchronization
 
 /// One start of a task: from its admission until it is settled.

@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
 import Synchronization
 
 /// A message on its way to a child, as raw as it came.

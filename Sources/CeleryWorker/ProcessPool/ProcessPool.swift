@@ -1,5 +1,6 @@
 import CeleryProtocol
-import Connections
+import ChardChildProcesses
+import ChardIO
 import DequeModule
 import Foundation
 import Logging

@@ -1,5 +1,7 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
+import ChardChildProcesses
+import ChardRedis
 import Foundation
 import OrderedCollections
 import Yams

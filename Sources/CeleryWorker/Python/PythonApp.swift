@@ -1,5 +1,5 @@
 package import CeleryProtocol
-import Connections
+import ChardChildProcesses
 import Foundation
 import Synchronization
 

@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardIO
 
 /// How a job ended in Python. The child has stored the state, continued the workflow and written the log, except for
 /// a `result` that it hands over.

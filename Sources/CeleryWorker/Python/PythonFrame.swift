@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
 
 /// The frames between the worker and a Python child (`python/chard_worker/channel.py`).
 ///

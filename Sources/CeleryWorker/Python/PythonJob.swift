@@ -1,4 +1,4 @@
-import Connections
+import ChardChildProcesses
 import Synchronization
 
 /// What a Python child is for. The raw value is `Role` in `python/chard_worker/channel.py`.

@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardChildProcesses
 import Synchronization
 
 /// The Python process that has imported the app and forks the children that run its tasks.

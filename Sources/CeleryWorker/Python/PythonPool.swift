@@ -1,4 +1,5 @@
-import Connections
+import ChardChildProcesses
+import ChardIO
 import DequeModule
 import Foundation
 import Logging

@@ -1,4 +1,4 @@
-import Connections
+import ChardChildProcesses
 import Foundation
 
 /// How to run the `chard_worker` package in the user's Python.

@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardChildProcesses
 import Logging
 import OrderedCollections
 import Synchronization

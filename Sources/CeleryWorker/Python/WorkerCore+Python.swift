@@ -1,5 +1,6 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
+import ChardChildProcesses
 import Logging
 import OrderedCollections
 import Synchronization

@@ -1,5 +1,6 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
+import ChardIO
 
 /// Celery's `rpc://` backend: every state goes back to the task's sender as a message (`celery/backends/rpc.py`).
 ///

@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardRedis
 
 /// How a task's state is stored in Redis: keys, expiry, and the guard that a SUCCESS is never overwritten, and no other end
 /// by what the task was before: a RETRY that waited for Redis may come when the last try has failed.

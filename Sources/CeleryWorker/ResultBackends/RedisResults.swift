@@ -1,5 +1,6 @@
 import CeleryProtocol
-import Connections
+import ChardIO
+import ChardRedis
 import Synchronization
 
 /// Celery's Redis result backend, for everything that is not on a worker's hot path.

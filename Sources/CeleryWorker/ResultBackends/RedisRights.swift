@@ -1,4 +1,4 @@
-import Connections
+import ChardRedis
 
 /// What a worker's user may not do in Redis and must, found out without changing anything there.
 package enum RedisRights {

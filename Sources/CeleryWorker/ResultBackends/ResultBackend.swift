@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardRedis
 
 /// Where the states of tasks go, for everything that is not on a worker's hot path.
 ///

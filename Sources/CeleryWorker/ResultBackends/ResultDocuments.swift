@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardIO
 import Synchronization
 
 /// Makes what is stored of runs.

@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardRedis
 import Synchronization
 
 /// Publishes results a second time, for those who began to wait in the very moment in which they were stored.

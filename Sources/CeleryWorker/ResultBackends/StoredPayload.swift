@@ -1,5 +1,7 @@
 import CeleryProtocol
-import Connections
+import ChardCompression
+import ChardIO
+import ChardRedis
 
 /// What Celery's Redis backend keeps under a key: text, or the same compressed by a Python worker with `result_compression`
 /// (`celery/backends/base.py`, `decompress_payload`).

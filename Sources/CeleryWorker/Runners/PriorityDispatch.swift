@@ -1,4 +1,4 @@
-import Connections
+import ChardAMQP
 import DequeModule
 
 /// Which delivery runs next: a pure decision over the queues that a worker consumes.

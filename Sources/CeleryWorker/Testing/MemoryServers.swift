@@ -1,5 +1,7 @@
 package import CeleryProtocol
-import Connections
+import ChardAMQP
+import ChardCompression
+import ChardIO
 import Synchronization
 
 /// Takes the place of the broker and of Redis where tasks are tested without servers (`ChardTesting`): keeps what it is

@@ -1,5 +1,4 @@
 import CeleryProtocol
-import Connections
 package import Logging
 import Synchronization
 

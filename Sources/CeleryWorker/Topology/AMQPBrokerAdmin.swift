@@ -1,4 +1,4 @@
-import Connections
+import ChardAMQP
 import Logging
 
 /// The command line's way to the broker: each call runs on a channel of its own.

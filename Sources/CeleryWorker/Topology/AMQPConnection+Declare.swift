@@ -1,4 +1,4 @@
-import Connections
+import ChardAMQP
 
 /// Declares what a queue of the catalogue needs, without ever failing on what is there already.
 extension AMQPConnection {

@@ -1,4 +1,4 @@
-import Connections
+import ChardAMQP
 
 /// Tasks for every worker: a fanout exchange gives each of its queues a copy, so each worker needs a queue of its own, as with
 /// kombu's `Broadcast`.

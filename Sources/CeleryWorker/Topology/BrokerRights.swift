@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
 
 /// What a worker's user may not do at the broker and must, found out without changing anything there.
 ///

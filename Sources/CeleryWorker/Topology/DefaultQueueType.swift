@@ -1,4 +1,4 @@
-import Connections
+import ChardHTTP
 
 /// The type that RabbitMQ gives to queues that are declared without one. With `quorum`, what plain clients declare is
 /// replicated, and none of them has to change.

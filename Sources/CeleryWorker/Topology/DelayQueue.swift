@@ -1,4 +1,4 @@
-import Connections
+import ChardAMQP
 
 /// A queue in which messages wait: they expire after 2ⁿ seconds and go on to the ``DelayGate`` that their routing key names.
 /// The fanout exchange of the same name keeps that key.

@@ -1,4 +1,4 @@
-import Connections
+import ChardAMQP
 import Logging
 import Synchronization
 

@@ -1,4 +1,4 @@
-import Connections
+import ChardHTTP
 
 /// What Celery clients must set so that their declaration of a queue matches the queue that is there.
 ///

@@ -1,4 +1,4 @@
-import Connections
+import ChardRedis
 
 extension SettingsCheck {
     /// A Redis server by its answer to `INFO`.

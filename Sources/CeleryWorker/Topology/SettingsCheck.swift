@@ -1,4 +1,4 @@
-import Connections
+import ChardHTTP
 
 /// What `chard check` finds: each a pure judgement of facts that somebody else gathered.
 package struct SettingsCheck: Sendable, Hashable {

@@ -1,4 +1,5 @@
-import Connections
+import ChardAMQP
+import ChardHTTP
 
 /// What a topology needs of an AMQP connection.
 ///

@@ -1,4 +1,5 @@
-import Connections
+import ChardAMQP
+import ChardHTTP
 
 /// What differs between a plan and a broker. It only tells; nothing is deleted or changed by it.
 package struct TopologyDiff: Sendable, Hashable {

@@ -1,4 +1,5 @@
-import Connections
+import ChardAMQP
+import ChardHTTP
 
 /// What the queues of a catalogue need on the broker: a pure value, in the order in which it is to be declared.
 ///

@@ -1,4 +1,4 @@
-import Connections
+import ChardHTTP
 
 /// What a broker has, as its management API tells.
 package struct TopologyState: Sendable, Hashable {

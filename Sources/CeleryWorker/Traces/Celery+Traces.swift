@@ -1,7 +1,6 @@
-import Connections
+import ChardTelemetry
 import Instrumentation
 import Synchronization
-import Telemetry
 
 extension Celery {
     /// The one tracer that a process can have from here.

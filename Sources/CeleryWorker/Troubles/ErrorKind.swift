@@ -1,4 +1,5 @@
-import Connections
+import ChardAMQP
+import ChardRedis
 
 /// What is to be done about an error of a server. It is decided here, for all who meet one.
 enum ErrorKind: Sendable, Hashable {

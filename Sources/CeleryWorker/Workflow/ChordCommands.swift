@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardRedis
 
 /// How a chord is counted in Redis: the keys and steps of Celery 5.7 (`celery/backends/redis.py`), so that its parts
 /// may end on Python workers and on Chard's in any mixture.

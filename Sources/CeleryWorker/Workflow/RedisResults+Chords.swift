@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardRedis
 import OrderedCollections
 
 /// Why a chord's body does not run.

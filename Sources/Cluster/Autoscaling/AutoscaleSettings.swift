@@ -1,5 +1,6 @@
 import CeleryWorker
-import Connections
+import ChardDocker
+import ChardIO
 
 /// Which Swarm services are scaled, and by which rules (`autoscale:` in queues.yaml).
 package struct AutoscaleSettings: SettingsSection {

@@ -1,6 +1,5 @@
 import CeleryProtocol
 import CeleryWorker
-import Connections
 import Logging
 import OrderedCollections
 import Synchronization

@@ -1,4 +1,4 @@
-import Connections
+import ChardHTTP
 
 /// What the broker says of queues (RabbitMQ's management API).
 struct QueueGauge: Sendable {

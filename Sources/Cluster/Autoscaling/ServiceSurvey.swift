@@ -1,6 +1,9 @@
 import CeleryProtocol
 import CeleryWorker
-import Connections
+import ChardAMQP
+import ChardDocker
+import ChardHTTP
+import ChardIO
 import OrderedCollections
 
 /// Gathers what the rules want to know of all services: one question each to the engine, the broker and the workers.

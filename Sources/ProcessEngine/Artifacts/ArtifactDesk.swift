@@ -1,7 +1,9 @@
 import CeleryProtocol
-import Connections
+import ChardCompression
+import ChardDurableProcesses
+import ChardIO
+import ChardPostgres
 import OrderedCollections
-import Processes
 import Synchronization
 
 /// The large values that one transaction has to do with.

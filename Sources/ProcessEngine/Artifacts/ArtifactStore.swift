@@ -1,6 +1,7 @@
 import CeleryProtocol
-import Connections
-import Processes
+import ChardCompression
+import ChardDurableProcesses
+import ChardPostgres
 import Synchronization
 
 /// Large values of processes. One never changes, so what was read or written lately is still known.

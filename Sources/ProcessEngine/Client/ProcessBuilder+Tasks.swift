@@ -1,5 +1,5 @@
 public import CeleryWorker
-public import Processes
+public import ChardDurableProcesses
 
 extension ProcessBuilder {
     /// Sends a task that is written in Swift, and waits for its end; what it returns has the task's own type.

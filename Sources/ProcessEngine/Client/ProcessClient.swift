@@ -1,7 +1,7 @@
 public import CeleryWorker
-import Connections
+import ChardDurableProcesses
+import ChardPostgres
 import Foundation
-import Processes
 
 /// Publishes and starts processes from a program of your own. Workers with the same database drive them.
 ///

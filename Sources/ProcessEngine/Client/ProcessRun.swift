@@ -1,6 +1,6 @@
 public import CeleryProtocol
-import Connections
-import Processes
+import ChardDurableProcesses
+import ChardPostgres
 
 /// A process that was started, and what becomes of it.
 public struct ProcessRun: Sendable {

@@ -1,5 +1,5 @@
-import Connections
-import Processes
+import ChardDurableProcesses
+import ChardPostgres
 
 /// Which processes are cleared away with their parts. Those that are not over, or are a part of one that is not, never are.
 package struct HistoryFilter: Sendable {

@@ -1,5 +1,5 @@
 import CeleryWorker
-import Connections
+import ChardPostgres
 
 /// Takes processes out of the history, with all that is known of them.
 extension ProcessEngine {

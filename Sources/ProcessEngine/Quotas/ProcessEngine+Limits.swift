@@ -1,5 +1,5 @@
-import Connections
-import Processes
+import ChardDurableProcesses
+import ChardPostgres
 
 /// How many processes of a project run at once, and begin on a day: what is above that waits in turn.
 extension ProcessEngine {

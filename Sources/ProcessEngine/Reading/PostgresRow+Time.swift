@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardPostgres
 
 extension PostgresRow {
     /// Of a column that counts microseconds since 1970.

@@ -1,6 +1,6 @@
 import CeleryProtocol
-import Connections
-import Processes
+import ChardDurableProcesses
+import ChardPostgres
 
 /// What pages and commands show. Reading changes nothing and holds up no process.
 extension ProcessEngine {

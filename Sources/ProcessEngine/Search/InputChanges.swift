@@ -1,4 +1,4 @@
-import Connections
+import ChardPostgres
 
 /// What a transaction changes about how processes are found by their input.
 struct InputChanges {

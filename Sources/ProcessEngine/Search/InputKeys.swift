@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardIO
 import OrderedCollections
 
 /// What an input says, as numbers for an index: one for each value with its place, as in `order.lines.0.id=7`.

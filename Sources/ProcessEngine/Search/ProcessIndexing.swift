@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardPostgres
 import OrderedCollections
 
 /// Makes processes that earlier versions have started known by their input, the oldest first.

@@ -1,6 +1,6 @@
 import CeleryProtocol
-import Connections
-import Processes
+import ChardDurableProcesses
+import ChardPostgres
 
 /// The statement of a page of processes, the newest first.
 struct ProcessQuery {

@@ -1,5 +1,6 @@
 import CeleryWorker
-import Connections
+import ChardIO
+import ChardPostgres
 
 /// Where processes are kept (`processes:` in queues.yaml).
 package struct ProcessSettings: SettingsSection {

@@ -1,4 +1,4 @@
-import Connections
+import ChardPostgres
 
 /// Arrays in PostgreSQL's input syntax (manual, §8.15.2), as one parameter for many rows.
 struct ArrayText {

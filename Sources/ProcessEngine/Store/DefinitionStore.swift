@@ -1,6 +1,6 @@
 import CeleryProtocol
-import Connections
-import Processes
+import ChardDurableProcesses
+import ChardPostgres
 import Synchronization
 
 /// Published definitions: a version never changes, so what was read once stays known.

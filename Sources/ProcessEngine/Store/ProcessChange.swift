@@ -1,7 +1,7 @@
 import CeleryProtocol
-import Connections
+import ChardDurableProcesses
+import ChardPostgres
 import OrderedCollections
-import Processes
 
 /// What one transaction changes: many processes, each by one row of events.
 struct ProcessChanges {

@@ -1,4 +1,4 @@
-import Connections
+import ChardPostgres
 import Synchronization
 
 /// What processes need in their database, brought up to date step by step.

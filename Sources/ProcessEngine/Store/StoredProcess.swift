@@ -1,6 +1,6 @@
 import CeleryProtocol
-import Connections
-import Processes
+import ChardDurableProcesses
+import ChardPostgres
 
 /// A process as its row has it, and what a transition makes of it.
 struct StoredProcess: Sendable {

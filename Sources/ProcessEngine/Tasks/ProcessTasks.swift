@@ -1,8 +1,8 @@
 import CeleryProtocol
 import CeleryWorker
-import Connections
+import ChardDurableProcesses
+import ChardPostgres
 import OrderedCollections
-import Processes
 
 /// What processes are told, as tasks that any client can send: `chard.process.start`, `chard.process.signal`, and the reports
 /// of the tasks that are their steps.

@@ -1,4 +1,4 @@
-import Connections
+import ChardRedis
 import Testing
 
 @testable import CeleryMonitor

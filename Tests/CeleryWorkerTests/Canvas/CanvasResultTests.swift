@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardRedis
 import Logging
 import Testing
 

@@ -1,4 +1,7 @@
-import Connections
+import ChardAMQP
+import ChardHTTP
+import ChardIO
+import ChardRedis
 import Foundation
 import Testing
 

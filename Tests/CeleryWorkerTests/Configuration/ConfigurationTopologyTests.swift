@@ -1,4 +1,5 @@
-import Connections
+import ChardAMQP
+import ChardHTTP
 import Testing
 
 @testable import CeleryWorker

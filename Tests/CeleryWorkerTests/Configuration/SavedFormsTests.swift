@@ -1,4 +1,4 @@
-import Connections
+import ChardAMQP
 import Foundation
 import Testing
 

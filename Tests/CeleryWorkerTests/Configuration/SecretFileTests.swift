@@ -1,4 +1,6 @@
-import Connections
+import ChardAMQP
+import ChardHTTP
+import ChardRedis
 import Foundation
 import Testing
 

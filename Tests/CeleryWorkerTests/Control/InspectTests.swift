@@ -1,5 +1,8 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
+import ChardChildProcesses
+import ChardIO
+import ChardRedis
 import Testing
 
 @testable import CeleryWorker

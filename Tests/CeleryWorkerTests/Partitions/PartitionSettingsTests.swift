@@ -1,5 +1,6 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
+import ChardHTTP
 import Testing
 
 @testable import CeleryWorker

@@ -1,5 +1,6 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
+import ChardChildProcesses
 import Foundation
 import Testing
 

@@ -1,5 +1,6 @@
 import CeleryProtocol
-import Connections
+import ChardIO
+import ChardRedis
 import Testing
 
 @testable import CeleryWorker

@@ -1,4 +1,4 @@
-import Connections
+import ChardAMQP
 import Dispatch
 import Glibc
 import Synchronization

@@ -1,4 +1,5 @@
-import Connections
+import ChardAMQP
+import ChardRedis
 import Foundation
 import Testing
 

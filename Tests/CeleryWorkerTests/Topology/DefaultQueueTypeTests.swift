@@ -1,4 +1,4 @@
-import Connections
+import ChardHTTP
 import Testing
 
 @testable import CeleryWorker

@@ -1,4 +1,4 @@
-import Connections
+import ChardAMQP
 import Testing
 
 @testable import CeleryWorker

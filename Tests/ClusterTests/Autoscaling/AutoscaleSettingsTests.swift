@@ -1,5 +1,5 @@
 import CeleryWorker
-import Connections
+import ChardDocker
 import Testing
 
 @testable import Cluster

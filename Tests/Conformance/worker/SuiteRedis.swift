@@ -1,5 +1,5 @@
 import CeleryWorker
-import Connections
+import ChardRedis
 import Foundation
 
 /// The Redis in which the suite's tasks leave notes: `get_redis_connection` of t/integration/tasks.py.

@@ -2,7 +2,7 @@ import Foundation
 import Glibc
 import Testing
 
-@testable import Connections
+@testable import ChardPostgres
 
 /// Addresses where no PostgreSQL is.
 @Suite(.serialized, .timeLimit(.minutes(5)))

@@ -1,7 +1,6 @@
+import ChardPostgres
 import Foundation
 import Testing
-
-@testable import Connections
 
 /// COPY from the client.
 @Suite(.serialized, .enabled(if: !PostgresUnderTest.isMissing, PostgresUnderTest.reason), .timeLimit(.minutes(5)))

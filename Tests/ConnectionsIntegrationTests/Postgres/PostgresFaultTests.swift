@@ -3,7 +3,8 @@ import Glibc
 import Synchronization
 import Testing
 
-@testable import Connections
+@testable import ChardIO
+@testable import ChardPostgres
 
 /// Servers that die, hang and come back.
 @Suite(.serialized, .enabled(if: PostgresTestServer.isInstalled, PostgresTestServer.reason), .timeLimit(.minutes(5)))

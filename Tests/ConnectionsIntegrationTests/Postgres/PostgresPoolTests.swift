@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Connections
+@testable import ChardPostgres
 
 /// Many callers and few connections, and callers that give up.
 @Suite(.serialized, .enabled(if: !PostgresUnderTest.isMissing, PostgresUnderTest.reason), .timeLimit(.minutes(5)))

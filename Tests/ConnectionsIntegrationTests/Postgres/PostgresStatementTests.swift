@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Connections
+@testable import ChardPostgres
 
 /// Errors, pipelines and transactions.
 @Suite(.serialized, .enabled(if: !PostgresUnderTest.isMissing, PostgresUnderTest.reason), .timeLimit(.minutes(5)))

@@ -1,9 +1,10 @@
+import ChardTestPorts
 import Foundation
 import Glibc
-import TestPorts
 import Testing
 
-@testable import Connections
+@testable import ChardIO
+@testable import ChardPostgres
 
 /// A PostgreSQL of a test's own on loopback, which can be killed, frozen, stopped and started again with the same port.
 ///

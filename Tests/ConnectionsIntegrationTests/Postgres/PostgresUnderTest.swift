@@ -3,7 +3,7 @@ import Logging
 import Synchronization
 import Testing
 
-@testable import Connections
+@testable import ChardPostgres
 
 /// The PostgreSQL that the test run was given.
 enum PostgresUnderTest {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Connections
+@testable import ChardAMQP
 
 /// The bytes of acknowledgements: AMQP 0-9-1 §4.2.3, and basic.ack in its §1.8.3.13.
 struct AMQPAcknowledgementsTests {

@@ -1,6 +1,7 @@
 import Testing
 
-@testable import Connections
+@testable import ChardAMQP
+@testable import ChardIO
 
 /// Logging in to, and consuming from, a real broker.
 @Suite(.disabled(if: BrokerUnderTest.isMissing, BrokerUnderTest.reason), .timeLimit(.minutes(5)))

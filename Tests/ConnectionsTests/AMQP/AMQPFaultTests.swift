@@ -1,7 +1,7 @@
 import Synchronization
 import Testing
 
-@testable import Connections
+@testable import ChardAMQP
 
 /// What the operator of the broker may do to a publisher.
 @Suite(.disabled(if: BrokerUnderTest.isUncontrolled, BrokerUnderTest.controlReason), .timeLimit(.minutes(5)))

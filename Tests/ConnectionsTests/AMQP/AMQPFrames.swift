@@ -1,6 +1,6 @@
-import CRabbitMQ
+import CChardRabbitMQ
 
-@testable import Connections
+@testable import ChardAMQP
 
 /// Feeds an `AMQPReceiver` with frames as librabbitmq would show them.
 struct AMQPFrames {

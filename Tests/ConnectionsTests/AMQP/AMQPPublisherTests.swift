@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Connections
+@testable import ChardAMQP
 
 /// Publishing to a real broker: what returns was taken, everything else throws.
 @Suite(.disabled(if: BrokerUnderTest.isMissing, BrokerUnderTest.reason), .timeLimit(.minutes(5)))

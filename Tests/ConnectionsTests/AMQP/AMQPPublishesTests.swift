@@ -1,6 +1,7 @@
 import Testing
 
-@testable import Connections
+@testable import ChardAMQP
+@testable import ChardIO
 
 /// The bytes of messages: AMQP 0-9-1 §4.2.3 and §4.2.6, and basic.publish in its §1.8.3.7.
 struct AMQPPublishesTests {

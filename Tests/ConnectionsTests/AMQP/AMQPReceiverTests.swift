@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Connections
+@testable import ChardAMQP
 
 /// How frames become deliveries.
 struct AMQPReceiverTests {

@@ -3,7 +3,8 @@ import Logging
 import Synchronization
 import Testing
 
-@testable import Connections
+@testable import ChardAMQP
+@testable import ChardIO
 
 /// The RabbitMQ that the test run was given.
 enum BrokerUnderTest {

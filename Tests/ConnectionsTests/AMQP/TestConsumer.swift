@@ -1,6 +1,7 @@
 import Logging
 
-@testable import Connections
+@testable import ChardAMQP
+@testable import ChardIO
 
 /// Consumes one queue of its own over a session, acknowledges everything, and passes the bodies on.
 final class TestConsumer: Sendable {

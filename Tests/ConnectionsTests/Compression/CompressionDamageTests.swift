@@ -1,4 +1,4 @@
-import Connections
+import ChardCompression
 import Testing
 
 @Suite("Compression: damaged data")

@@ -1,4 +1,4 @@
-import Connections
+import ChardCompression
 import Foundation
 
 /// What Python 3.11 (zlib, gzip, bz2, lzma) and its zstandard 0.25 made.

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Connections
+@testable import ChardCompression
 
 struct StreamPackerTests {
     private static func page(_ seed: UInt64) -> [UInt8] {

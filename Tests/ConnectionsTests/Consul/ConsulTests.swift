@@ -1,7 +1,9 @@
 import Foundation
 import Testing
 
-@testable import Connections
+@testable import ChardHTTP
+@testable import ChardIO
+@testable import ChardRedis
 
 @Suite("Consul: what is sent and read")
 struct ConsulTests {

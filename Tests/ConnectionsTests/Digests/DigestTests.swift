@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Connections
+@testable import ChardIO
 
 /// Against the examples of the standards, and where Chard's own use differs from them.
 @Suite struct DigestTests {

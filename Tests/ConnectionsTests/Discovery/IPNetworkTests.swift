@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Connections
+@testable import ChardIO
 
 @Suite struct IPNetworkTests {
     @Test(arguments: [

@@ -1,7 +1,9 @@
 import Foundation
 import Testing
 
-@testable import Connections
+@testable import ChardDocker
+@testable import ChardHTTP
+@testable import ChardIO
 
 @Suite("Docker's API")
 struct DockerTests {

@@ -1,7 +1,8 @@
 import Foundation
 import Testing
 
-@testable import Connections
+@testable import ChardCompression
+@testable import ChardHTTP
 
 @Suite("HTTP: what is sent, and what is made of the answer", .timeLimit(.minutes(5)))
 struct HTTPCallTests {

@@ -2,7 +2,9 @@ import Foundation
 import Synchronization
 import Testing
 
-@testable import Connections
+@testable import ChardDocker
+@testable import ChardHTTP
+@testable import ChardIO
 
 @Suite("HTTP: connections, and what can happen to them", .timeLimit(.minutes(5)))
 struct HTTPConnectionTests {

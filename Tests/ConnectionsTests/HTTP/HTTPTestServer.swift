@@ -1,7 +1,9 @@
 import NIOCore
 import NIOPosix
 
-@testable import Connections
+@testable import ChardHTTP
+@testable import ChardIO
+@testable import ChardNIOTLS
 
 /// A server on this machine that answers as a test tells it, in plain bytes.
 final class HTTPTestServer: Sendable {

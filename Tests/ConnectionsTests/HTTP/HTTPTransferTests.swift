@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Connections
+@testable import ChardHTTP
 
 @Suite("HTTP: an answer on its way")
 struct HTTPTransferTests {

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import Connections
+@testable import ChardHTTP
 
 struct RetryAfterTests {
     @Test(arguments: [

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import Connections
+@testable import ChardAIClients
 
 struct JSONVectorTests {
     private static func text(_ vector: [Float]) -> String {

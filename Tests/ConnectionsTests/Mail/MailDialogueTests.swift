@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Connections
+@testable import ChardMail
 
 @Suite("What a mail server refuses")
 struct MailDialogueTests {

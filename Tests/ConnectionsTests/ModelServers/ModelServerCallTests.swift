@@ -2,7 +2,8 @@ import Foundation
 import Synchronization
 import Testing
 
-@testable import Connections
+@testable import ChardAIClients
+@testable import ChardHTTP
 
 @Suite("What model servers are asked, and how long", .timeLimit(.minutes(5)))
 struct ModelServerCallTests {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Connections
+@testable import ChardAIClients
 
 @Suite struct OpenAIEventTests {
     private func text(_ lines: [String]) throws -> CompletionReading {

@@ -1,6 +1,7 @@
 import Testing
 
-@testable import Connections
+@testable import ChardIO
+@testable import ChardPostgres
 
 /// Reading `postgres://…`.
 struct PostgresURLTests {

@@ -2,7 +2,7 @@ import Foundation
 import Synchronization
 import Testing
 
-@testable import Connections
+@testable import ChardChildProcesses
 
 /// Real processes: what they are given, how they end, and what they leave behind.
 struct ChildProcessTests {
@@ -14,7 +14,7 @@ struct ChildProcessTests {
 
         var text: String { String(decoding: output, as: UTF8.self) }
 
-        var status: Connections.ExitStatus? {
+        var status: ChardChildProcesses.ExitStatus? {
             if case .ended(let status) = end { status } else { nil }
         }
     }
@@ -170,9 +170,9 @@ struct ChildProcessTests {
     }
 
     @Test func names() {
-        #expect("\(Connections.ExitStatus.code(1))" == "exitcode 1")
-        #expect("\(Connections.ExitStatus.signal(9))" == "signal 9 (SIGKILL)")
-        #expect("\(Connections.ExitStatus.signal(63))" == "signal 63")
+        #expect("\(ChardChildProcesses.ExitStatus.code(1))" == "exitcode 1")
+        #expect("\(ChardChildProcesses.ExitStatus.signal(9))" == "signal 9 (SIGKILL)")
+        #expect("\(ChardChildProcesses.ExitStatus.signal(63))" == "signal 63")
         #expect(SignalName.number(of: "SIGKILL") == 9)
         #expect(SignalName.number(of: "term") == 15)
         #expect(SignalName.number(of: "NOPE") == nil)

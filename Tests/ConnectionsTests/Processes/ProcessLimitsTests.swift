@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Connections
+@testable import ChardChildProcesses
 
 /// Which processors a limited process may run on.
 struct ProcessLimitsTests {

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import Connections
+@testable import ChardChildProcesses
 
 /// What systemd hears of a service.
 struct ServiceManagerTests {

@@ -1,6 +1,7 @@
 import Testing
 
-@testable import Connections
+@testable import ChardChildProcesses
+@testable import ChardIO
 
 /// Frames and lines, however the bytes arrive.
 struct StreamCuttingTests {

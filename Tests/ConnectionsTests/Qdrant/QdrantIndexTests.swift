@@ -1,7 +1,8 @@
 import Synchronization
 import Testing
 
-@testable import Connections
+@testable import ChardAIClients
+@testable import ChardHTTP
 
 @Suite("Qdrant's indexes of metadata", .timeLimit(.minutes(5)))
 struct QdrantIndexTests {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Connections
+@testable import ChardAIClients
 
 struct QdrantPointTests {
     /// Made by `uuid.uuid5(uuid.UUID("5c2b0e91-7d44-4f0b-9a3e-1c68d5f2a736"), id)` in Python 3.11.

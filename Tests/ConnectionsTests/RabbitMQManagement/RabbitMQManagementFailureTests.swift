@@ -3,7 +3,7 @@ import NIOCore
 import NIOPosix
 import Testing
 
-@testable import Connections
+@testable import ChardHTTP
 
 @Suite("RabbitMQ's management API: what can go wrong before it answers")
 struct RabbitMQManagementFailureTests {

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import Connections
+@testable import ChardHTTP
 
 /// The broker of the test run: `scripts/services NAME up` prints its address.
 private let address = ProcessInfo.processInfo.environment["CHARD_TEST_MANAGEMENT_URL"]

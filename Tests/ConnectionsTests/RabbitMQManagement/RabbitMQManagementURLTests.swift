@@ -1,6 +1,9 @@
 import Testing
 
-@testable import Connections
+@testable import ChardAMQP
+@testable import ChardHTTP
+@testable import ChardIO
+@testable import ChardRedis
 
 @Suite("URLs of broker, Redis and management API")
 struct RabbitMQManagementURLTests {

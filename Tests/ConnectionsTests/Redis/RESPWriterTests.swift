@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Connections
+@testable import ChardRedis
 
 @Suite struct RESPWriterTests {
     private func written(_ write: (inout [UInt8]) -> Void) -> String {

@@ -1,6 +1,7 @@
 import Testing
 
-@testable import Connections
+@testable import ChardIO
+@testable import ChardRedis
 
 @Suite(
     .disabled(if: RedisUnderTest.isMissing, RedisUnderTest.reason),

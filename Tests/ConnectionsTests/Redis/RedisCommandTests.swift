@@ -1,6 +1,7 @@
 import Testing
 
-@testable import Connections
+@testable import ChardIO
+@testable import ChardRedis
 
 @Suite struct RedisCommandTests {
     private func text(_ command: RedisCommand) -> String { String(decoding: command.bytes, as: UTF8.self) }
@@ -63,21 +64,5 @@ import Testing
         #expect((100_000_000...200_000_000).contains(pauses[2]))
         #expect(pauses.dropFirst(7).allSatisfy { (2_500_000_000...5_000_000_000).contains($0) })
         #expect(Set(pauses.dropFirst(7)).count > 1)
-    }
-
-    @Test func aQueueKeepsItsOrder() {
-        var queue = FIFO<Int>()
-        var next = 0
-        for number in 0..<10_000 {
-            queue.append(number)
-            if number % 3 != 0, let first = queue.popFirst() {
-                #expect(first == next)
-                next += 1
-            }
-        }
-        #expect(queue.count == 10_000 - next)
-        #expect(Array(queue) == Array(next..<10_000))
-        #expect(queue.takeAll().first == next)
-        #expect(queue.isEmpty && queue.popFirst() == nil)
     }
 }

@@ -1,4 +1,5 @@
-@testable import Connections
+@testable import ChardIO
+@testable import ChardRedis
 
 /// A `RedisConnection` on a reactor of its own, steered from a test: what it reports comes out as a stream.
 final class RedisConnectionProbe: Sendable {

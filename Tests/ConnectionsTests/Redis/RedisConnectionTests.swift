@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Connections
+@testable import ChardRedis
 
 @Suite(
     .disabled(if: RedisUnderTest.isMissing, RedisUnderTest.reason),

@@ -2,7 +2,7 @@ import Foundation
 import Glibc
 import Testing
 
-@testable import Connections
+@testable import ChardRedis
 
 /// Something that is no Redis: it answers the login with PONG, waits for one more command, and then says what it was told to.
 enum RedisFakeServer {

@@ -1,6 +1,7 @@
 import Testing
 
-@testable import Connections
+@testable import ChardIO
+@testable import ChardRedis
 
 /// Who may come in, and which database, name and scripts a connection has then.
 @Suite(

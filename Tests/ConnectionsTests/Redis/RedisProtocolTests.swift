@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Connections
+@testable import ChardRedis
 
 /// What comes from a server that is broken or no Redis at all.
 @Suite(

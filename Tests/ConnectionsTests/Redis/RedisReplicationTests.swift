@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Connections
+@testable import ChardRedis
 
 /// Answers that wait for a replica. One that is late once, as on a busy machine, is not waited for during ten seconds; so
 /// these tests look at how often the master was asked to wait.

@@ -1,6 +1,7 @@
 import Testing
 
-@testable import Connections
+@testable import ChardIO
+@testable import ChardRedis
 
 /// URLs that name several Redis servers.
 @Suite struct RedisServersURLTests {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Connections
+@testable import ChardRedis
 
 @Suite(
     .enabled(if: RedisTestServer.isInstalled, RedisUnderTest.noServer),

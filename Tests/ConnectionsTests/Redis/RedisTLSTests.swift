@@ -1,7 +1,8 @@
 import Foundation
 import Testing
 
-@testable import Connections
+@testable import ChardIO
+@testable import ChardRedis
 
 /// A real Redis that speaks TLS, and what a user reads when the two do not come together.
 @Suite(.enabled(if: RedisTestServer.isInstalled, RedisUnderTest.noServer), .timeLimit(.minutes(5)))

@@ -1,6 +1,7 @@
 import Testing
 
-@testable import Connections
+@testable import ChardIO
+@testable import ChardRedis
 
 /// How the URL of a Redis asks for TLS.
 @Suite struct RedisTLSURLTests {

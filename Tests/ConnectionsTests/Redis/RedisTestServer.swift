@@ -1,9 +1,9 @@
+import ChardTestPorts
 import Foundation
 import Glibc
-import TestPorts
 import Testing
 
-@testable import Connections
+@testable import ChardRedis
 
 /// A `redis-server` of a test's own on loopback, which can be killed, stopped and started again with the same port.
 final class RedisTestServer: @unchecked Sendable {

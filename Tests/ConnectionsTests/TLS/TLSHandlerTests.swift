@@ -3,7 +3,8 @@ import NIOCore
 import NIOEmbedded
 import Testing
 
-@testable import Connections
+@testable import ChardIO
+@testable import ChardNIOTLS
 
 @Suite("TLS in a channel")
 struct TLSHandlerTests {

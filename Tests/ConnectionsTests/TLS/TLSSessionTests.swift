@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import Connections
+@testable import ChardIO
 
 @Suite("A TLS connection without a socket")
 struct TLSSessionTests {

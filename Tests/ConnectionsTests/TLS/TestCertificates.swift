@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import Connections
+@testable import ChardIO
 
 /// A certificate authority for one test, and what it signs; the files go with it.
 final class TestCertificates {

@@ -1,9 +1,9 @@
-import Connections
+import ChardRedis
 import Foundation
 import Synchronization
 import Testing
 
-@testable import TenantStore
+@testable import ChardTenantStore
 
 @Suite(.timeLimit(.minutes(5)))
 struct MetricsTests {

@@ -1,7 +1,7 @@
-import Connections
+import ChardRedis
 import Testing
 
-@testable import TenantStore
+@testable import ChardTenantStore
 
 @Suite(.enabled(if: !StateUnderTest.isMissing, StateUnderTest.reason), .timeLimit(.minutes(5)))
 struct ModelCacheTests {

@@ -1,9 +1,9 @@
-import Connections
+import ChardRedis
 import Foundation
 import Synchronization
 import Testing
 
-@testable import TenantStore
+@testable import ChardTenantStore
 
 /// A server that is killed under writers and comes back with what it had confirmed.
 @Suite(.enabled(if: RedisServerProcess.isInstalled, RedisServerProcess.reason), .timeLimit(.minutes(5)))

@@ -1,8 +1,8 @@
-import Connections
+import ChardRedis
 import Foundation
 import Testing
 
-@testable import TenantStore
+@testable import ChardTenantStore
 
 @Suite(.enabled(if: !StateUnderTest.isMissing, StateUnderTest.reason), .timeLimit(.minutes(5)))
 struct SessionsTests {

@@ -1,8 +1,8 @@
-import Connections
+import ChardRedis
 import Foundation
 import Testing
 
-@testable import TenantStore
+@testable import ChardTenantStore
 
 /// The shared state in a real Redis Cluster: every kind of key, on whichever node it belongs to.
 @Suite(.enabled(if: cluster != nil, "CHARD_TEST_REDIS_CLUSTER is not set"), .timeLimit(.minutes(5)))

@@ -1,7 +1,6 @@
-import Connections
 import Testing
 
-@testable import TenantStore
+@testable import ChardTenantStore
 
 @Suite(.timeLimit(.minutes(5)))
 struct StateWatchTests {

@@ -1,6 +1,6 @@
+import ChardSharding
+import ChardTenantStore
 import Foundation
-import Sharding
-import TenantStore
 
 /// The `chard` executable of this build, with a queues.yaml for a test's shards.
 struct ChardProgram: Sendable {

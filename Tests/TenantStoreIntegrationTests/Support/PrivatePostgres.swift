@@ -1,6 +1,6 @@
-import Connections
+import ChardPostgres
+import ChardTestPorts
 import Foundation
-import TestPorts
 
 /// A PostgreSQL server of one test's own, to be killed: the others' must stay up.
 struct PrivatePostgres: Sendable {

@@ -1,7 +1,7 @@
-import Connections
+import ChardRedis
+import ChardTestPorts
 import Foundation
 import Glibc
-import TestPorts
 import Testing
 
 /// A `redis-server` of a test's own on loopback, which can be killed and started again on the same port, without what it

@@ -1,5 +1,5 @@
+import ChardTenantStore
 import Foundation
-import TenantStore
 
 /// Writers that go on while something happens to the servers, and what they were told about each write.
 actor RowLedger {

@@ -1,9 +1,9 @@
-import Connections
+import ChardRedis
 import Foundation
 import Logging
 import Testing
 
-@testable import TenantStore
+@testable import ChardTenantStore
 
 /// The Redis that the test run was given.
 enum StateUnderTest {

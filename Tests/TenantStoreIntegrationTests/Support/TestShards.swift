@@ -1,8 +1,8 @@
-import Connections
+import ChardPostgres
+import ChardSharding
+import ChardTenantStore
 import Foundation
 import Logging
-import Sharding
-import TenantStore
 
 /// Databases of one test's own on the two PostgreSQL servers of `make test`: `a` has tenants 1..9999, `b` 10000..19999.
 struct TestShards: Sendable {

@@ -1,9 +1,10 @@
-import Connections
+import ChardAIClients
+import ChardRedis
 import Foundation
 import Logging
 import Testing
 
-@testable import TenantStore
+@testable import ChardTenantStore
 
 /// The vector stores that the test run was given, and the means to break them.
 enum VectorServers {

@@ -1,8 +1,8 @@
-import Connections
+import ChardAIClients
 import Foundation
 import Testing
 
-@testable import TenantStore
+@testable import ChardTenantStore
 
 extension VectorServerTests {
     /// What every store must do; a new driver is added to `stores`.

@@ -1,7 +1,8 @@
-import Connections
+import ChardAIClients
+import ChardRedis
 import Testing
 
-@testable import TenantStore
+@testable import ChardTenantStore
 
 extension VectorServerTests {
     @Suite(.serialized)

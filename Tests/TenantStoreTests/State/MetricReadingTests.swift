@@ -1,7 +1,7 @@
-import Connections
+import ChardRedis
 import Testing
 
-@testable import TenantStore
+@testable import ChardTenantStore
 
 struct MetricReadingTests {
     private func reading(_ fields: [(String, String)]) throws -> MetricReading {

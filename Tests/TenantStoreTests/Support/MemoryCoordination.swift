@@ -1,6 +1,6 @@
 import Synchronization
 
-@testable import TenantStore
+@testable import ChardTenantStore
 
 /// What workers agree on, within one process.
 final class MemoryCoordination: VectorCoordination {

@@ -1,6 +1,6 @@
 import Synchronization
 
-@testable import TenantStore
+@testable import ChardTenantStore
 
 /// A store that computes every score: what the others' answers are held against.
 final class MemoryVectorStore: VectorStore {

@@ -1,4 +1,4 @@
-@testable import TenantStore
+@testable import ChardTenantStore
 
 /// The common state, as a process with that life uses it.
 struct MortalCoordination: VectorCoordination {

@@ -1,4 +1,4 @@
-@testable import TenantStore
+@testable import ChardTenantStore
 
 /// A store in memory, as a process with that life uses it.
 struct MortalStore: VectorStore {

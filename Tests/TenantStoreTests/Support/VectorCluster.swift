@@ -1,7 +1,7 @@
-import Connections
+import ChardAIClients
 import Logging
 
-@testable import TenantStore
+@testable import ChardTenantStore
 
 /// Stores in memory, and workers that use them.
 struct VectorCluster {

@@ -1,7 +1,7 @@
-import Connections
+import ChardAIClients
 import Testing
 
-@testable import TenantStore
+@testable import ChardTenantStore
 
 struct VectorFilterTests {
     private static let filter = VectorFilter.all([

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import TenantStore
+@testable import ChardTenantStore
 
 struct VectorRebalanceTests {
     private static let old = VectorLayout(routing: .md5Modulo, stores: ["a", "b"], spread: ["big*"])

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import TenantStore
+@testable import ChardTenantStore
 
 struct VectorRequestsTests {
     private func points(_ count: Int, dimension: Int, document: Int = 0) -> [VectorPoint] {

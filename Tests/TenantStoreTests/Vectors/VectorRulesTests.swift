@@ -1,7 +1,7 @@
-import Connections
+import ChardAIClients
 import Testing
 
-@testable import TenantStore
+@testable import ChardTenantStore
 
 struct VectorRulesTests {
     @Test(arguments: ["abc", "tenant-1-docs", "A.b_c", String(repeating: "x", count: 200)])

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import TenantStore
+@testable import ChardTenantStore
 
 struct VectorsTests {
     private static let spread = VectorLayout(routing: .consistent, stores: ["a", "b", "c"], spread: ["big"])

@@ -1,8 +1,8 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardDurableProcesses
 import HTTPTypes
 import ProcessEngine
-import Processes
 
 /// `GET /api/v1/processes`: the newest processes, and the decisions that somebody waits for.
 enum ProcessesAPI: API {

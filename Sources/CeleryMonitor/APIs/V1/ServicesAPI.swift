@@ -1,6 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
-import Connections
+import ChardHTTP
 import HTTPTypes
 import OrderedCollections
 

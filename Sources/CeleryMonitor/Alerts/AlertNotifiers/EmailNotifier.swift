@@ -1,4 +1,5 @@
-import Connections
+import ChardIO
+import ChardMail
 import Foundation
 import Synchronization
 

@@ -1,4 +1,4 @@
-import Connections
+import ChardHTTP
 import Foundation
 
 /// Posts JSON to where people want to be told. No redirect is followed, and what is answered is not looked at.

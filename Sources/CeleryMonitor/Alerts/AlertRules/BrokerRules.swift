@@ -1,4 +1,4 @@
-import Connections
+import ChardHTTP
 
 /// The broker, or its management API where one is configured, does not answer.
 enum BrokerSilentRule: AlertRule {

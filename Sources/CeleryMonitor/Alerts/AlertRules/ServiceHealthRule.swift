@@ -1,4 +1,4 @@
-import Connections
+import ChardHTTP
 
 /// A service of Chard's, or one that the settings look for in Consul, of which no instance is healthy.
 enum ServiceHealthRule: AlertRule {

@@ -1,4 +1,4 @@
-import Connections
+import ChardIO
 import Foundation
 
 /// Dead letters that are probably there for one and the same cause.

@@ -1,5 +1,5 @@
 import CeleryWorker
-import Connections
+import ChardAMQP
 
 /// What the command line does with a queue of dead letters; each call has a connection of its own.
 package struct DeadLetterQueue: Sendable {

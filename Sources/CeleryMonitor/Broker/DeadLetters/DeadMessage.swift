@@ -1,5 +1,7 @@
 import CeleryProtocol
-import Connections
+import ChardAMQP
+import ChardCompression
+import ChardIO
 import Foundation
 import OrderedCollections
 

@@ -1,4 +1,5 @@
-import Connections
+import ChardHTTP
+import ChardIO
 
 /// A service and its instances, as rows of one table.
 struct ServiceGroup: Sendable {

@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardRedis
 
 /// Remembers in Redis: texts, hashes and lists under the prefix.
 ///

@@ -1,5 +1,5 @@
 public import CeleryProtocol
-import Connections
+import ChardIO
 
 /// Runs for a span of the past.
 extension BeatControl {

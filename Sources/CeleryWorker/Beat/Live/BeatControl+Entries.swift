@@ -1,5 +1,4 @@
 import CeleryProtocol
-import Connections
 import Yams
 
 /// Periodic tasks that are made, changed and deleted while beats run.

@@ -1,4 +1,4 @@
-import Connections
+import ChardRedis
 import Synchronization
 
 /// What was set while beats run, in Redis, and as this process knows it: read anew when it was changed, and written back when Redis

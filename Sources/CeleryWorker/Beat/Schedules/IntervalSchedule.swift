@@ -1,5 +1,5 @@
 import CeleryProtocol
-import Connections
+import ChardIO
 import Foundation
 
 /// Every so often, counted from the last run: Celery's `schedule` (`celery/schedules.py`).

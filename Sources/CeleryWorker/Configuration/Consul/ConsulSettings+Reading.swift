@@ -1,4 +1,5 @@
-import Connections
+import ChardHTTP
+import ChardIO
 
 extension ConsulSettings {
     init(reading reader: SettingsReader) {

@@ -1,4 +1,5 @@
-public import Connections
+public import ChardHTTP
+public import ChardIO
 import Foundation
 
 /// The Consul agent and what is asked of it (`consul:` in queues.yaml). Without a URL nothing is.

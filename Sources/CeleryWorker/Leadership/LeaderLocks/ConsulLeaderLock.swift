@@ -1,4 +1,5 @@
-import Connections
+import ChardHTTP
+import ChardIO
 import Foundation
 
 /// The lock as a key of Consul's store, held by a session that ends unless it is renewed.

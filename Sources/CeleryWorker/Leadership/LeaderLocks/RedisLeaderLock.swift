@@ -1,4 +1,5 @@
-import Connections
+import ChardIO
+import ChardRedis
 import Foundation
 
 /// The lock as a key in Redis that expires unless it is renewed; a counter beside it gives the fencing numbers.

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import Connections
+@testable import ChardRedis
 
 /// A client of a real cluster: to its callers it is one Redis.
 @Suite(.enabled(if: RedisClusterUnderTest.text != nil, RedisClusterUnderTest.reason), .timeLimit(.minutes(5)))

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Connections
+@testable import ChardRedis
 
 /// How a batch is taken apart for a cluster.
 @Suite struct RedisClusterUnitTests {

@@ -1,6 +1,7 @@
 import Testing
 
-@testable import Connections
+@testable import ChardIO
+@testable import ChardRedis
 
 /// Where keys belong, and how nodes say that it is elsewhere.
 @Suite struct RedisSlotTests {

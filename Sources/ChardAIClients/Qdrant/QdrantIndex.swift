@@ -1,0 +1,47 @@
+import ChardHTTP
+import Foundation
+
+/// An index of a field of the payload. Servers in strict mode, Qdrant Cloud's among them, filter by no field without one.
+struct QdrantIndex: Sendable, Hashable {
+    var field: String
+    var kind: String
+
+    /// Reads which one is missing: `Index required but not found for "metadata.n" of one of the following types: [integer]`;
+    /// older versions name no types.
+    init?(missingIn message: String) {
+        guard let start = message.range(of: #"Index required but not found for ""#)?.upperBound else { return nil }
+        let rest = message[start...]
+        let types = rest.range(of: #"" of one of the following types: ["#)
+        guard let end = types?.lowerBound ?? rest.lastIndex(of: "\"") else { return nil }
+        field = String(rest[..<end])
+        kind = types.map { String(rest[$0.upperBound...].prefix(while: \.isLetter)) } ?? "keyword"
+    }
+}
+
+extension QdrantClient {
+    /// Runs a search, and makes the indexes that its filter needs.
+    func indexing<Value>(_ collection: String, _ search: () async throws -> Value) async throws -> Value {
+        var made: Set<QdrantIndex> = []
+        while true {
+            do {
+                return try await search()
+            } catch let error as ServiceError {
+                guard case .refused = error.code, let index = QdrantIndex(missingIn: error.reason),
+                    made.insert(index).inserted
+                else { throw error }
+                try await create(index, in: collection)
+            }
+        }
+    }
+
+    private func create(_ index: QdrantIndex, in collection: String) async throws {
+        var body = JSONOutput()
+        body.raw(#"{"field_name":"#)
+        body.value(index.field)
+        body.raw(#","field_schema":"#)
+        body.value(index.kind)
+        body.raw("}")
+        let attempt = "making an index of \(index.field) in \(collection)"
+        try await result("PUT", path(collection, "/index?wait=true"), body: body, attempt) { try $0.skip() }
+    }
+}

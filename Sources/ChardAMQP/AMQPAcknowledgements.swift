@@ -1,0 +1,57 @@
+import CChardRabbitMQ
+import ChardIO
+
+/// `basic.ack` frames that wait to be sent together.
+///
+/// librabbitmq sends every ack with a system call of its own; behind one slow task all later acks are single ones, and
+/// those calls then cost more than the tasks. So the frames are laid out here (AMQP 0-9-1 §4.2.3: type, channel, size,
+/// payload, frame-end) and go out in one call.
+struct AMQPAcknowledgements {
+    private(set) var bytes: [UInt8] = []
+
+    mutating func append(_ deliveryTag: UInt64, multiple: Bool, channel: UInt16) {
+        bytes.append(UInt8(AMQP_FRAME_METHOD))
+        bytes.append(bigEndian: channel)
+        bytes.append(bigEndian: UInt32(13))  // class, method, delivery tag, bits
+        bytes.append(bigEndian: UInt32(AMQP_BASIC_ACK_METHOD))
+        bytes.append(bigEndian: deliveryTag)
+        bytes.append(multiple ? 1 : 0)
+        bytes.append(UInt8(AMQP_FRAME_END))
+    }
+
+    mutating func removeAll() { bytes.removeAll(keepingCapacity: true) }
+}
+
+extension AMQPConnection {
+    /// Notes an acknowledgement; it goes out with the next `flushAcknowledgements`.
+    package func acknowledge(_ deliveryTag: UInt64, multiple: Bool, channel: UInt16) {
+        acknowledgements.append(deliveryTag, multiple: multiple, channel: channel)
+    }
+
+    /// Sends the acknowledgements noted so far.
+    package func flushAcknowledgements() throws(AMQPError) {
+        guard !acknowledgements.bytes.isEmpty else { return }
+        defer { acknowledgements.removeAll() }
+        guard !url.tls else { return try sendThroughLibrary() }
+        // At most for as long as heartbeats may fail to come.
+        let limit = Duration.seconds(max(heartbeat * 2, 5))
+        guard try sendDirectly(acknowledgements.bytes, until: .now.advanced(by: limit), "acknowledging") else {
+            throw AMQPError(
+                .heartbeatMissed,
+                attempt: "acknowledging at \(url)",
+                reason: "the broker takes no more bytes"
+            )
+        }
+    }
+
+    private func sendThroughLibrary() throws(AMQPError) {
+        let frames = acknowledgements.bytes
+        let size = 21
+        for start in stride(from: 0, to: frames.count, by: size) {
+            let channel = UInt16(frames[start + 1]) << 8 | UInt16(frames[start + 2])
+            let tag = frames[(start + 11)..<(start + 19)].reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
+            let status = amqp_basic_ack(state, channel, tag, amqp_boolean_t(frames[start + 19]))
+            try check(status: status, "acknowledging")
+        }
+    }
+}

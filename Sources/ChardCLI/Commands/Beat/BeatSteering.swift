@@ -1,0 +1,72 @@
+import ArgumentParser
+import CeleryWorker
+
+/// Which periodic task is steered.
+struct SteeredEntry: ParsableArguments {
+    @OptionGroup var settings: SettingsOptions
+
+    @Argument(help: "Its name.")
+    var name: String
+
+    /// - Parameter action: As the monitor's audit log calls it; nil: nothing is changed.
+    func steer(_ action: String? = nil, details: String = "", _ work: (BeatControl) async throws -> Void) async throws {
+        let celery = Celery(configuration: try settings.load().quiet)
+        defer { celery.close() }
+        let control = try BeatControl(celery)
+        guard let action else { return try await work(control) }
+        try await celery.audited("schedule-\(action)", name, details: details) { try await work(control) }
+    }
+}
+
+/// `chard beat pause`: leaves out what falls due of a periodic task.
+struct BeatPauseCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "pause",
+        abstract: "Leave out the runs of a periodic task, on all beats, until it is resumed."
+    )
+
+    @OptionGroup var entry: SteeredEntry
+
+    @Option(name: .customLong("for"), help: "For this long: 30m, 2h, 7d. Default: until somebody resumes it.")
+    var time: Seconds?
+
+    @Option(help: "Why, for whoever finds it paused.")
+    var reason = ""
+
+    func run() async throws {
+        let until = time.map { Timestamp.fromNow($0.duration) }
+        try await entry.steer("pause", details: reason) {
+            try await $0.pause(entry.name, BeatPause(until: until, reason: reason))
+        }
+    }
+}
+
+/// `chard beat resume`: lets it go on.
+struct BeatResumeCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "resume",
+        abstract: "Let a paused periodic task go on, with its next time."
+    )
+
+    @OptionGroup var entry: SteeredEntry
+
+    func run() async throws {
+        try await entry.steer("resume") {
+            if try await !$0.resume(entry.name) { print("\(entry.name) was not paused") }
+        }
+    }
+}
+
+/// `chard beat trigger`: sends it now.
+struct BeatTriggerCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "trigger",
+        abstract: "Send a periodic task now, and print its id. Its schedule stays as it is."
+    )
+
+    @OptionGroup var entry: SteeredEntry
+
+    func run() async throws {
+        try await entry.steer("trigger") { print(try await $0.trigger(entry.name)) }
+    }
+}

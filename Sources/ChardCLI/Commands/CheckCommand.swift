@@ -1,0 +1,39 @@
+import ArgumentParser
+import CeleryWorker
+
+/// `chard check`: settings, broker, queues, result backend and Consul: what is wrong and how to mend it.
+struct CheckCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "check",
+        abstract: "Check settings, broker, queues, result backend and Consul. Exit status 1 if anything is wrong."
+    )
+
+    @OptionGroup var settings: SettingsOptions
+    @OptionGroup var output: JSONOption
+
+    func run() async throws {
+        let configuration = try settings.load()
+        var findings = Self.settings(configuration)
+        findings += await CheckBroker.findings(configuration)
+        findings += await CheckResultBackend.findings(configuration)
+        findings += await CheckConsul.findings(configuration)
+        let count = findings.count { $0.level == .problem }
+        var table = TextTable("state", "what", "finding")
+        for finding in findings {
+            let isLoud = finding.level == .problem && !output.json
+            table.add(isLoud ? "PROBLEM" : finding.level.rawValue, finding.subject, finding.text)
+        }
+        output.show(table)
+        guard count > 0 else { return }
+        if !output.json { print("\n\(count) problem\(count == 1 ? "" : "s")") }
+        throw ExitCode.failure
+    }
+
+    private static func settings(_ configuration: WorkerConfiguration) -> [SettingsCheck.Finding] {
+        let names = configuration.catalogue.queues.map(\.name).joined(separator: ", ")
+        let partitions = configuration.catalogue.partitions.map { ", \($0.count) partitions \($0.exchange)" } ?? ""
+        let file = configuration.file ?? "none, so Celery's defaults hold"
+        return [.init(.ok, "settings", "\(file): queues \(names)\(partitions)")]
+            + configuration.warnings.map { .init(.note, "settings", $0) }
+    }
+}

@@ -1,0 +1,37 @@
+import CeleryWorker
+import ChardHTTP
+
+/// Gathers what `chard check` wants to know of Consul.
+enum CheckConsul {
+    /// Nothing, where none is configured.
+    static func findings(_ configuration: WorkerConfiguration) async -> [SettingsCheck.Finding] {
+        let settings = configuration.consul
+        guard let url = settings.url else { return [] }
+        do {
+            guard let client = try settings.client()?.within(.seconds(5)) else { return [] }
+            let missing = try await client.missing(rights(configuration))
+            guard missing.isEmpty else {
+                let list = missing.map { "\($0)" }.joined(separator: ", ")
+                let text = "the token lacks rights: \(list); see docs/rights.md"
+                return [.init(.problem, "consul rights", text)]
+            }
+            return [.init(.ok, "consul", "\(url) answers, and the token has the rights it needs")]
+        } catch {
+            return [.init(.problem, "consul", "\(error)")]
+        }
+    }
+
+    private static func rights(_ configuration: WorkerConfiguration) -> [ConsulRight] {
+        let settings = configuration.consul
+        var rights: [ConsulRight] = []
+        if settings.registers {
+            rights.append(ConsulRight(.write, "service", settings.service ?? "chard-worker"))
+        }
+        rights += settings.discover.serviceNames.sorted().map { ConsulRight(.read, "service", $0) }
+        if settings.watchesSettings { rights.append(ConsulRight(.read, "key", settings.settingsPrefix)) }
+        if configuration.beat.lock == .consul {
+            rights.append(ConsulRight(.write, "key", settings.leadersPrefix))
+        }
+        return rights
+    }
+}

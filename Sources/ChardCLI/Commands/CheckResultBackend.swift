@@ -1,0 +1,39 @@
+import CeleryWorker
+import ChardIO
+import ChardRedis
+
+/// Gathers what `chard check` wants to know of Redis.
+enum CheckResultBackend {
+    private static let subject = "result backend"
+
+    static func findings(_ configuration: WorkerConfiguration) async -> [SettingsCheck.Finding] {
+        let settings = configuration.resultBackend
+        if settings.isRPC {
+            return [.init(.note, subject, "rpc://: results go to their senders' own queues and nowhere else")]
+        }
+        guard let url = settings.url else {
+            return [.init(.note, subject, "none: results are not stored, and nobody can wait for one")]
+        }
+        let client = RedisClient(url: url)
+        defer { client.close() }
+        let timeout = min(settings.timeout, .seconds(5))
+        do {
+            var findings: [SettingsCheck.Finding] = []
+            if url.isCluster {
+                let state = try await client.send(RedisCommand("CLUSTER", "INFO"), timeout: timeout)
+                findings = SettingsCheck.redisCluster(info: state.text ?? "", keyPrefix: settings.keyPrefix)
+            }
+            for (server, info) in try await client.askAll(RedisCommand("INFO"), timeout: timeout) {
+                guard let text = info.text else {
+                    return [.init(.problem, subject, "\(server): its answer to INFO is not Redis's")]
+                }
+                let name = url.isCluster ? "\(subject), \(server.servers.first?.description ?? "")" : subject
+                findings += SettingsCheck.redis(info: text, expires: settings.expires, subject: name)
+            }
+            let missing = try await RedisRights.missing(for: configuration, client: client, timeout: timeout)
+            return findings + SettingsCheck.redisRights(missing, user: url.user)
+        } catch {
+            return [.init(.problem, subject, "\(url): \(error)")]
+        }
+    }
+}

@@ -1,0 +1,106 @@
+import ArgumentParser
+import CeleryMonitor
+import CeleryWorker
+import Foundation
+
+/// What requeueing and dropping have in common: whom they mean, a dry run, a question, and the outcome.
+struct DeadDeed: ParsableArguments {
+    @OptionGroup var options: DeadOptions
+
+    @Argument(help: "Only those of these tasks: ids, or their beginnings.")
+    var ids: [String] = []
+
+    @Flag(name: .long, help: "Only show which they are.")
+    var dryRun = false
+
+    @Flag(name: [.customShort("f"), .long], help: "Do not ask.")
+    var force = false
+
+    typealias Work = (DeadLetterQueue, DeadFilter, @escaping @Sendable (Int) -> Void) async -> DeadLetterQueue.Outcome
+
+    /// - Parameters:
+    ///   - verb: `requeue`.
+    ///   - past: `requeued`.
+    func run(_ verb: String, _ past: String, _ work: Work) async throws {
+        let filter = try options.filter(ids: ids)
+        let queues = try await options.deadQueues()
+        if dryRun || !force {
+            let causes = try await options.causes(filter, of: queues, count: .max)
+            if dryRun, options.output.json { return CeleryValue.array(causes.map(\.value)).printAsJSON() }
+            guard !causes.isEmpty else { return try end([], past) }
+            if !options.output.json { DeadCause.table(causes).show() }
+            if dryRun { return }
+            try confirm(verb, causes.reduce(0) { $0 + $1.group.count })
+        }
+        var outcomes: [(String, DeadLetterQueue.Outcome)] = []
+        for queue in queues {
+            outcomes.append((queue.name, await work(queue, filter, Self.progress(queue.name, past))))
+        }
+        let celery = Celery(configuration: try options.settings.load().quiet)
+        defer { celery.close() }
+        for (queue, outcome) in outcomes {
+            await celery.told(
+                Deed(
+                    who: Celery.user,
+                    action: "dead-\(verb)",
+                    subject: queue,
+                    outcome: outcome.problem ?? "\(outcome.done) \(past)",
+                    isError: outcome.problem != nil
+                )
+            )
+        }
+        try end(outcomes, past)
+    }
+
+    private func confirm(_ verb: String, _ count: Int) throws {
+        guard isatty(STDIN_FILENO) != 0 else {
+            throw ValidationError(
+                "nobody is there to be asked; -f does it without asking, --dry-run only shows what it would be"
+            )
+        }
+        print(
+            "\(verb.capitalized) \(count == 1 ? "this message" : "these \(count) messages")? [yes/no] ",
+            terminator: ""
+        )
+        fflush(nil)
+        guard readLine(strippingNewline: true)?.lowercased() == "yes" else {
+            print("Nothing was done.")
+            throw ExitCode.failure
+        }
+    }
+
+    /// A line that counts, for whoever watches.
+    private static func progress(_ queue: String, _ past: String) -> @Sendable (Int) -> Void {
+        guard isatty(STDERR_FILENO) != 0 else { return { _ in } }
+        return { try? FileHandle.standardError.write(contentsOf: Data("\r\(queue): \($0) \(past)".utf8)) }
+    }
+
+    private func end(_ outcomes: [(queue: String, outcome: DeadLetterQueue.Outcome)], _ past: String) throws {
+        if isatty(STDERR_FILENO) != 0, !outcomes.isEmpty { StandardError.write("") }
+        if options.output.json {
+            let rows = outcomes.map { queue, outcome in
+                CeleryValue.map([
+                    "queue": .string(queue), "\(past)": .int(outcome.done), "left": .int(outcome.refused),
+                    "problem": outcome.problem.map { .string($0) } ?? .null,
+                ])
+            }
+            CeleryValue.array(rows).printAsJSON()
+        } else {
+            for (queue, outcome) in outcomes where outcome.done > 0 {
+                print("\(queue): \(outcome.done) message\(outcome.done == 1 ? "" : "s") \(past)")
+            }
+            if outcomes.allSatisfy({ $0.outcome.done == 0 && $0.outcome.refused == 0 && $0.outcome.problem == nil }) {
+                print("No dead letter is meant; nothing was \(past).")
+            }
+        }
+        for (queue, outcome) in outcomes {
+            if outcome.refused > 0 {
+                StandardError.write(
+                    "error: \(outcome.refused) of \(queue) stay there, for the queue that they come from does not exist"
+                )
+            }
+            if let problem = outcome.problem { StandardError.write("error: \(queue) was not worked off: \(problem)") }
+        }
+        if outcomes.contains(where: { $0.outcome.refused > 0 || $0.outcome.problem != nil }) { throw ExitCode.failure }
+    }
+}

@@ -1,0 +1,60 @@
+import ArgumentParser
+import CeleryWorker
+import Foundation
+
+/// `chard init`: a first queues.yaml, or the one that an existing Celery app asks for.
+struct InitCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "init",
+        abstract: "Write a queues.yaml, for Celery's default queue or for the queues of an existing Celery app.",
+        discussion: """
+            With --from, the app is imported as `celery -A` does, in this folder; its queues, routes, limits and beat \
+            schedule are taken over. A URL with a password is not written down: CELERY_BROKER_URL and \
+            CELERY_RESULT_BACKEND go on giving it.
+            """
+    )
+
+    @Option(name: .long, help: "The Celery app, e.g. myapp.celery:app.")
+    var from: String?
+
+    @Option(name: .long, help: "The Python in which the app runs. Default: the active virtualenv, else python3.")
+    var python: String?
+
+    @Option(name: .long, help: "The file to write, or - for standard output.")
+    var output = "queues.yaml"
+
+    func run() async throws {
+        if output != "-", FileManager.default.fileExists(atPath: output) {
+            throw CeleryError.notRunning("\(output) is there already; name another file with --output")
+        }
+        var app: (settings: CeleryMap, notes: [String])?
+        if let from { app = try await PythonApp.export(from, python: python) }
+        let text = SettingsWriter.text(app?.settings ?? Self.plain)
+        var notes = app?.notes ?? []
+        do {
+            _ = try WorkerConfiguration.parse(text, file: output)
+        } catch {
+            notes += error.problems.map { "\($0)" }
+        }
+        for note in notes { StandardError.write("note: \(note)") }
+        guard output != "-" else { return print(text, terminator: "") }
+        do {
+            try text.write(toFile: output, atomically: true, encoding: .utf8)
+        } catch {
+            throw CeleryError.notRunning("\(output) can't be written: \((error as NSError).localizedDescription)")
+        }
+        print("wrote \(output); `chard check` tries it, `chard settings` lists what else it may say")
+    }
+
+    /// For an app that says nothing of its queues.
+    private static let plain: CeleryMap = [
+        "broker": ["url": "amqp://guest:guest@localhost:5672//"],
+        "result_backend": ["url": "redis://localhost:6379/0", "expires": "1d"],
+        "queues": [
+            "celery": [
+                "concurrency": 8, "prefetch": 64, "delivery": "at_least_once", "max_deliveries": 5,
+                "soft_time_limit": "none", "time_limit": "none", "dead_letter": true,
+            ]
+        ],
+    ]
+}

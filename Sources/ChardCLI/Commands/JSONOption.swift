@@ -1,0 +1,39 @@
+import ArgumentParser
+import CeleryWorker
+import ChardHTTP
+
+/// `--json`, for scripts. Notes then go to standard error.
+struct JSONOption: ParsableArguments {
+    @Flag(name: [.customShort("j"), .long], help: "JSON instead of tables.")
+    var json = false
+
+    /// - Parameter text: What people read in place of an empty table.
+    func show(_ table: TextTable, orElse text: String? = nil) {
+        if json { table.value.printAsJSON() } else if let text, table.isEmpty { print(text) } else { table.show() }
+    }
+
+    /// A remark beside the result.
+    func note(_ text: String) { if json { StandardError.write("note: \(text)") } else { print("note: \(text)") } }
+}
+
+extension CeleryValue {
+    /// On one line, as kombu writes it.
+    func printAsJSON() { print(ReplyText.plain(self)) }
+
+    init(texts: KeyValuePairs<String, String>) {
+        self = .map(CeleryMap(uniqueKeysWithValues: texts.map { ($0.key, .string($0.value)) }))
+    }
+
+    init(_ value: JSONValue) {
+        switch value {
+        case .null: self = .null
+        case .bool(let flag): self = .bool(flag)
+        case .integer(let number): self = .int(number)
+        case .number(let number): self = .double(number)
+        case .string(let text): self = .string(text)
+        case .array(let values): self = .array(values.map { CeleryValue($0) })
+        case .object(let values):
+            self = .map(CeleryMap(uniqueKeysWithValues: values.map { ($0.key, CeleryValue($0.value)) }))
+        }
+    }
+}

@@ -1,0 +1,135 @@
+import ArgumentParser
+import CeleryMonitor
+import CeleryWorker
+import ChardChildProcesses
+import Cluster
+import Foundation
+import Logging
+import ServiceLifecycle
+import UnixSignals
+
+/// `chard monitor`: the web monitor.
+struct MonitorCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "monitor",
+        abstract: "Serve the web monitor: queues, workers, tasks and workflows in a browser.",
+        subcommands: [MonitorHashPassword.self, MonitorRoutes.self]
+    )
+
+    @OptionGroup var settings: SettingsOptions
+
+    @Option(help: "The address to listen at; default 127.0.0.1.")
+    var address: String?
+
+    @Option(help: "The port to listen at; 0: any that is free; default 5555.")
+    var port: Int?
+
+    @Option(help: "In front of every path, behind a proxy, e.g. /chard.")
+    var urlPrefix: String?
+
+    @Option(help: "The file of the history; :memory: keeps none; default in /var/lib/chard or ~/.local/state/chard.")
+    var history: String?
+
+    @Option(help: "The folder monitor/ with pages, style and scripts.")
+    var assets: String?
+
+    @Flag(help: "Nothing can be changed through it.")
+    var readOnly = false
+
+    @OptionGroup var logging: LoggingOptions
+
+    func run() async throws {
+        ProcessUsage.keepMemorySmall()
+        let celery = try settings.celery(logLevel: logging.loglevel, logFormat: logging.logFormat)
+        defer { celery.close() }
+        let configuration = celery.configuration
+        var chosen = monitorSettings(configuration)
+        try chosen.obeyFlower(ProcessInfo.processInfo.environment, logger: celery.logger)
+        let brokers = try chosen.brokers.map { ($0, try monitored($0, logger: celery.logger)) }
+        defer { for (_, celery) in brokers { celery.close() } }
+        let companion = try ClusterMember.member(of: celery, targets: [])
+        await companion?.prepare()
+        let listening = AsyncStream.makeStream(of: String.self)
+        let server = try MonitorServer(
+            celery: celery,
+            settings: chosen,
+            shards: StoresReporter(configuration),
+            brokers: brokers,
+            logger: celery.logger
+        ) { url in
+            print("The monitor is at \(url)")
+            fflush(nil)
+            ServiceManager.tellReady()
+            listening.continuation.yield(url)
+        }
+        let membership = Task { [health = server.health] in
+            for await url in listening.stream { companion?.begin(health, answeringAt: url) }
+        }
+        var group = ServiceGroupConfiguration(
+            services: [server] + (companion.map { [Withdrawal(companion: $0)] } ?? []),
+            logger: celery.logger
+        )
+        // For requests that wait for workers.
+        group.maximumGracefulShutdownDuration = .seconds(5)
+        let services = ServiceGroup(configuration: group)
+        // The only listener: a second one would miss what came before it began.
+        let trapped = await UnixSignalsSequence(trapping: .sigterm, .sigint)
+        let signals = Task {
+            for await _ in trapped {
+                ProcessEnd.want()
+                await services.triggerGracefulShutdown()
+            }
+        }
+        defer { signals.cancel() }
+        let renewal = Task { [health = server.health, logger = celery.logger] in
+            let isChanged = await SecretFiles.haveChanged("the monitor misses a server", logger: logger) {
+                await !health.health().isReady
+            }
+            if isChanged { await services.triggerGracefulShutdown() }
+            return isChanged
+        }
+        do { try await services.run() } catch {
+            membership.cancel()
+            await companion?.end()
+            throw error
+        }
+        membership.cancel()
+        renewal.cancel()
+        await companion?.end()
+        if await renewal.value { await celery.restartProgram() }
+    }
+
+    /// A further broker, with what the settings say of all. What they say of the first one's surroundings is not true of it.
+    private func monitored(_ broker: MonitoredBroker, logger: Logger) throws -> Celery {
+        var overrides = settings.overrides
+        overrides.broker = broker.url
+        overrides.resultBackend = broker.resultBackend ?? "none"
+        overrides.management = broker.management
+        var configuration = try WorkerConfiguration.load(overrides: overrides)
+        if broker.management == nil { configuration.management.url = nil }
+        configuration.consul = ConsulSettings()
+        return Celery(configuration: configuration, logger: logger)
+    }
+
+    /// Those of the file, below what the command line says.
+    private func monitorSettings(_ configuration: WorkerConfiguration) -> MonitorSettings {
+        var monitor = configuration.section(MonitorSettings.self)
+        monitor.address = address ?? monitor.address
+        monitor.port = port ?? monitor.port
+        monitor.urlPrefix = urlPrefix.map(MonitorSettings.prefix) ?? monitor.urlPrefix
+        monitor.history = history ?? monitor.history
+        monitor.assets = assets ?? monitor.assets
+        monitor.isReadOnly = readOnly || monitor.isReadOnly
+        return monitor
+    }
+}
+
+/// Deregisters the monitor as soon as it is told to end.
+private struct Withdrawal: Service {
+    let companion: ClusterMember
+
+    func run() async {
+        try? await gracefulShutdown()
+        await companion.withdraw()
+    }
+}

@@ -1,0 +1,100 @@
+import ArgumentParser
+import CeleryWorker
+import ChardAMQP
+import Foundation
+
+/// `chard purge`: drops the messages that wait in queues, as `celery purge` does.
+struct PurgeCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "purge",
+        abstract: "Drop all messages that wait in the queues. There is no undo.",
+        discussion: """
+            Tasks that wait for their time (countdown, eta, retries) are not in the queues yet and stay. A queue that -Q \
+            names and the broker does not have is an error; nothing is dropped then.
+            """
+    )
+
+    @OptionGroup var settings: SettingsOptions
+
+    @Option(
+        name: [.customShort("Q"), .long],
+        help: "Names of queues, separated by commas. Default: all of the settings."
+    )
+    var queues: String?
+
+    @Option(name: [.customShort("X"), .long], help: "Names of queues to leave alone.")
+    var excludeQueues: String?
+
+    @Flag(name: .long, help: "Purge the dead-letter queues of these queues instead.")
+    var dead = false
+
+    @Flag(name: [.customShort("f"), .long], help: "Do not ask.")
+    var force = false
+
+    @OptionGroup var output: JSONOption
+
+    func run() async throws {
+        var overrides = settings.overrides
+        overrides.queues = queues
+        overrides.excludeQueues = excludeQueues
+        let configuration = try WorkerConfiguration.load(overrides: overrides)
+        let names = configuration.allConsumedQueues.map { dead ? $0.deadLetterQueue : $0.name }
+        if !force { try Self.confirm(names, configuration) }
+        let (admin, _) = try await AMQPBrokerAdmin.connect(configuration.broker, name: "chard purge")
+        if queues != nil { try await Self.check(names, configuration, admin) }
+        var purged: [(queue: String, count: Int?)] = []
+        let celery = Celery(configuration: configuration.quiet)
+        defer { celery.close() }
+        for name in names {
+            let count = try await celery.audited("queue-purge", name, outcome: { $0.map { "\($0) dropped" } ?? "no such queue" }) {
+                try await admin.purge(name)
+            }
+            purged.append((name, count))
+        }
+        let waiting = try await admin.delayedMessages()
+        await admin.close()
+        show(purged)
+        if waiting > 0 { output.note("\(waiting) task\(waiting == 1 ? "" : "s") of this virtual host wait for their time and stay") }
+    }
+
+    private func show(_ purged: [(queue: String, count: Int?)]) {
+        if output.json {
+            let rows = purged.map { CeleryValue.map(["queue": .string($0.queue), "dropped": $0.count.map { .int($0) } ?? .null]) }
+            return CeleryValue.array(rows).printAsJSON()
+        }
+        var table = TextTable("queue", "messages dropped")
+        for (queue, count) in purged { table.add(queue, count.map { "\($0)" } ?? "no such queue") }
+        table.show()
+        let total = purged.reduce(0) { $0 + ($1.count ?? 0) }
+        print(
+            "Purged \(total) message\(total == 1 ? "" : "s") from \(purged.count) queue\(purged.count == 1 ? "" : "s")."
+        )
+    }
+
+    /// Whoever names a queue means one that is there.
+    private static func check(
+        _ names: [String],
+        _ configuration: WorkerConfiguration,
+        _ admin: any BrokerAdmin
+    ) async throws {
+        for name in names where try await admin.status(ofQueue: name) == nil {
+            let near = Suggestion.nearest(to: name, among: configuration.catalogue.allQueues.map(\.name).filter { $0 != name })
+            let hint = near.map { "; did you mean \"\($0)\"?" } ?? ""
+            throw CeleryError.notRunning("the broker has no queue \"\(name)\", so nothing was dropped\(hint)")
+        }
+    }
+
+    private static func confirm(_ names: [String], _ configuration: WorkerConfiguration) throws {
+        let broker = configuration.broker.urls.map(\.description).joined(separator: ";")
+        guard isatty(STDIN_FILENO) != 0 else {
+            throw ValidationError("nobody is there to be asked; -f drops the messages without asking")
+        }
+        print("This drops all messages that wait in \(names.joined(separator: ", ")) at \(broker). There is no undo.")
+        print("Drop them? [yes/no] ", terminator: "")
+        fflush(nil)
+        guard readLine(strippingNewline: true)?.lowercased() == "yes" else {
+            print("Nothing was dropped.")
+            throw ExitCode.failure
+        }
+    }
+}

@@ -1,0 +1,82 @@
+import ArgumentParser
+import CeleryWorker
+import ChardPostgres
+import Cluster
+
+/// `chard relay`: publishes what transactions have put into a database's outbox.
+struct RelayCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "relay",
+        abstract: "Send the tasks that PostgreSQL transactions have left in their outbox.",
+        discussion: """
+            SELECT chard.enqueue('mail.send', '{"to": 7}') in any transaction sends a task when that commits, and not at all when \
+            it is rolled back. Several may run against one database: one works, and when it dies another takes over.
+            """,
+        subcommands: [RelayRunCommand.self, RelayInstallCommand.self],
+        defaultSubcommand: RelayRunCommand.self
+    )
+}
+
+struct RelayDatabase: ParsableArguments {
+    @OptionGroup var settings: SettingsOptions
+
+    @Option(name: .long, help: "The database, postgres://user@host:5432/database. Default: relay.url.")
+    var database: String?
+
+    func url(_ configuration: WorkerConfiguration) throws -> PostgresURL {
+        if let database { return try PostgresURL(database) }
+        guard let url = configuration.section(RelaySettings.self).url else {
+            throw ValidationError("no database is named; set relay.url or CHARD_RELAY_URL, or give --database")
+        }
+        return url
+    }
+}
+
+/// `chard relay` without a further word.
+struct RelayRunCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "run",
+        abstract: "Send until TERM or Ctrl-C (the default)."
+    )
+
+    @OptionGroup var database: RelayDatabase
+
+    @OptionGroup var logging: LoggingOptions
+
+    func run() async throws {
+        let celery = try database.settings.celery(logLevel: logging.loglevel, logFormat: logging.logFormat)
+        defer { celery.close() }
+        let interval = celery.configuration.section(RelaySettings.self).interval
+        let relay = Relay(celery, try database.url(celery.configuration), interval: interval)
+        let companion = try ClusterMember.companion(for: celery)
+        await companion?.prepare()
+        let restarts = try await relay.runUntilSignal(companion: companion, logger: celery.logger) { await $0.run() }
+        if restarts { await celery.restartProgram() }
+    }
+}
+
+/// `chard relay install`: makes what the outbox needs.
+struct RelayInstallCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "install",
+        abstract: "Make the outbox and the function chard.enqueue in the database."
+    )
+
+    @OptionGroup var database: RelayDatabase
+
+    @Flag(help: "Only print the SQL, for a migration of your own.")
+    var print = false
+
+    func run() async throws {
+        guard !print else { return Swift.print(OutboxSchema.sql) }
+        let configuration = try database.settings.load().quiet
+        let pool = PostgresPool(try database.url(configuration), logger: CeleryLogHandler.logger(level: .error))
+        do {
+            try await pool.withConnection { try await $0.script(OutboxSchema.sql) }
+        } catch {
+            await pool.close()
+            throw error
+        }
+        await pool.close()
+    }
+}

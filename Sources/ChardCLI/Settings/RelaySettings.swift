@@ -1,0 +1,24 @@
+import CeleryWorker
+import ChardIO
+import ChardPostgres
+
+/// Which database's outbox `chard relay` empties (`relay:` in queues.yaml).
+struct RelaySettings: SettingsSection {
+    static let key = ConfigKey("relay", "Tasks that are sent with a database transaction.", isScalar: false)
+    static let known: [ConfigKey]? = ConfigKeys.Relay.all
+
+    var url: PostgresURL?
+    var interval = Duration.milliseconds(20)
+
+    init(reading reader: SettingsReader) {
+        let keys = ConfigKeys.Relay.self
+        if let value = reader.text(keys.url) {
+            do {
+                url = try PostgresURL(value.text)
+            } catch {
+                reader.problem(error.description, keys.url, at: value)
+            }
+        }
+        interval = reader.duration(keys.interval, in: .milliseconds(1) ... .seconds(60)) ?? interval
+    }
+}

@@ -1,0 +1,121 @@
+import CChardReactor
+import Glibc
+import Synchronization
+
+/// A process that a ``ForkServer`` has made, and the socket over which it exchanges frames.
+package final class Fork: Sendable {
+    private struct Output {
+        var socket: Int32
+        /// Bytes that the socket has not taken yet, from `sent` on.
+        var bytes: [UInt8] = []
+        var sent = 0
+    }
+
+    let number: UInt32
+    private let server: ForkServer
+    private let callbacks: ForkServer.Callbacks
+    private let output: Mutex<Output>
+    private let reader = Mutex(FrameReader())
+    private let processID = Atomic<Int32>(0)
+
+    init(number: UInt32, socket: Int32, server: ForkServer, _ callbacks: ForkServer.Callbacks) {
+        self.number = number
+        self.server = server
+        self.callbacks = callbacks
+        output = Mutex(Output(socket: socket))
+    }
+
+    deinit { output.withLock { Descriptors.close($0.socket) } }
+
+    /// Nil until the server has reported it.
+    package var pid: Int32? {
+        let pid = processID.load(ordering: .relaxed)
+        return pid == 0 ? nil : pid
+    }
+
+    /// Sends a whole frame, length included, without blocking. It is dropped if the process is gone.
+    package func send(_ frame: [UInt8]) {
+        let isFirstRest = output.withLock { output -> Bool in
+            guard output.socket >= 0 else { return false }
+            guard output.bytes.isEmpty else {
+                output.bytes.append(contentsOf: frame)
+                return false
+            }
+            let sent = Descriptors.send(frame[...], to: output.socket, waits: false) ?? frame.count
+            guard sent < frame.count else { return false }
+            (output.bytes, output.sent) = (frame, sent)
+            return true
+        }
+        if isFirstRest { server.hasOutput() }
+    }
+
+    /// Closes the process's input, which asks it to exit.
+    package func close() {
+        output.withLock { if $0.socket >= 0 { shutdown($0.socket, Int32(SHUT_WR)) } }
+    }
+
+    /// Sends a signal. SIGKILL goes to the whole process group.
+    package func kill(_ signal: Int32 = SIGKILL) {
+        if output.withLock({ $0.socket >= 0 }) { server.signal(self, signal) }
+    }
+
+    // MARK: The server's thread
+
+    func started(as pid: Int32) { processID.store(pid, ordering: .relaxed) }
+
+    var interest: pollfd {
+        output.withLock {
+            pollfd(fd: $0.socket, events: Int16($0.bytes.isEmpty ? POLLIN : POLLIN | POLLOUT), revents: 0)
+        }
+    }
+
+    /// Handles the events of the socket, and returns those to wait for next.
+    func turn(_ polled: pollfd, _ buffer: inout [UInt8]) -> pollfd {
+        var next = polled
+        if polled.revents & Int16(POLLOUT) != 0 {
+            flush()
+            next = interest
+        }
+        if polled.revents & ~Int16(POLLOUT) != 0, !read(polled.fd, &buffer) { next.fd = -1 }
+        return next
+    }
+
+    /// Delivers the last frames of a process that has exited, and then its status.
+    func end(_ end: FramedChild.End, _ buffer: inout [UInt8]) {
+        _ = read(output.withLock(\.socket), &buffer)
+        output.withLock { output in
+            Descriptors.close(output.socket)
+            output = Output(socket: -1)
+        }
+        callbacks.onEnd(end)
+    }
+
+    private func read(_ socket: Int32, _ buffer: inout [UInt8]) -> Bool {
+        let isOpen = reader.withLock { Descriptors.readAll(socket, into: &$0, buffer: &buffer) }
+        while let frame = reader.withLock({ $0.next() }) { callbacks.onFrame(frame) }
+        return isOpen
+    }
+
+    private func flush() {
+        output.withLock { output in
+            let rest = output.bytes[output.sent...]
+            output.sent += Descriptors.send(rest, to: output.socket, waits: false) ?? rest.count
+            if output.sent == output.bytes.count { (output.bytes, output.sent) = ([], 0) }
+        }
+    }
+}
+
+extension Descriptors {
+    /// Reads all that a non-blocking socket holds. Returns false at the end of the stream.
+    static func readAll(_ socket: Int32, into reader: inout FrameReader, buffer: inout [UInt8]) -> Bool {
+        while true {
+            switch read(socket, into: &buffer) {
+            case .nothingNow: return true
+            case .end: return false
+            case .bytes(let count):
+                reader.append(buffer[..<count])
+                if count < buffer.count { return true }
+            }
+        }
+    }
+}

@@ -1,0 +1,216 @@
+import CChardReactor
+import ChardIO
+import ChardSystemCalls
+import Foundation
+import Glibc
+import Synchronization
+
+/// A child process that forks further processes on request, so that they share the memory of a loaded program.
+///
+/// Orders go to its descriptor 3 as nine bytes: the kind, the number of a fork, and an argument. A fork order carries
+/// the new process's socket. The server replies in frames, and so do its forks on their own sockets. One thread serves
+/// all of these sockets, and every callback runs on it.
+package final class ForkServer: Sendable {
+    package typealias Callbacks = FramedChild.Callbacks
+
+    enum Order: UInt8 {
+        case fork = 1
+        case signal = 2
+    }
+
+    /// The first byte of the server's own frames. Other frames go to `onFrame`.
+    private enum Report: UInt8 {
+        /// The fork's number and its pid.
+        case forked = 0xF1
+        /// The fork's number and its exit code, or the negated signal.
+        case exited = 0xF2
+    }
+
+    private struct State {
+        var socket: Int32
+        var process: ChildProcess?
+        var forks: [UInt32: Fork] = [:]
+        /// Whether the thread must rebuild its list of sockets.
+        var hasChanged = false
+        var lastNumber: UInt32 = 0
+        var isKilled = false
+    }
+
+    private let state: Mutex<State>
+    private let waker = Waker()
+
+    /// Starts the server. It is killed when this process ends.
+    package init(_ request: SpawnRequest, threadName: String, _ callbacks: Callbacks) throws(ProcessError) {
+        guard let (own, other) = Descriptors.socketPair() else {
+            throw ProcessError("making a socket for \(request.program)", code: errno)
+        }
+        Descriptors.setNonblocking(own)
+        state = Mutex(State(socket: own))
+        let thread = Thread { [self] in
+            ThreadName.set(threadName)
+            live(request, own: own, other: other, callbacks)
+        }
+        // Frames are decoded on this thread and may be deeply nested.
+        thread.stackSize = 8 << 20
+        thread.start()
+    }
+
+    package var pid: Int32? { state.withLock { $0.process?.pid } }
+
+    /// Orders a new process. `argument` tells it what to do.
+    package func fork(_ argument: UInt32, _ callbacks: Callbacks) throws(ProcessError) -> Fork {
+        guard let (own, other) = Descriptors.socketPair() else {
+            throw ProcessError("making a socket for a child process", code: errno)
+        }
+        defer { Descriptors.close(other) }
+        Descriptors.setNonblocking(own)
+        let fork = try state.withLock { state throws(ProcessError) in
+            state.lastNumber &+= 1
+            let fork = Fork(number: state.lastNumber, socket: own, server: self, callbacks)
+            guard Self.send(.fork, fork.number, argument, descriptor: other, to: state.socket) else {
+                throw ProcessError("asking for a child process", code: errno)
+            }
+            state.forks[fork.number] = fork
+            state.hasChanged = true
+            return fork
+        }
+        waker.wake()
+        return fork
+    }
+
+    /// Closes the server's input, which asks it to exit.
+    package func close() {
+        state.withLock { if $0.socket >= 0 { shutdown($0.socket, Int32(SHUT_WR)) } }
+    }
+
+    /// Kills the server. Its forks die with it.
+    package func kill() {
+        let process = state.withLock { state in
+            state.isKilled = true
+            return state.process
+        }
+        process?.kill(SIGKILL, group: true)
+    }
+
+    /// The server sends the signal, because only a parent knows that a pid has not been reused.
+    func signal(_ fork: Fork, _ signal: Int32) {
+        let (process, isSent) = state.withLock { state in
+            let isServer = fork.pid != nil && fork.pid == state.process?.pid
+            let argument = UInt32(bitPattern: signal)
+            return (
+                isServer ? state.process : nil, isServer || Self.send(.signal, fork.number, argument, to: state.socket)
+            )
+        }
+        process?.kill(signal, group: signal == SIGKILL)
+        // A server that takes no orders can stop nothing.
+        if !isSent { kill() }
+    }
+
+    /// A fork has output that its socket did not take.
+    func hasOutput() {
+        state.withLock { $0.hasChanged = true }
+        waker.wake()
+    }
+
+    private static func send(
+        _ order: Order,
+        _ number: UInt32,
+        _ argument: UInt32,
+        descriptor: Int32 = -1,
+        to socket: Int32
+    ) -> Bool {
+        let bytes =
+            [order.rawValue]
+            + [number, argument].flatMap { word in [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: word >> $0) } }
+        return chard_send_descriptor(socket, bytes, bytes.count, descriptor) == bytes.count
+    }
+
+    // MARK: The thread
+
+    private func live(_ request: SpawnRequest, own: Int32, other: Int32, _ callbacks: Callbacks) {
+        let end: FramedChild.End
+        var buffer = [UInt8](repeating: 0, count: 1 << 16)
+        do {
+            let process = try spawn(request, other)
+            serve(process, socket: own, &buffer, callbacks)
+            process.kill(SIGKILL, group: true)
+            end = .ended(process.wait())
+        } catch {
+            end = .notStarted(error)
+        }
+        let forks = state.withLock { state in
+            Descriptors.close(state.socket)
+            state.socket = -1
+            defer { state.forks = [:] }
+            return state.forks.values
+        }
+        // First, so that no new fork is ordered from this server.
+        callbacks.onEnd(end)
+        for fork in forks { fork.end(end, &buffer) }
+    }
+
+    private func spawn(_ request: SpawnRequest, _ socket: Int32) throws(ProcessError) -> ChildProcess {
+        let process = try ChildProcess.start(request, socket: socket)
+        let isKilled = state.withLock { state in
+            state.process = process
+            return state.isKilled
+        }
+        if isKilled { process.kill(SIGKILL, group: true) }
+        return process
+    }
+
+    /// Reads and writes until the server has exited.
+    private func serve(_ process: ChildProcess, socket: Int32, _ buffer: inout [UInt8], _ callbacks: Callbacks) {
+        var reader = FrameReader()
+        var forks: [Fork] = []
+        var polled = [socket, process.endDescriptor, waker.descriptor].map {
+            pollfd(fd: $0, events: Int16(POLLIN), revents: 0)
+        }
+        let first = polled.count
+        while true {
+            waker.beginTurn()
+            if let changed = takeChanges() {
+                forks = changed
+                polled.replaceSubrange(first..., with: forks.map(\.interest))
+            }
+            guard waker.beginPolling() else { continue }
+            Descriptors.poll(&polled, until: .distantFuture)
+            waker.beginTurn()
+            if polled[2].revents != 0 { waker.drain() }
+            for index in first..<polled.count where polled[index].revents != 0 {
+                polled[index] = forks[index - first].turn(polled[index], &buffer)
+            }
+            let hasEnded = polled[1].revents != 0
+            if hasEnded || polled[0].revents != 0 {
+                let isOpen = Descriptors.readAll(socket, into: &reader, buffer: &buffer)
+                while let frame = reader.next() { received(frame, &buffer, callbacks) }
+                if !isOpen { polled[0].fd = -1 }
+                if !isOpen, process.endDescriptor < 0 { return }
+            }
+            if hasEnded { return }
+        }
+    }
+
+    private func takeChanges() -> [Fork]? {
+        state.withLock { state in
+            guard state.hasChanged else { return nil }
+            state.hasChanged = false
+            return Array(state.forks.values)
+        }
+    }
+
+    private func received(_ frame: [UInt8], _ buffer: inout [UInt8], _ callbacks: Callbacks) {
+        guard frame.count == 9, let report = Report(rawValue: frame[0]) else { return callbacks.onFrame(frame) }
+        let number = frame[1..<5].reduce(0) { $0 << 8 | UInt32($1) }
+        let value = Int32(bitPattern: frame[5...].reduce(0) { $0 << 8 | UInt32($1) })
+        switch report {
+        case .forked: state.withLock { $0.forks[number] }?.started(as: value)
+        case .exited:
+            let fork = state.withLock { state in
+                state.hasChanged = true
+                return state.forks.removeValue(forKey: number)
+            }
+            fork?.end(.ended(value < 0 ? .signal(-value) : .code(value)), &buffer)
+        }
+    }
+}

@@ -1,0 +1,39 @@
+import CChardCurl
+import CChardOpenSSL
+import Foundation
+
+extension CurlTransfer {
+    static let closed = "it closed the connection before the end of its answer"
+
+    /// Why the transfer failed, in a person's words.
+    package func reason(_ code: CURLcode, host: String) -> String {
+        switch code {
+        case CURLE_COULDNT_CONNECT where chard_curl_errno(pointer) != 0:
+            String(cString: strerror(chard_curl_errno(pointer)))
+        case CURLE_SSL_CONNECT_ERROR, CURLE_SEND_ERROR, CURLE_RECV_ERROR: broken
+        // libcurl is content with half an answer.
+        case CURLE_OK, CURLE_GOT_NOTHING, CURLE_PARTIAL_FILE, CURLE_ABORTED_BY_CALLBACK: Self.closed
+        case CURLE_PEER_FAILED_VERIFICATION: distrust(host)
+        default: words.isEmpty ? String(cString: curl_easy_strerror(code)) : words
+        }
+    }
+
+    private var broken: String {
+        // E.g. "error:0A00010B:SSL routines::wrong version number, errno 0".
+        if let start = words.range(of: "SSL routines::")?.upperBound {
+            let reason = words[start...].prefix { $0 != "," }
+            return reason == "unexpected eof while reading" ? Self.closed : "TLS fails: \(reason)"
+        }
+        // Others may be left from an address of the host that could not be reached.
+        return chard_curl_errno(pointer) == ECONNRESET ? String(cString: strerror(ECONNRESET)) : Self.closed
+    }
+
+    private func distrust(_ host: String) -> String {
+        let verdict = chard_curl_verdict(pointer)
+        // libcurl compares the names itself; OpenSSL's verdict is then none, or what it was at the beginning.
+        guard ![Int(X509_V_OK), Int(X509_V_ERR_UNSPECIFIED)].contains(verdict) else {
+            return "its certificate is not for \(host)"
+        }
+        return "its certificate can't be trusted: \(String(cString: X509_verify_cert_error_string(verdict)))"
+    }
+}

@@ -1,0 +1,63 @@
+import ChardIO
+import Foundation
+
+extension HTTPCall {
+    private static let mostRedirects = 20
+
+    /// Sends it and lets `read` have the answer. When that returns, the rest of the answer is not waited for.
+    func exchange<Value>(_ read: (HTTPHead, HTTPTransfer) async throws -> Value) async throws -> Value {
+        var call = self
+        call.url = ServerDirectory.shared.moved(url)
+        let (head, transfer) = try await call.traced { call in try await call.begin() }
+        defer { HTTPEngine.shared.post(.end(transfer)) }
+        return try await read(head, transfer)
+    }
+
+    /// Sends it and waits for the head of the answer; its transfer is for the caller to end.
+    private func begin() async throws -> (HTTPHead, HTTPTransfer) {
+        var call = self
+        for _ in 0...Self.mostRedirects {
+            let transfer = HTTPTransfer(call)
+            HTTPEngine.shared.post(.start(transfer))
+            do {
+                let head = try await transfer.head()
+                guard let next = call.redirected(by: head) else { return (head, transfer) }
+                call = next
+            } catch {
+                HTTPEngine.shared.post(.end(transfer))
+                throw error
+            }
+            HTTPEngine.shared.post(.end(transfer))
+        }
+        throw Failure.unreachable("it redirects more than \(Self.mostRedirects) times")
+    }
+
+    /// The same call at the address that an answer names. Another server gets no headers: they may hold secrets.
+    private func redirected(by head: HTTPHead) -> HTTPCall? {
+        guard followsRedirects, [301, 302, 303, 307, 308].contains(head.status),
+            let location = head.header("location"), let here = URL(string: url)
+        else { return nil }
+        var call = self
+        call.url = URL(string: location, relativeTo: here)?.absoluteString ?? ""
+        guard let there = try? call.checkedURL() else { return nil }
+        if there.server != here.server || there.scheme != here.scheme { call.headers = [] }
+        return call
+    }
+
+    /// The URL, with what it may not contain encoded.
+    ///
+    /// - Throws: `Failure.invalid`
+    func checkedURL() throws(Failure) -> URL {
+        guard let url = URL(string: url), ["http", "https"].contains(url.scheme?.lowercased()), !url.server.host.isEmpty
+        else { throw .invalid("it is no address of http or https") }
+        return url
+    }
+}
+
+extension URL {
+    /// Its host, without brackets, and its port.
+    var server: ServerAddress {
+        let host = (host() ?? "").filter { $0 != "[" && $0 != "]" }
+        return ServerAddress(host, port ?? (scheme?.lowercased() == "https" ? 443 : 80))
+    }
+}

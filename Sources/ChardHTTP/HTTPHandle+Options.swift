@@ -1,0 +1,68 @@
+import CChardCurl
+import ChardIO
+import Foundation
+
+extension HTTPHandle {
+    /// Says what is to be sent, and what libcurl may do for it. Redirects, cookies and `.netrc` are not among it.
+    func setOptions(_ call: HTTPCall) throws(HTTPCall.Failure) {
+        curl.set(CURLOPT_URL, url.absoluteString)
+        curl.set(CURLOPT_PATH_AS_IS, 1)
+        curl.set(CURLOPT_PROTOCOLS_STR, "http,https")
+        // A connection for each request, so that none waits for the bytes of another.
+        curl.set(CURLOPT_HTTP_VERSION, CURL_HTTP_VERSION_1_1)
+        // Whatever the environment says.
+        curl.set(CURLOPT_PROXY, "")
+        curl.set(CURLOPT_NOSIGNAL, 1)
+        curl.set(CURLOPT_TCP_KEEPALIVE, 1)
+        curl.set(CURLOPT_CONNECTTIMEOUT_MS, max(1, Int(call.connectTimeout / .milliseconds(1))))
+        // In seconds: a server that has moved is found again.
+        curl.set(CURLOPT_DNS_CACHE_TIMEOUT, 2)
+        // Should it look up a name by itself, it does not wait for the answer when the request is over.
+        curl.set(CURLOPT_QUICK_EXIT, 1)
+        if let socket = call.socket { curl.set(CURLOPT_UNIX_SOCKET_PATH, socket) }
+        // All that this libcurl knows.
+        if call.isUnpacked { curl.set(CURLOPT_ACCEPT_ENCODING, "") }
+        setBody(call)
+        curl.set(CURLOPT_HTTPHEADER, try headers(call))
+        curl.trust(call.tls ?? TLSSettings())
+        if let refusal = curl.refusal { throw .invalid(refusal) }
+    }
+
+    private func setBody(_ call: HTTPCall) {
+        if call.method == "HEAD" {
+            curl.set(CURLOPT_NOBODY, 1)
+        } else if !call.body.isEmpty || !Self.bodiless.contains(call.method) {
+            curl.set(CURLOPT_POST, 1)
+            curl.note(call.body.withUnsafeBytes { chard_curl_set_body(easy, $0.baseAddress, $0.count) })
+        }
+        curl.set(CURLOPT_CUSTOMREQUEST, call.method)
+    }
+
+    /// Requests that are not expected to have a body, and name no length of one that is empty.
+    private static let bodiless: Set = ["GET", "DELETE", "OPTIONS", "TRACE"]
+
+    /// The lines to send. A name without a value takes out what libcurl would add.
+    private func headers(_ call: HTTPCall) throws(HTTPCall.Failure) -> [String] {
+        guard Self.isToken(call.method) else { throw .invalid("\(call.method) is no method") }
+        var lines: [String] = []
+        var left: Set = ["accept", "accept-encoding", "content-type", "expect"]
+        for (name, value) in call.headers where !["content-length", "transfer-encoding"].contains(name.lowercased()) {
+            // What follows a line's end would be another header.
+            guard Self.isToken(name), !value.utf8.contains(where: { $0 < 0x20 && $0 != 0x09 || $0 == 0x7F }) else {
+                throw .invalid("its header \(name) has characters that can't be sent")
+            }
+            lines.append(value.allSatisfy(\.isWhitespace) ? "\(name);" : "\(name): \(value)")
+            left.remove(name.lowercased())
+        }
+        return lines + left.map { "\($0):" }
+    }
+
+    /// Whether it can be a method or the name of a header (RFC 9110 §5.6.2).
+    private static func isToken(_ text: String) -> Bool {
+        let marks = "!#$%&'*+-.^_`|~".utf8
+        return !text.isEmpty
+            && text.utf8.allSatisfy { byte in
+                (0x30...0x39).contains(byte) || (0x41...0x5A).contains(byte & ~0x20) || marks.contains(byte)
+            }
+    }
+}

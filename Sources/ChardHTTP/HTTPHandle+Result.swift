@@ -1,0 +1,22 @@
+import CChardCurl
+import ChardIO
+
+extension HTTPHandle {
+    /// How it ended, in a person's words where it failed.
+    func result(_ code: CURLcode) -> Result<Void, any Error> {
+        code == CURLE_OK && hasHead ? .success(()) : .failure(failure(code))
+    }
+
+    private func failure(_ code: CURLcode) -> HTTPCall.Failure {
+        switch code {
+        case CURLE_OPERATION_TIMEDOUT: .timedOut
+        case CURLE_BAD_CONTENT_ENCODING: .unreachable("its answer can't be unpacked")
+        case CURLE_UNSUPPORTED_PROTOCOL, CURLE_WEIRD_SERVER_REPLY: .unreachable("what it answers is not HTTP")
+        default: .unreachable(curl.reason(code, host: url.server.host))
+        }
+    }
+}
+
+extension HTTPCall.Failure {
+    static let closed = HTTPCall.Failure.unreachable(CurlTransfer.closed)
+}

@@ -1,0 +1,91 @@
+import CChardCurl
+import ChardIO
+import Foundation
+
+/// One request at libcurl.
+///
+/// It belongs to the thread of `HTTPMulti`, which keeps it as long as libcurl may call back.
+final class HTTPHandle {
+    let curl: CurlTransfer
+    let transfer: HTTPTransfer
+    let url: URL
+    /// Whether it was stopped because the host's addresses have to be found first.
+    private(set) var needsAddresses = false
+    private var hasAddresses = false
+    private var head = HTTPHead()
+    private(set) var hasHead = false
+    private var wasSent = false
+    private let hold: (HTTPHandle) -> Void
+
+    /// - Parameter hold: Called when the task is behind.
+    /// - Throws: `Failure.invalid` for what can't be sent.
+    init(_ transfer: HTTPTransfer, hold: @escaping (HTTPHandle) -> Void) throws(HTTPCall.Failure) {
+        url = try transfer.call.checkedURL()
+        guard let curl = CurlTransfer() else { throw .unreachable("there is no memory for it") }
+        (self.curl, self.transfer, self.hold) = (curl, transfer, hold)
+        try setOptions(transfer.call)
+        let context = Unmanaged.passUnretained(self).toOpaque()
+        chard_curl_on_answer(
+            easy,
+            context,
+            { line, _, count, context in HTTPHandle.at(context).takeLine(.init(start: line, count: count)) },
+            { bytes, _, count, context in HTTPHandle.at(context).takeBody(.init(start: bytes, count: count)) }
+        )
+        chard_curl_on_request(easy, context) { context, _, _, _, _ in HTTPHandle.at(context).mayBeSent ? 0 : 1 }
+        if !HostResolver.isNumeric(url.server.host) {
+            chard_curl_on_lookup(easy, context) { _, _, context in HTTPHandle.at(context).mayLookUp ? 0 : 1 }
+        }
+    }
+
+    var easy: UnsafeMutableRawPointer { curl.pointer }
+
+    /// The one that was given to libcurl as context.
+    static func at(_ context: UnsafeMutableRawPointer?) -> HTTPHandle {
+        Unmanaged.fromOpaque(context!).takeUnretainedValue()
+    }
+
+    // MARK: Addresses
+
+    /// libcurl would begin a thread for each request, and wait for it when the request is cancelled.
+    private var mayLookUp: Bool {
+        needsAddresses = !hasAddresses
+        return hasAddresses
+    }
+
+    /// Lets it be started once more; for a moment libcurl uses the addresses for other requests too.
+    func use(_ addresses: [String]) {
+        (needsAddresses, hasAddresses) = (false, true)
+        // Those of a single network card cannot be given to libcurl.
+        let usable = addresses.filter { !$0.contains("%") }.joined(separator: ",")
+        if !usable.isEmpty { curl.set(CURLOPT_RESOLVE, ["+\(url.server.host):\(url.server.port):\(usable)"]) }
+    }
+
+    // MARK: What libcurl calls
+
+    /// When a kept connection turns out to be broken, libcurl sends the request once more. The server may have acted on
+    /// the first one, so that is left to callers who know that it is harmless.
+    private var mayBeSent: Bool {
+        defer { wasSent = true }
+        return !wasSent || !["POST", "PATCH"].contains(transfer.call.method)
+    }
+
+    private func takeLine(_ line: UnsafeRawBufferPointer) -> Int {
+        // What follows a body are headers too.
+        if !hasHead, head.add(line) {
+            hasHead = true
+            transfer.begin(head)
+        }
+        return line.count
+    }
+
+    private func takeBody(_ bytes: UnsafeRawBufferPointer) -> Int {
+        switch transfer.add(bytes) {
+        case .on: return bytes.count
+        case .hold:
+            hold(self)
+            return bytes.count
+        // Any other number than that of the bytes ends the transfer.
+        case .stop: return -1
+        }
+    }
+}

@@ -1,0 +1,68 @@
+import CChardOpenSSL
+
+/// Hashes, signatures and keys of bytes; OpenSSL computes them.
+package enum Digest {
+    package static func sha256(_ bytes: [UInt8]) -> [UInt8] { hash(bytes, EVP_sha256(), size: 32) }
+
+    /// For names only (of Lua scripts, version 5 UUIDs): it protects nothing.
+    package static func sha1(_ bytes: [UInt8]) -> [UInt8] { hash(bytes, EVP_sha1(), size: 20) }
+
+    /// For names that are spread over places: it protects nothing.
+    package static func md5(_ bytes: [UInt8]) -> [UInt8] { hash(bytes, EVP_md5(), size: 16) }
+
+    /// HMAC-SHA256 (RFC 2104).
+    package static func hmac(_ bytes: [UInt8], key: [UInt8]) -> [UInt8] {
+        chard_openssl_prepare()
+        var code = [UInt8](repeating: 0, count: 32)
+        let result = HMAC(EVP_sha256(), key, Int32(key.count), bytes, bytes.count, &code, nil)
+        precondition(result != nil, "OpenSSL computes no HMAC-SHA256")
+        return code
+    }
+
+    /// scrypt (RFC 7914) with 32 bytes. Nil: OpenSSL refuses these numbers.
+    package static func scrypt(
+        _ password: [UInt8],
+        salt: [UInt8],
+        rounds: Int,
+        blockSize: Int,
+        parallelism: Int
+    ) -> [UInt8]? {
+        chard_openssl_prepare()
+        var key = [UInt8](repeating: 0, count: 32)
+        let text = password.map { CChar(bitPattern: $0) }
+        // What the algorithm needs, and not OpenSSL's limit of 32 MiB.
+        let memory = 128 * UInt64(blockSize) * UInt64(rounds + parallelism + 2) + 1 << 20
+        let (rounds, blockSize, parallelism) = (UInt64(rounds), UInt64(blockSize), UInt64(parallelism))
+        let done = EVP_PBE_scrypt(
+            text,
+            text.count,
+            salt,
+            salt.count,
+            rounds,
+            blockSize,
+            parallelism,
+            memory,
+            &key,
+            key.count
+        )
+        return done == 1 ? key : nil
+    }
+
+    /// Takes the same time wherever they differ.
+    package static func areEqual(_ one: [UInt8], _ other: [UInt8]) -> Bool {
+        one.count == other.count && CRYPTO_memcmp(one, other, one.count) == 0
+    }
+
+    /// In lower-case hex digits.
+    package static func hex(_ bytes: some Sequence<UInt8>) -> String {
+        let digits = Array("0123456789abcdef".utf8)
+        return String(decoding: bytes.flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] }, as: UTF8.self)
+    }
+
+    private static func hash(_ bytes: [UInt8], _ kind: OpaquePointer?, size: Int) -> [UInt8] {
+        var digest = [UInt8](repeating: 0, count: size)
+        let done = chard_digest(bytes, bytes.count, &digest, kind)
+        precondition(done == 1, "OpenSSL computes no such hash; is it restricted to FIPS?")
+        return digest
+    }
+}

@@ -1,0 +1,35 @@
+import CChardOpenSSL
+import Synchronization
+
+/// The SHA-256 of bytes that come in pieces.
+package final class DigestStream: Sendable {
+    private struct Context: ~Copyable {
+        let pointer: OpaquePointer?
+
+        init() {
+            chard_openssl_prepare()
+            pointer = EVP_MD_CTX_new()
+            precondition(EVP_DigestInit_ex(pointer, EVP_sha256(), nil) == 1, "OpenSSL computes no SHA-256")
+        }
+
+        deinit { EVP_MD_CTX_free(pointer) }
+    }
+
+    private let context = Mutex(Context())
+
+    package init() {}
+
+    package func add(_ bytes: some Sequence<UInt8>) {
+        let bytes = Array(bytes)
+        let done = context.withLock { EVP_DigestUpdate($0.pointer, bytes, bytes.count) }
+        precondition(done == 1, "OpenSSL does not go on with a SHA-256")
+    }
+
+    /// Of all that was added. Nothing can be added afterwards.
+    package func end() -> [UInt8] {
+        var digest = [UInt8](repeating: 0, count: 32)
+        let done = context.withLock { EVP_DigestFinal_ex($0.pointer, &digest, nil) }
+        precondition(done == 1, "OpenSSL does not end a SHA-256")
+        return digest
+    }
+}

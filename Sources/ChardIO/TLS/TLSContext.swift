@@ -1,0 +1,63 @@
+import CChardOpenSSL
+
+/// What the TLS connections of a server, or those to one, have in common: the certificate to show and whom to trust.
+package final class TLSContext: @unchecked Sendable {
+    /// Changed by the initialisers only, before anybody else has it; from then on OpenSSL lets all threads use it.
+    let pointer: OpaquePointer
+    let isServer: Bool
+    /// Whether the peer's certificate has to name the host that was asked for.
+    let verifiesHostname: Bool
+
+    /// For a server.
+    ///
+    /// - Parameters:
+    ///   - certificatePath: A PEM file with the certificate, followed by those between it and its authority.
+    ///   - keyPath: A PEM file with the key that belongs to it, without a password.
+    package convenience init(certificatePath: String, keyPath: String) throws(TLSError) {
+        try self.init(isServer: true, verifiesHostname: false)
+        try use(certificatePath, keyPath)
+    }
+
+    /// For connections to servers.
+    package convenience init(_ settings: TLSSettings = TLSSettings()) throws(TLSError) {
+        try self.init(isServer: false, verifiesHostname: settings.verifiesPeer && settings.verifiesHostname)
+        if let path = settings.authorityPath {
+            guard SSL_CTX_load_verify_file(pointer, path) == 1 else { throw Self.failure(path) }
+        } else if settings.verifiesPeer {
+            guard SSL_CTX_set_default_verify_paths(pointer) == 1 else { throw Self.failure("the system's authorities") }
+        }
+        if settings.verifiesPeer { SSL_CTX_set_verify(pointer, SSL_VERIFY_PEER, nil) }
+        // A server's own certificate, or one between it and the authority, may be all that the file holds.
+        X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(pointer), UInt(X509_V_FLAG_PARTIAL_CHAIN))
+        if let path = settings.certificatePath { try use(path, settings.keyPath ?? path) }
+    }
+
+    private init(isServer: Bool, verifiesHostname: Bool) throws(TLSError) {
+        chard_openssl_prepare()
+        ERR_clear_error()
+        guard let made = SSL_CTX_new(isServer ? TLS_server_method() : TLS_client_method()) else {
+            throw Self.failure("preparing TLS")
+        }
+        (pointer, self.isServer, self.verifiesHostname) = (made, isServer, verifiesHostname)
+        guard chard_tls_require_version(pointer, TLS1_2_VERSION) == 1 else { throw Self.failure("asking for TLS 1.2") }
+        chard_tls_forbid_renegotiation(pointer)
+        // Clients keep what is needed to go on with a session; a connection without traffic keeps no buffers.
+        chard_tls_keep_no_sessions(pointer)
+        chard_tls_set_mode(pointer, Int(SSL_MODE_RELEASE_BUFFERS))
+        // OpenSSL would ask for the password of a key at the terminal.
+        SSL_CTX_set_default_passwd_cb(pointer) { _, _, _, _ in -1 }
+    }
+
+    deinit { SSL_CTX_free(pointer) }
+
+    private func use(_ certificatePath: String, _ keyPath: String) throws(TLSError) {
+        guard SSL_CTX_use_certificate_chain_file(pointer, certificatePath) == 1 else {
+            throw Self.failure(certificatePath)
+        }
+        guard SSL_CTX_use_PrivateKey_file(pointer, keyPath, SSL_FILETYPE_PEM) == 1,
+            SSL_CTX_check_private_key(pointer) == 1
+        else { throw Self.failure(keyPath) }
+    }
+
+    private static func failure(_ place: String) -> TLSError { TLSError("\(place): \(TLSError.lastReason())") }
+}

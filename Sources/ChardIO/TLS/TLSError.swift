@@ -1,0 +1,74 @@
+import CChardOpenSSL
+import Glibc
+
+/// Why there is no TLS, in a person's words: a file that can't be used, a peer that can't be trusted or that speaks
+/// something else.
+package struct TLSError: Error, Sendable, Hashable, CustomStringConvertible {
+    /// Where a user has to mend it.
+    package enum Cause: Sendable, Hashable {
+        /// Nobody we trust has signed the peer's certificate.
+        case authority
+        /// The certificate holds no longer, or not yet.
+        case date
+        /// It is for another host.
+        case name
+        /// The peer does not want us.
+        case refusal
+        /// The peer speaks something else.
+        case noTLS
+        case other
+    }
+
+    package let description: String
+    package let cause: Cause
+
+    package init(_ description: String, _ cause: Cause = .other) {
+        self.description = description
+        self.cause = cause
+    }
+
+    /// Why a connection is over, if that was no verdict on a certificate.
+    static func last() -> TLSError {
+        let code = ERR_peek_error()
+        return TLSError(lastReason(), cause(of: code))
+    }
+
+    private static func cause(of code: UInt) -> Cause {
+        guard ERR_GET_LIB(code) == ERR_LIB_SSL else { return .other }
+        switch ERR_GET_REASON(code) {
+        case SSL_R_HTTP_REQUEST, SSL_R_WRONG_VERSION_NUMBER, SSL_R_PACKET_LENGTH_TOO_LONG: return .noTLS
+        case SSL_AD_REASON_OFFSET...: return .refusal
+        default: return .other
+        }
+    }
+
+    /// What OpenSSL says against the last call in this thread; its first complaint is the cause of the others.
+    static func lastReason() -> String {
+        defer { ERR_clear_error() }
+        return reason(ERR_get_error())
+    }
+
+    private static func reason(_ code: UInt) -> String {
+        let (library, reason) = (ERR_GET_LIB(code), ERR_GET_REASON(code))
+        switch (library, reason) {
+        case (ERR_LIB_NONE, _): return "OpenSSL does not say why"
+        case (ERR_LIB_SYS, _): return String(cString: strerror(reason))
+        case (ERR_LIB_X509, X509_R_KEY_VALUES_MISMATCH), (ERR_LIB_X509, X509_R_KEY_TYPE_MISMATCH),
+            (ERR_LIB_SSL, SSL_R_NO_CERTIFICATE_ASSIGNED):
+            return "the key does not belong to the certificate"
+        case (ERR_LIB_PEM, PEM_R_NO_START_LINE), (ERR_LIB_OSSL_DECODER, Int32(ERR_R_UNSUPPORTED)):
+            return "it holds no certificate or key in PEM that would do here"
+        // What comes of refusing to type a password.
+        case (ERR_LIB_CRYPTO, Int32(ERR_R_INTERRUPTED_OR_CANCELLED)): return "the key is encrypted with a password"
+        case (ERR_LIB_SSL, SSL_R_HTTP_REQUEST): return "plain HTTP came instead of TLS"
+        case (ERR_LIB_SSL, SSL_R_WRONG_VERSION_NUMBER), (ERR_LIB_SSL, SSL_R_PACKET_LENGTH_TOO_LONG):
+            return "what came is not TLS"
+        case (ERR_LIB_SSL, SSL_AD_REASON_OFFSET...): return "the peer refuses: \(text(code))"
+        default: return text(code)
+        }
+    }
+
+    private static func text(_ code: UInt) -> String {
+        ERR_reason_error_string(code).map { String(cString: $0) } ?? "OpenSSL's error \(code)"
+    }
+}

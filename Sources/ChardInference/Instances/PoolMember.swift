@@ -1,0 +1,105 @@
+import ChardAIClients
+import ChardIO
+import Synchronization
+
+/// One instance: its client, its breaker, and what its last check found.
+final class PoolMember: Sendable {
+    struct Findings: Sendable {
+        /// nil: not checked yet.
+        var isHealthy: Bool?
+        /// When the last check ended.
+        var checked: MonotonicTime?
+        /// With their tags; nil: not known yet.
+        var models: Set<String>?
+        /// With their tags: what it said since the last check that it has not.
+        var lacking: Set<String> = []
+        /// Why the last check failed.
+        var problem: String?
+        /// Checks in a row to which it said nothing in time.
+        var silences = 0
+    }
+
+    /// Calls whose answers have not begun, and what ends them.
+    private struct Waiting {
+        var last = 0
+        var cancellations: [Int: @Sendable () -> Void] = [:]
+    }
+
+    /// A busy machine may miss one.
+    private static let mostSilences = 2
+
+    let number: Int
+    let server: any ModelServer
+    let breaker: SharedBreaker
+    private let state = Mutex(Findings())
+    private let waiting = Mutex(Waiting())
+
+    init(number: Int, server: any ModelServer, breaker: SharedBreaker) {
+        self.number = number
+        self.server = server
+        self.breaker = breaker
+    }
+
+    var findings: Findings { state.withLock { $0 } }
+
+    /// Whether it has the model; nil: not known.
+    func has(_ model: String) -> Bool? {
+        let name = ModelName.full(model)
+        return state.withLock { $0.lacking.contains(name) ? false : $0.models?.contains(name) }
+    }
+
+    /// It said that it does not have the model after all.
+    func lacks(_ model: String) {
+        state.withLock { _ = $0.lacking.insert(ModelName.full(model)) }
+    }
+
+    /// Asks it for its models.
+    ///
+    /// - Parameter age: A check that ended within this time counts.
+    func check(ifOlderThan age: Duration = .zero) async {
+        if let checked = findings.checked, age > .zero, checked.advanced(by: age) > .now { return }
+        do {
+            let models = try await server.models()
+            state.withLock {
+                $0 = Findings(isHealthy: true, checked: .now, models: Set(models.map(ModelName.full)))
+            }
+        } catch is CancellationError {
+            return
+        } catch {
+            var isSilent = false
+            if case ModelServerError.timedOut = error { isSilent = true }
+            let silences = state.withLock {
+                $0.isHealthy = false
+                $0.checked = .now
+                $0.problem = "\(error)"
+                $0.silences = isSilent ? $0.silences + 1 : 0
+                return $0.silences
+            }
+            if silences >= Self.mostSilences { endWaiting() }
+        }
+    }
+
+    // MARK: Calls
+
+    func nextCall() -> Int {
+        waiting.withLock { waiting in
+            waiting.last += 1
+            return waiting.last
+        }
+    }
+
+    /// Lets the call be ended when the instance falls silent.
+    func remember(_ call: Int, cancel: @escaping @Sendable () -> Void) {
+        waiting.withLock { $0.cancellations[call] = cancel }
+    }
+
+    func forget(_ call: Int) { waiting.withLock { _ = $0.cancellations.removeValue(forKey: call) } }
+
+    private func endWaiting() {
+        let cancellations = waiting.withLock { waiting in
+            defer { waiting.cancellations = [:] }
+            return waiting.cancellations.values
+        }
+        for cancel in cancellations { cancel() }
+    }
+}

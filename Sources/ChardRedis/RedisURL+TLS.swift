@@ -1,0 +1,58 @@
+import ChardIO
+
+/// The parameters about TLS, named and read as by redis-py (`SSLConnection` and `to_bool` in `redis/connection.py`) and
+/// Celery (`_params_from_url` in `celery/backends/redis.py`).
+///
+/// A scheme that begins with `rediss` asks for TLS, and so does `ssl=true`, which sentinels need because their scheme
+/// has no such form. Celery demands `ssl_cert_reqs`; here, as in redis-py, the server has to prove who it is by default.
+extension RedisURL {
+    /// Takes these parameters out of a query.
+    ///
+    /// - Returns: Nil when the URL does not ask for TLS.
+    static func takeTLS(
+        from query: inout [(name: String, value: String)],
+        of text: String
+    ) throws(ConnectionURLError) -> TLSSettings? {
+        var settings = TLSSettings()
+        var isWanted = text.lowercased().hasPrefix("rediss")
+        var given: [String] = []
+        var others: [(name: String, value: String)] = []
+        for (name, value) in query {
+            switch name {
+            case "ssl": isWanted = isWanted || isTrue(value)
+            case "ssl_cert_reqs": settings.verifiesPeer = try verifiesPeer(value, of: text)
+            case "ssl_ca_certs": settings.authorityPath = value.isEmpty ? nil : value
+            case "ssl_certfile": settings.certificatePath = value.isEmpty ? nil : value
+            case "ssl_keyfile": settings.keyPath = value.isEmpty ? nil : value
+            case "ssl_check_hostname": settings.verifiesHostname = isTrue(value)
+            default: others.append((name, value))
+            }
+            if name.hasPrefix("ssl_") { given.append(name) }
+        }
+        query = others
+        guard isWanted else {
+            // As in Celery: whoever names certificates does not want a connection that anybody can read.
+            guard let name = given.first else { return nil }
+            throw ConnectionURLError(
+                url: text,
+                reason: "\(name) needs TLS; begin the URL with rediss instead of redis, or add ssl=true to sentinel://"
+            )
+        }
+        guard settings.keyPath == nil || settings.certificatePath != nil else {
+            throw ConnectionURLError(url: text, reason: "ssl_keyfile needs ssl_certfile as well")
+        }
+        return settings
+    }
+
+    static func isTrue(_ value: String) -> Bool { !["0", "F", "FALSE", "N", "NO"].contains(value.uppercased()) }
+
+    /// To a client, Python's `CERT_OPTIONAL` means the same as `CERT_REQUIRED`.
+    private static func verifiesPeer(_ value: String, of text: String) throws(ConnectionURLError) -> Bool {
+        switch value.lowercased() {
+        case "required", "cert_required", "optional", "cert_optional": return true
+        case "none", "cert_none": return false
+        default:
+            throw ConnectionURLError(url: text, reason: "ssl_cert_reqs must be required, optional or none")
+        }
+    }
+}
