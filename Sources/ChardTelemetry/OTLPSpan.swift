@@ -1,3 +1,4 @@
+import ChardIO
 import Synchronization
 public import Tracing
 
@@ -39,7 +40,7 @@ public final class OTLPSpan: Tracing.Span {
         at instant: @autoclosure () -> Instant
     ) {
         var all: SpanAttributes = [
-            "exception.type": .string(String(reflecting: type(of: error))), "exception.message": .string("\(error)"),
+            "exception.type": .string(ErrorName.of(error)), "exception.message": .string("\(error)"),
         ]
         all.merge(attributes)
         addEvent(SpanEvent(name: "exception", at: instant(), attributes: all))

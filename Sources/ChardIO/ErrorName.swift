@@ -1,0 +1,29 @@
+/// Names error types for clients and traces.
+package enum ErrorName {
+    /// The qualified name of the error's type, as `String(reflecting:)` returns it.
+    ///
+    /// Python clients and trace queries match on the module, so Chard's errors keep their released module names.
+    package static func of(_ error: any Error) -> String {
+        let name = String(reflecting: type(of: error))
+        let module = name.prefix { $0 != "." }
+        guard let released = releasedModules[module] else { return name }
+        return released + name[module.endIndex...]
+    }
+
+    private static let releasedModules: [Substring: String] = [
+        "ChardAIClients": "Connections",
+        "ChardAMQP": "Connections",
+        "ChardChildProcesses": "Connections",
+        "ChardCLI": "App",
+        "ChardCompression": "Connections",
+        "ChardDurableProcesses": "Processes",
+        "ChardHTTP": "Connections",
+        "ChardInference": "Inference",
+        "ChardIO": "Connections",
+        "ChardMail": "Connections",
+        "ChardPostgres": "Connections",
+        "ChardRedis": "Connections",
+        "ChardSharding": "Sharding",
+        "ChardTenantStore": "TenantStore",
+    ]
+}
