@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardIO
 import OrderedCollections
 import Testing
 

@@ -1,3 +1,5 @@
+import ChardIO
+
 /// A pattern of names in which `*` stands for any characters; case, `-` and capitals inside (`apiKey`) do not matter.
 struct NamePattern: Sendable, Hashable {
     private let pattern: [UInt8]
@@ -5,26 +7,7 @@ struct NamePattern: Sendable, Hashable {
     init(_ text: String) { pattern = Self.normal(text.utf8) }
 
     /// - Parameter name: In its normal form, see ``normal(_:)``.
-    func matches(_ name: [UInt8]) -> Bool {
-        var (at, here) = (0, 0)
-        var star: (pattern: Int, name: Int)?
-        while here < name.count {
-            if at < pattern.count, pattern[at] == UInt8(ascii: "*") {
-                star = (at, here)
-                at += 1
-            } else if at < pattern.count, pattern[at] == name[here] {
-                at += 1
-                here += 1
-            } else if let (starAt, starHere) = star {
-                star = (starAt, starHere + 1)
-                at = starAt + 1
-                here = starHere + 1
-            } else {
-                return false
-            }
-        }
-        return pattern[at...].allSatisfy { $0 == UInt8(ascii: "*") }
-    }
+    func matches(_ name: [UInt8]) -> Bool { StarPattern.matches(name, pattern) }
 
     /// Small letters; `_` for `-`, `.` and space, and before a capital that follows a small letter or a digit.
     static func normal(_ bytes: some Sequence<UInt8>) -> [UInt8] {

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardIO
 import OrderedCollections
 
 /// Which events somebody wants to read; an empty set: all of them.
@@ -26,29 +27,6 @@ struct EventFilter: Sendable, Hashable {
     }
 
     private static func matches(_ text: String, _ patterns: [String]) -> Bool {
-        patterns.isEmpty || patterns.contains { matches(Array(text.utf8), Array($0.utf8)) }
-    }
-
-    /// `*` stands for any characters. Linear: it goes back to the last star only.
-    private static func matches(_ text: [UInt8], _ pattern: [UInt8]) -> Bool {
-        let star = UInt8(ascii: "*")
-        var (at, next) = (0, 0)
-        var back: (text: Int, pattern: Int)?
-        while at < text.count {
-            if next < pattern.count, pattern[next] == star {
-                back = (at, next)
-                next += 1
-            } else if next < pattern.count, pattern[next] == text[at] {
-                at += 1
-                next += 1
-            } else if let last = back {
-                back = (last.text + 1, last.pattern)
-                at = last.text + 1
-                next = last.pattern + 1
-            } else {
-                return false
-            }
-        }
-        return pattern[next...].allSatisfy { $0 == star }
+        patterns.isEmpty || patterns.contains { StarPattern.matches(text, $0) }
     }
 }

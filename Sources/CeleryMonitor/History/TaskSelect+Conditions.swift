@@ -1,3 +1,4 @@
+import ChardIO
 import GRDB
 
 extension TaskSelect {

@@ -1,3 +1,5 @@
+import ChardIO
+
 /// Which store keeps what: a collection lives on one store, or its points are spread over all.
 package struct VectorLayout: Sendable, Hashable, Codable {
     package enum Routing: String, Sendable, Hashable, Codable, CaseIterable {
@@ -20,31 +22,7 @@ package struct VectorLayout: Sendable, Hashable, Codable {
         self.spread = Set(spread).sorted()
     }
 
-    func spreads(_ collection: String) -> Bool { spread.contains { Self.matches(collection[...], $0[...]) } }
-
-    /// `*` stands for any text, also none.
-    private static func matches(_ name: Substring, _ pattern: Substring) -> Bool {
-        var name = name
-        var pattern = pattern
-        var back: (name: Substring, pattern: Substring)?
-        while let letter = name.first {
-            if pattern.first == "*" {
-                back = (name, pattern)
-                pattern = pattern.dropFirst()
-            } else if pattern.first == letter {
-                name = name.dropFirst()
-                pattern = pattern.dropFirst()
-            } else if let last = back {
-                // Let the star take one letter more.
-                name = last.name.dropFirst()
-                pattern = last.pattern.dropFirst()
-                back = (name, last.pattern)
-            } else {
-                return false
-            }
-        }
-        return pattern.allSatisfy { $0 == "*" }
-    }
+    func spreads(_ collection: String) -> Bool { spread.contains { StarPattern.matches(collection, $0) } }
 }
 
 extension VectorLayout: CustomStringConvertible {
