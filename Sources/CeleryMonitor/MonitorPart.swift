@@ -1,3 +1,4 @@
+import ChardIO
 import Logging
 
 /// Work in the background that is to go on as long as the monitor runs: a feed, a watch.
@@ -9,20 +10,20 @@ struct MonitorPart: Sendable {
 
     /// Runs it again whenever it ends, and says so: no part is ever dead in silence.
     func keepRunning(_ logger: Logger) async {
-        var pause = Duration.seconds(1)
+        var backoff = Backoff(from: .seconds(1), to: .seconds(30))
         while !Task.isCancelled {
             let begin = ContinuousClock.now
             do {
                 try await run()
                 if Task.isCancelled { return }
-                logger.error("monitor: \(name): ended by itself; it begins again in \(pause)")
+                logger.error("monitor: \(name): ended by itself; it begins again in \(backoff.pause)")
             } catch {
                 if Task.isCancelled { return }
-                logger.error("monitor: \(name): \(error); it begins again in \(pause)")
+                logger.error("monitor: \(name): \(error); it begins again in \(backoff.pause)")
             }
-            if ContinuousClock.now - begin > .seconds(60) { pause = .seconds(1) }
-            guard (try? await Task.sleep(for: pause)) != nil else { return }
-            pause = min(pause * 2, .seconds(30))
+            if ContinuousClock.now - begin > .seconds(60) { backoff.reset() }
+            guard (try? await Task.sleep(for: backoff.pause)) != nil else { return }
+            backoff.grow()
         }
     }
 }

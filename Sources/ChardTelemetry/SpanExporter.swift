@@ -1,3 +1,4 @@
+import ChardIO
 import Logging
 import Synchronization
 
@@ -94,7 +95,7 @@ final class SpanExporter: Sendable {
     }
 
     private func send(_ batch: SpanBuffer.Batch) async -> Fate {
-        var backoff = Duration.seconds(1)
+        var backoff = Backoff(from: .seconds(1), to: .seconds(30))
         while !Task.isCancelled {
             switch await receiver.send(batch) {
             case .accepted: return .accepted
@@ -106,14 +107,14 @@ final class SpanExporter: Sendable {
                 return .refused
             case .busy(let reason, let after):
                 report(reason)
-                guard mayWait(after ?? backoff) else { return .unsent }
-                await pause(for: after ?? backoff, evenAtTheEnd: true)
+                guard mayWait(after ?? backoff.pause) else { return .unsent }
+                await pause(for: after ?? backoff.pause, evenAtTheEnd: true)
             case .unreachable(let reason):
                 report(reason)
                 guard mayWait(nil) else { return .unsent }
-                await pause(for: backoff)
+                await pause(for: backoff.pause)
             }
-            backoff = min(backoff * 2, .seconds(30))
+            backoff.grow()
         }
         return .unsent
     }

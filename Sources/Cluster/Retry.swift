@@ -1,3 +1,4 @@
+import ChardIO
 import Logging
 
 /// Says once that something is away and once that it is back, and waits between attempts: 0.5 s, then up to 10 s. Answers
@@ -6,6 +7,7 @@ struct Retry {
     private let subject: String
     private let logger: Logger
     private var failures = 0
+    private var backoff = Backoff(from: .milliseconds(500), to: .seconds(10))
     private var lastSuccess: ContinuousClock.Instant?
     private static let leastInterval = Duration.milliseconds(500)
 
@@ -18,6 +20,7 @@ struct Retry {
     mutating func succeeded() async {
         if failures > 0 { logger.notice("\(subject): Consul answers again") }
         failures = 0
+        backoff.reset()
         if let next = lastSuccess.map({ $0 + Self.leastInterval }), next > .now { try? await Task.sleep(until: next) }
         lastSuccess = .now
     }
@@ -27,7 +30,7 @@ struct Retry {
         guard !Task.isCancelled else { return }
         if failures == 0 { logger.warning("\(subject): \(error); trying again, and working on meanwhile") }
         failures += 1
-        let pause = min(10_000, 500 << min(failures - 1, 5))
-        try? await Task.sleep(for: .milliseconds(pause) * Double.random(in: 0.75...1.25))
+        try? await Task.sleep(for: backoff.pause * Double.random(in: 0.75...1.25))
+        backoff.grow()
     }
 }

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardIO
 import ChardPostgres
 import Logging
 import Synchronization
@@ -50,7 +51,8 @@ final class ProcessCourier: Sendable {
 
     /// Goes on until the broker has all; while it is away, they are safe where they are.
     private func deliver(_ items: [Item], _ mayRepeat: Bool) async {
-        var (items, mayRepeat, pause) = (items, mayRepeat, Duration.milliseconds(200))
+        var (items, mayRepeat) = (items, mayRepeat)
+        var backoff = Backoff(from: .milliseconds(200), to: .seconds(10))
         while !items.isEmpty {
             let failures = await attempt(items, mayRepeat)
             forget(items.indices.filter { failures[$0] == nil }.map { items[$0].id })
@@ -65,8 +67,8 @@ final class ProcessCourier: Sendable {
             }
             (items, mayRepeat) = (rest, true)
             if state.withLock(\.isClosed) { return }
-            if !items.isEmpty { try? await Task.sleep(for: pause) }
-            pause = min(pause * 2, .seconds(10))
+            if !items.isEmpty { try? await Task.sleep(for: backoff.pause) }
+            backoff.grow()
         }
     }
 

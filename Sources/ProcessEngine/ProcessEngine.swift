@@ -1,6 +1,7 @@
 import CeleryProtocol
 import CeleryWorker
 import ChardDurableProcesses
+import ChardIO
 import ChardPostgres
 import Logging
 import OrderedCollections
@@ -145,7 +146,8 @@ package final class ProcessEngine: Sendable {
 
     /// Goes on until all have their answers.
     private func carryOut(_ batch: [ProcessRequest]) async {
-        var (batch, pause) = (batch, Duration.milliseconds(50))
+        var batch = batch
+        var backoff = Backoff(from: .milliseconds(50), to: .seconds(5))
         while true {
             batch.removeAll(where: \.isAnswered)
             guard !batch.isEmpty else { return }
@@ -160,8 +162,8 @@ package final class ProcessEngine: Sendable {
                     await driver.renew()
                     for request in batch where !request.isPatient { request.answer(.failure(error)) }
                 }
-                try? await Task.sleep(for: pause)
-                pause = min(pause * 2, .seconds(5))
+                try? await Task.sleep(for: backoff.pause)
+                backoff.grow()
             } catch {
                 // One of them is to blame; the others shall not suffer.
                 guard batch.count > 1 else { return batch[0].answer(.failure(error)) }

@@ -127,7 +127,7 @@ final class AlertPost: Sendable {
 
     /// Until it is taken, given up, or this task is cancelled; then it stays where it is.
     private func deliver(_ notice: AlertNotice, _ index: Int) async {
-        var pause = firstPause
+        var backoff = Backoff(from: firstPause, to: .seconds(60))
         while !Task.isCancelled {
             do {
                 let gap = try await receivers[index].notifier.send(notice)
@@ -142,8 +142,8 @@ final class AlertPost: Sendable {
                 finish(isOver ? notice : nil, index, problem: failure.description, wasTaken: false)
                 if isOver { return }
             }
-            guard (try? await Task.sleep(for: pause)) != nil else { return }
-            pause = min(pause * 2, .seconds(60))
+            guard (try? await Task.sleep(for: backoff.pause)) != nil else { return }
+            backoff.grow()
         }
     }
 

@@ -1,4 +1,6 @@
-/// Pauses that double from `shortest` to `longest`, each shortened by a random part of up to one half.
+/// Pauses that double from `shortest` to `longest`.
+///
+/// `next()` shortens each by a random part of up to one half. `pause` and `grow()` are exact.
 package struct Backoff: Sendable {
     package var shortest: Duration = .milliseconds(50)
     package var longest: Duration = .seconds(5)
@@ -6,13 +8,26 @@ package struct Backoff: Sendable {
 
     package init() {}
 
-    /// The next pause, in nanoseconds.
-    package mutating func next() -> Int64 {
+    package init(from shortest: Duration, to longest: Duration) {
+        self.shortest = shortest
+        self.longest = longest
+    }
+
+    /// The current pause, without jitter.
+    package var pause: Duration {
         let ceiling = max(1, longest.nanoseconds)
         let floor = min(max(1, shortest.nanoseconds), ceiling)
         let (grown, overflow) = floor.multipliedReportingOverflow(by: 1 << Int64(min(failures, 30)))
-        failures += 1
-        return jittered(overflow ? ceiling : min(grown, ceiling))
+        return .nanoseconds(overflow ? ceiling : min(grown, ceiling))
+    }
+
+    /// Doubles the pause, up to `longest`.
+    package mutating func grow() { failures += 1 }
+
+    /// The next pause, in nanoseconds.
+    package mutating func next() -> Int64 {
+        defer { grow() }
+        return jittered(pause.nanoseconds)
     }
 
     /// The longest pause, for what will not mend itself soon.

@@ -59,7 +59,7 @@ extension Vectors {
         guard let coordination, isMoving(view) else { return try await body(view) }
         let token = UUID().uuidString
         let deadline = MonotonicTime.now.advanced(by: options.moveWait)
-        var pause = Duration.milliseconds(2)
+        var backoff = Backoff(from: .milliseconds(2), to: .milliseconds(20))
         while try await !coordination.beginWrite(collection, token: token, lease: options.lease) {
             guard MonotonicTime.now < deadline else {
                 throw VectorError(
@@ -67,8 +67,8 @@ extension Vectors {
                     "collection \"\(collection)\" was being moved for longer than a write waits; try again"
                 )
             }
-            try await Task.sleep(for: pause)
-            pause = min(pause * 2, .milliseconds(20))
+            try await Task.sleep(for: backoff.pause)
+            backoff.grow()
         }
         do {
             // The wait may have been long enough for the move to end.

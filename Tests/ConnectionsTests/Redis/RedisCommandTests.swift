@@ -65,4 +65,14 @@ import Testing
         #expect(pauses.dropFirst(7).allSatisfy { (2_500_000_000...5_000_000_000).contains($0) })
         #expect(Set(pauses.dropFirst(7)).count > 1)
     }
+
+    @Test func exactPausesDoubleUpToTheLongest() {
+        var backoff = Backoff(from: .seconds(1), to: .seconds(5))
+        for seconds in [1, 2, 4, 5, 5] {
+            #expect(backoff.pause == .seconds(seconds))
+            backoff.grow()
+        }
+        backoff.reset()
+        #expect(backoff.pause == .seconds(1))
+    }
 }
