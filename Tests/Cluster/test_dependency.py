@@ -14,8 +14,38 @@ from support.services import ROOT
 
 pytestmark = [pytest.mark.chard, pytest.mark.limit(2400),
               pytest.mark.skipif(not shutil.which("swift"), reason="no swift")]
-# Only a monitor, a store of tenants or a health page needs these.
-NOT_FOR_A_WORKER = ["GRDB", "Hummingbird", "CeleryMonitor", "ChardTenantStore"]
+# Only a monitor, a store of tenants, a health page, an autoscaler or the built-in tasks need these.
+NOT_FOR_A_WORKER = ["GRDB", "Hummingbird", "NIOCore", "CeleryMonitor", "ChardTenantStore", "ChardAIClients",
+                    "ChardDocker", "ChardMail", "ChardPostgres"]
+# Targets with common names, which the package has beside those of the pages.
+YAMS = '.package(url: "https://github.com/jpsim/Yams", from: "6.2.2")'
+OWN_TARGETS = """\
+        .target(name: "Connections"),
+        .target(name: "Telemetry"),
+        .executableTarget(
+            name: "App",
+            dependencies: [
+                "Connections", "Telemetry",
+                .product(name: "CeleryWorker", package: "chard"), .product(name: "Yams", package: "Yams"),
+            ]
+        ),
+"""
+OWN_FILES = {
+    "Sources/Connections/Connections.swift": 'public let database = "own database"\n',
+    "Sources/Telemetry/Telemetry.swift": 'public let collector = "own collector"\n',
+    "Sources/App/main.swift": """\
+import CeleryWorker
+import Connections
+import Telemetry
+import Yams
+
+// Both Yams and CeleryWorker export these names. The module's name selects one.
+let theirs = try Yams.YAMLDecoder().decode([Int].self, from: "[1, 2]")
+let ours = try CeleryProtocol.YAMLDecoder.parse(Array("3".utf8))
+let text = try Yams.YAMLEncoder().encode(theirs)
+print(database, collector, theirs, ours == .int(3), text.count, separator: "; ")
+""",
+}
 
 
 def examples(page: str) -> list[str]:
@@ -39,10 +69,11 @@ def package(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     subprocess.run(["git", "clone", "--quiet", ROOT, folder / "chard"], check=True)
     subprocess.run(["git", "-C", folder / "chard", "switch", "--quiet", "--force-create", "main"], check=True)
     manifest = manifest.replace('.package(path: "../chard")', f'.package(url: "file://{folder}/chard", branch: "main")')
+    manifest = manifest.replace('branch: "main")', f'branch: "main"), {YAMS}')
     assert "file://" in manifest
-    manifest = manifest.replace("\n    ]\n)", ",\n" + target + "    ]\n)")
+    manifest = manifest.replace("\n    ]\n)", ",\n" + OWN_TARGETS + target + "    ]\n)")
     for name, text in {"Package.swift": manifest, "Sources/math-worker/MathWorker.swift": program,
-                       "Tests/math-worker-tests/AddTests.swift": tests}.items():
+                       "Tests/math-worker-tests/AddTests.swift": tests, **OWN_FILES}.items():
         path = folder / "math-worker" / name
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text)
@@ -59,6 +90,11 @@ def test_only_what_a_worker_needs_is_built(package: Path) -> None:
     built = {path.parent.name.removesuffix(".build") for path in (package / ".build" / "debug").glob("*.build/*.o")}
     assert "CeleryWorker" in built
     assert not built.intersection(NOT_FOR_A_WORKER)
+
+
+def test_its_targets_may_have_common_names_and_import_yams(package: Path) -> None:
+    printed = subprocess.check_output([package / ".build" / "debug" / "App"], text=True)
+    assert printed == "own database; own collector; [1, 2]; true; 8\n"
 
 
 def test_its_worker_serves_python(package: Path, broker_url: str, backend_url: str, queue: str, tmp_path: Path) -> None:

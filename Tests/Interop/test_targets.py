@@ -1,0 +1,16 @@
+"""The targets of Package.swift. Target names must be unique among all the packages of a build."""
+import re
+
+from support.services import ROOT
+
+MANIFEST = (ROOT / "Package.swift").read_text("utf-8")
+# Released products, and programs whose names no module of another package is likely to have.
+WITHOUT_PREFIX = {"CeleryMonitor", "CeleryProtocol", "CeleryWorker", "Cluster", "ProcessEngine",
+                  "conformance-worker", "example-worker", "store-bench"}
+
+
+def test_no_target_has_a_generic_name() -> None:
+    """Test targets are exempt: SwiftPM does not load those of a dependency."""
+    names = set(re.findall(r'\.(?:target|executableTarget|systemLibrary)\(\s*name: "([^"]+)"', MANIFEST))
+    assert {"CeleryWorker", "ChardCLI", "CChardRabbitMQ"} <= names
+    assert not {name for name in names - WITHOUT_PREFIX if not name.startswith(("Chard", "CChard"))}
