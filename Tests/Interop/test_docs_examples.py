@@ -56,7 +56,8 @@ def run(*words: str | Path) -> None:
 
 
 def swiftc(package: str, *words: str | Path) -> None:
-    compiler, known = flags("ChardTesting")
+    # Only the executable depends on all the C modules that the examples need.
+    compiler, known = flags("ChardCLI")
     run(compiler, *known, "-enable-upcoming-feature", "MemberImportVisibility", "-package-name", package,
         "-parse-as-library", "-suppress-warnings", *words)
 
