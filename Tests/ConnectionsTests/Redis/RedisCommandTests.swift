@@ -1,6 +1,7 @@
 import Testing
 
-@testable import Connections
+@testable import ChardIO
+@testable import ChardRedis
 
 @Suite struct RedisCommandTests {
     private func text(_ command: RedisCommand) -> String { String(decoding: command.bytes, as: UTF8.self) }
@@ -65,19 +66,13 @@ import Testing
         #expect(Set(pauses.dropFirst(7)).count > 1)
     }
 
-    @Test func aQueueKeepsItsOrder() {
-        var queue = FIFO<Int>()
-        var next = 0
-        for number in 0..<10_000 {
-            queue.append(number)
-            if number % 3 != 0, let first = queue.popFirst() {
-                #expect(first == next)
-                next += 1
-            }
+    @Test func exactPausesDoubleUpToTheLongest() {
+        var backoff = Backoff(from: .seconds(1), to: .seconds(5))
+        for seconds in [1, 2, 4, 5, 5] {
+            #expect(backoff.pause == .seconds(seconds))
+            backoff.grow()
         }
-        #expect(queue.count == 10_000 - next)
-        #expect(Array(queue) == Array(next..<10_000))
-        #expect(queue.takeAll().first == next)
-        #expect(queue.isEmpty && queue.popFirst() == nil)
+        backoff.reset()
+        #expect(backoff.pause == .seconds(1))
     }
 }
