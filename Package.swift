@@ -115,7 +115,7 @@ let package = Package(
                 .product(name: "Yams", package: "Yams"),
             ]
         ),
-        .target(name: "ChardTesting", dependencies: ["CeleryWorker"]),
+        .target(name: "ChardTesting", dependencies: ["CeleryWorker", "ChardAMQP", "ChardCompression", "ChardIO"]),
         .target(name: "ChardSharding", dependencies: ["CChardOpenSSL"]),
         .target(
             name: "ChardTenantStore",
@@ -203,6 +203,7 @@ let package = Package(
         ),
         .target(name: "ChardTestPorts", path: "Tests/Ports"),
         .testTarget(name: "ChardTestingTests", dependencies: ["ChardTesting", "CeleryWorker"]),
+        .testTarget(name: "SimulationTests", dependencies: ["ChardTesting", "CeleryWorker", "ChardAMQP", "ChardIO", "ChardRedis"]),
         .testTarget(name: "CeleryProtocolTests", dependencies: ["CeleryProtocol"], resources: [.copy("Fixtures")]),
         .testTarget(
             name: "ConnectionsTests",
@@ -276,7 +277,7 @@ let package = Package(
             name: "CeleryWorkerTests",
             dependencies: [
                 "CeleryProtocol", "CeleryWorker", "ChardAMQP", "ChardChildProcesses", "ChardCompression", "ChardHTTP",
-                "ChardIO", "ChardRedis",
+                "ChardIO", "ChardRedis", "ChardTesting",
             ],
             resources: [.copy("Fixtures")]
         ),
@@ -294,7 +295,7 @@ for target in package.targets where target.type != .system {
         ]
     // A task passes a dozen async functions; each that changes the executor costs as much as its own work.
     // https://github.com/swiftlang/swift-evolution/blob/main/proposals/0461-async-function-isolation.md
-    if target.name == "CeleryWorker" {
+    if ["CeleryWorker", "ChardTesting"].contains(target.name) {
         target.swiftSettings?.append(.enableUpcomingFeature("NonisolatedNonsendingByDefault"))
     }
 }

@@ -18,8 +18,10 @@ package struct MonitorHealth: HealthSource {
         let isAsked = monitor.celery.configuration.management.url != nil
         let isBrokerKnown = !isAsked || picture.time > 0 && picture.problem == nil
         let canRead = (try? await monitor.history.size()) != nil
+        let upkeep: ProcessHealth.Verdict =
+            monitor.celery.troubles.verdict == .fine ? .fine : .impaired("a background job fails; see the log")
         return ProcessHealth(checks: [
-            .init("history", canRead ? .fine : .failing("the history can't be read")),
+            .init("history", canRead ? upkeep : .failing("the history can't be read")),
             .init("broker", isBrokerKnown ? .fine : .impaired("the broker's figures are missing or few")),
             .init("events", monitor.fleet.isListening ? .fine : .impaired("no events are heard")),
         ])

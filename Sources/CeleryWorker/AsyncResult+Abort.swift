@@ -17,8 +17,8 @@ extension AsyncResult {
 
     /// Drops what is stored of the task. Celery's `forget`.
     public func forget() async throws {
-        guard let redis = results as? RedisResults else { throw CeleryError.noResultBackend(id) }
-        try await redis.forget(id)
+        guard let store = results as? any ResultStore else { throw CeleryError.noResultBackend(id) }
+        try await store.forget(id)
     }
 }
 
@@ -28,7 +28,6 @@ extension TaskContext {
     /// Each call asks the result backend: ask every second or so, not in a tight loop. A state that the task stores
     /// itself afterwards, such as PROGRESS, takes the wish's place. False without a result backend.
     public func isAborted() async throws -> Bool {
-        if let servers = services.celery.servers { return servers.isAborted(id) }
-        return try await services.results?.meta(of: id)?.status == .aborted
+        try await services.results?.isAborted(id) ?? false
     }
 }

@@ -24,8 +24,11 @@ extension Celery {
         delay: Duration = .zero,
         isFine: Bool = false
     ) async throws(AMQPError) {
-        var message = AMQPMessage(publication)
-        if let servers { return try servers.take([message], delay: delay) }
+        try await taskPublisher.publish(AMQPMessage(publication), delay: delay, isFine: isFine)
+    }
+
+    func publishThroughDelayQueue(_ message: AMQPMessage, delay: Duration, isFine: Bool) async throws(AMQPError) {
+        var message = message
         let chosen = isFine ? Self.fineLevel(of: delay) : Self.level(of: delay)
         // What is for every worker, or for one alone, waits where it arrives.
         let target = message.routingKey

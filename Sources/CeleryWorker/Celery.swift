@@ -21,8 +21,11 @@ public final class Celery: Sendable {
     package let processID = ProcessInfo.processInfo.processIdentifier
     /// The result backend; nil when none is configured.
     let results: RedisResults?
-    /// Takes their place where tasks are tested without them.
-    let servers: MemoryServers?
+    /// Replace the configured servers, if set.
+    let stores: Stores?
+    /// What keeps this process from working, for its health and its log.
+    package let troubles: Troubles
+    let middleware = MiddlewareList()
     private let publisherBox = Mutex<AMQPPublisher?>(nil)
     private let mailboxBox = Mutex<ControlMailbox?>(nil)
     /// Queues whose ``DelayGate`` is there, and until when that is believed.
@@ -37,15 +40,16 @@ public final class Celery: Sendable {
     }
 
     public convenience init(configuration: WorkerConfiguration, logger: Logger? = nil) {
-        self.init(configuration: configuration, logger: logger, servers: nil)
+        self.init(configuration: configuration, logger: logger, stores: nil)
     }
 
-    init(configuration: WorkerConfiguration, logger: Logger?, servers: MemoryServers?) {
-        self.servers = servers
+    package init(configuration: WorkerConfiguration, logger: Logger?, stores: Stores?) {
+        self.stores = stores
         self.configuration = configuration
         logLevel = LogLevelSwitch(configuration.worker.logLevel)
         self.logger = logger ?? CeleryLogHandler.logger(logLevel, configuration.worker.logFormat)
-        let url = servers == nil ? configuration.resultBackend.url : nil
+        troubles = Troubles(logger: self.logger)
+        let url = stores == nil ? configuration.resultBackend.url : nil
         results = url.map { RedisResults(configuration.resultBackend, url: $0) }
         origin = "gen\(processID)@\(Hostname.full)"
         registerBuiltins()
@@ -90,7 +94,7 @@ public final class Celery: Sendable {
     // MARK: Sending
 
     /// Microseconds since 1970. In tests the time stands still, so that a countdown can be told from its message.
-    var now: Int64 { servers?.now ?? WallClock.microseconds }
+    var now: Int64 { clock.wallTime }
 
     /// Sends a task; returns when the broker has confirmed it.
     ///
@@ -123,7 +127,7 @@ public final class Celery: Sendable {
             }
             return draft(T.name, args: [], kwargs: kwargs, options)
         }
-        return try await send(drafts, task: T.name, options).map { AsyncResult(id: $0, results: results) }
+        return try await send(drafts, task: T.name, options).map { AsyncResult(id: $0, results: resultStore) }
     }
 
     /// Sends a task by its name, as Celery's `send_task` does.
@@ -135,11 +139,11 @@ public final class Celery: Sendable {
         _ options: SendOptions = SendOptions()
     ) async throws -> AsyncResult<CeleryValue> {
         let id = try await send([draft(name, args: args, kwargs: kwargs, options)], task: name, options)[0]
-        return AsyncResult(id: id, results: results)
+        return AsyncResult(id: id, results: resultStore)
     }
 
     /// The result of a task that was sent earlier or elsewhere.
-    public func result(_ id: String) -> AsyncResult<CeleryValue> { AsyncResult(id: id, results: results) }
+    public func result(_ id: String) -> AsyncResult<CeleryValue> { AsyncResult(id: id, results: resultStore) }
 
     /// The bytes that are stored as the result of a task; 0 for nothing.
     package func resultSize(_ id: String) async throws -> Int { try await results?.size(of: id) ?? 0 }
@@ -198,6 +202,11 @@ public final class Celery: Sendable {
     }
 
     func send(_ drafts: [TaskMessage.Draft], to queues: [String], timeout: Duration?) async throws -> [String] {
+        guard let chain = middleware.chain else { return try await sendPrepared(drafts, to: queues, timeout: timeout) }
+        return try await chain.send(drafts, to: queues) { try await self.sendPrepared($0, to: queues, timeout: timeout) }
+    }
+
+    private func sendPrepared(_ drafts: [TaskMessage.Draft], to queues: [String], timeout: Duration?) async throws -> [String] {
         guard hasUniqueTasks else {
             try await sendAll(drafts, to: queues, timeout: timeout)
             return drafts.map(\.id)
@@ -217,13 +226,11 @@ public final class Celery: Sendable {
                 spans.begin(&draft, routingKey: queues[index])
                 return AMQPMessage(try draft.publication(routingKey: queues[index], now: now))
             }
-            var publishing = Publishing(by: self, timeout: timeout)
             // When one is wrong none is to be sent.
             let together = drafts.allSatisfy(\.isSound) ? Publishing.part : max(1, drafts.count)
-            for start in stride(from: 0, to: drafts.count, by: together) {
-                try await publishing.add((start..<min(start + together, drafts.count)).map(message))
+            try await taskPublisher.publish(parts: (drafts.count + together - 1) / together, timeout: timeout) { part in
+                try (part * together..<min((part + 1) * together, drafts.count)).map(message)
             }
-            try await publishing.finish()
         }
         await announce(drafts, queues: queues)
     }
@@ -246,9 +253,7 @@ public final class Celery: Sendable {
 
     /// Publishes through the default exchange; a queue that is not there is declared as Celery would, once.
     func publish(_ messages: [AMQPMessage], timeout: Duration? = nil) async throws(AMQPError) {
-        var publishing = Publishing(by: self, timeout: timeout)
-        try await publishing.add(messages)
-        try await publishing.finish()
+        try await taskPublisher.publish(messages, timeout: timeout)
     }
 
     /// Makes a queue as its settings say, unless it is there.

@@ -31,7 +31,6 @@ struct Publishing {
     }
 
     private mutating func addPart(_ messages: [AMQPMessage]) async throws(AMQPError) {
-        if let servers = celery.servers { return try servers.take(messages) }
         while underWay.count >= Self.partsUnderWay { try await settleFirst() }
         // What was returned goes out before what comes behind it.
         if !returned.isEmpty { try await finish() }

@@ -1,4 +1,5 @@
 public import CeleryProtocol
+import ChardIO
 
 /// When a failed task is run again, and after how long.
 public struct RetryPolicy: Sendable {

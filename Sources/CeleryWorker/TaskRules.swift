@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardIO
 
 /// What holds for a task in one queue, after all layers have spoken.
 ///

@@ -7,12 +7,14 @@ final class TaskServices: WorkerPart {
     let site: WorkerSite
     let log: RunLog
     let events: EventSink
-    let results: RedisResults?
+    let results: (any ResultStore)?
     let leases: LeaseStore?
     let documents: ResultDocuments
     /// Where states are kept; nil for nowhere.
     let backend: (any ResultBackend)?
-    let checkpoints: CheckpointStore?
+    let checkpoints: (any CheckpointLedger)?
+    /// Nil unless the program uses middleware.
+    let middleware: MiddlewareChain?
     let roster: Roster
     let broker: BrokerSide
     let repeater: Repeater
@@ -44,17 +46,11 @@ final class TaskServices: WorkerPart {
         self.roster = roster
         self.broker = broker
         self.repeater = repeater
-        results = site.celery.results
-        backend = site.celery.servers ?? results ?? rpc
+        results = site.celery.resultStore
+        middleware = site.celery.middleware.chain
+        backend = results ?? rpc
         documents = ResultDocuments(site: site)
-        checkpoints = results.map { results in
-            CheckpointStore(
-                client: results.client,
-                results: results.commands,
-                expires: site.configuration.worker.checkpointExpires,
-                limit: site.configuration.worker.checkpointLimit
-            )
-        }
+        checkpoints = results?.checkpoints(site.configuration.worker)
     }
 
     var workflow: Workflow { Workflow(services: self) }
@@ -77,7 +73,12 @@ final class TaskServices: WorkerPart {
     func storeStarted(_ run: TaskRun) async {
         guard !run.ignoresResult else { return }
         let meta: CeleryValue = ["pid": .int(Int(celery.processID)), "hostname": .string(nodename)]
-        try? await store(documents.document(run, status: .started, result: JSONWriter.bytes(meta)), of: run)
+        do {
+            try await store(documents.document(run, status: .started, result: JSONWriter.bytes(meta)), of: run)
+        } catch is LeaseLost {
+        } catch {
+            repeater.troubles.note("storing the state STARTED", error, isBypassed: true)
+        }
     }
 
     /// Another start of the task has taken its place: nothing of this run counts any more.
@@ -86,6 +87,6 @@ final class TaskServices: WorkerPart {
     /// A task that has succeeded needs no checkpoint any more.
     func dropCheckpoint(of run: TaskRun) {
         guard run.hasCheckpoint.load(ordering: .relaxed), let checkpoints else { return }
-        Task { try? await checkpoints.drop(run.message.id) }
+        clock.spawn { try? await checkpoints.drop(run.message.id) }
     }
 }

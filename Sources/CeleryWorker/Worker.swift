@@ -42,6 +42,7 @@ public final class Worker: Service {
         logger = celery.logger
         try celery.registry.check()
         core = try WorkerCore(celery: celery, configuration: configuration, nodename: nodename, logger: logger)
+        try FlowKeyCheck.check(celery.registry, configuration.catalogue)
         follower = SettingsFollower(core)
         let core = core
         core.pool.runners.connect(
@@ -92,7 +93,7 @@ public final class Worker: Service {
         defer {
             leaseKeeping.cancel()
             flowKeeping.cancel()
-            core.flow.gate.rooms.close()
+            core.flow.close()
             review.cancel()
             pythonSignals?.cancel()
             core.pool.processes.kill()
@@ -198,8 +199,10 @@ public final class Worker: Service {
             _ = await waitUntil(.seconds(2)) { core.runs.running.count == 0 }
             await core.killPythonTasks()
             core.settlement.handBackLeases()
+            await core.settlement.abandonRuns()
             _ = await waitUntil(.seconds(5)) { !core.runs.running.all.contains { $0.delivery.hold?.isHeld == true } }
         }
+        _ = await waitUntil(.seconds(2)) { core.broker.movingCount.load(ordering: .acquiring) == 0 }
         _ = await waitUntil(.seconds(10)) { core.outbox.isEmpty && core.broker.isSettled.load(ordering: .acquiring) }
         _ = await waitUntil(.seconds(1)) { core.celery.results?.echoes.isEmpty ?? true }
         report.abandoned = core.runs.running.count + core.runs.totals.interrupted.load(ordering: .relaxed)

@@ -44,7 +44,8 @@ final class WorkerCore: WorkerPart {
         configuration: WorkerConfiguration,
         nodename: String,
         logger: Logger,
-        controls: WorkerControls = WorkerControls()
+        controls: WorkerControls = WorkerControls(),
+        embedding: Engine.Options? = nil
     ) throws {
         celery.registerPythonTasks()
         celery.registerExternalTasks()
@@ -62,17 +63,18 @@ final class WorkerCore: WorkerPart {
             isForced: configuration.worker.taskEvents
         )
         log = RunLog(site)
-        troubles = Troubles(logger: logger)
-        pool = WorkerPool(site, broker, events: events)
+        troubles = celery.troubles
+        pool = WorkerPool(site, broker, events: events, hasThreads: embedding?.isStepped != true)
         python = pool.python.map { PythonHelper($0, site) }
         partitions = PartitionMember(site, pool, broker)
         topology = WorkerTopology(site, broker, troubles, partitions: partitions?.settings)
-        outbox = Outbox(results: results?.commands, waker: broker.waker)
+        outbox = Outbox(results: results?.commands, keepsDocuments: embedding != nil, waker: broker.waker)
 
-        let gate = FlowGate(celery)
-        let slots = FlowSlots(site, gate, broker)
-        runs = Runs(site, pool, slots)
         let repeater = Repeater(pool: pool, troubles: troubles)
+        let flowParts = FlowParts(site, pool, broker, outbox: outbox, events: events, troubles: troubles, python: python)
+        let release = HoldRelease(site, pool, broker, flowParts, repeater)
+        runs = Runs(site, release)
+        flow = FlowKeeper(site, flowParts, pool, broker, runs, release)
         services = TaskServices(
             site,
             log: log,
@@ -88,50 +90,12 @@ final class WorkerCore: WorkerPart {
         let endings = python.map { [outbox, pool] in
             PythonEndings(site: site, helper: $0, outbox: outbox, pool: pool, repeater: repeater)
         }
-        let messages = ResultMessages(rpc: rpc, documents: services.documents, repeater: repeater)
+        let messages = ResultMessages(rpc: rpc, repeater: repeater)
         let deadLetters = DeadLetters(site: site, repeater: repeater)
-        let followers = Followers(site, gate, pool.runners, repeater, python: python)
         let starts = StartCounter(site: site)
         workflow = services.workflow
-        let refusals = Refusals(
-            site,
-            runs,
-            pool,
-            outbox: outbox,
-            log: log,
-            events: events,
-            deadLetters: deadLetters,
-            workflow: workflow,
-            followers: followers,
-            messages: messages,
-            python: endings
-        )
         postponement = Postponement(site, pool, broker, outbox: outbox, events: events, repeater: repeater)
-        leases = TaskLeases(
-            site,
-            leaseStore,
-            runs,
-            pool,
-            broker,
-            outbox: outbox,
-            repeater: repeater,
-            workflow: workflow,
-            refusals: refusals
-        )
-        flow = FlowKeeper(
-            site,
-            gate,
-            slots,
-            pool,
-            broker,
-            runs: runs,
-            outbox: outbox,
-            events: events,
-            troubles: troubles,
-            followers: followers,
-            postponement: postponement,
-            refusals: refusals
-        )
+        leases = TaskLeases(site, leaseStore, runs, pool, broker, outbox: outbox, repeater: repeater, workflow: workflow)
         settlement = Settlement(
             site,
             runs,
@@ -142,48 +106,75 @@ final class WorkerCore: WorkerPart {
             services: services,
             workflow: workflow,
             leases: leases,
-            followers: followers,
+            release: release,
             messages: messages,
             postponement: postponement,
             deadLetters: deadLetters,
             starts: starts,
-            python: endings
+            python: endings,
+            observer: embedding
         )
 
         revocations = Revocations(configuration.worker, results: results, running: runs.running, logger: logger)
-        rateLimits = RateLimits(results: results, logger: logger)
+        rateLimits = RateLimits(results: results, logger: logger, clock: site.clock)
         let runner = python.map { [pool, runs, outbox, events, services] in
             PythonRunner(site, $0, pool, runs: runs, outbox: outbox, events: events, services: services)
         }
+        let gates = Gates(
+            admission: AdmissionGate(revocations: revocations, clock: site.clock),
+            flow: flowParts.gates(revocations, broker, site.clock),
+            rate: RateGate(limits: rateLimits, broker: broker, held: postponement.held, clock: site.clock),
+            lease: LeaseGate(leases: leases),
+            redelivery: Redelivery(
+                site,
+                runs,
+                broker,
+                outbox: outbox,
+                starts: starts,
+                troubles: troubles,
+                revocations: revocations,
+                workflow: workflow
+            )
+        )
+        let refusals = Refusals(
+            site: site,
+            runs: runs,
+            log: log,
+            events: events,
+            deadLetters: deadLetters,
+            release: release,
+            settlement: settlement,
+            python: endings
+        )
+        let departures = Departures(
+            site: site,
+            broker: broker,
+            runs: runs,
+            release: release,
+            refusals: refusals,
+            postponement: postponement,
+            parking: flowParts.parking,
+            starts: starts,
+            outbox: outbox
+        )
         intake = Intake(
             site,
             Intake.Parts(
                 pool: pool,
-                revocations: revocations,
                 overrides: overrides,
-                refusals: refusals,
-                postponement: postponement,
-                flow: flow,
-                rates: RateGate(site: site, limits: rateLimits, pool: pool, broker: broker, postponement: postponement),
+                flow: flowParts.state,
+                parking: flowParts.parking,
                 leases: leases,
-                redelivery: Redelivery(
-                    site,
-                    runs,
-                    broker,
-                    outbox: outbox,
-                    starts: starts,
-                    troubles: troubles,
-                    revocations: revocations,
-                    refusals: refusals,
-                    workflow: workflow
-                ),
+                gates: gates,
+                departures: departures,
                 runs: runs,
                 events: events,
                 log: log,
                 outbox: outbox,
                 services: services,
                 settlement: settlement,
-                python: runner
+                python: runner,
+                embedding: embedding
             )
         )
     }

@@ -11,9 +11,11 @@ final class WorkerSite: Sendable {
     let logger: Logger
     let accept: AcceptContent
     let limits: DecodingLimits
+    let clock: any EngineClock
 
     init(celery: Celery, configuration: WorkerConfiguration, nodename: String, logger: Logger) throws {
         self.celery = celery
+        clock = celery.clock
         self.configuration = configuration
         self.nodename = nodename
         self.logger = logger
@@ -62,6 +64,7 @@ protocol WorkerPart: Sendable {
 extension WorkerPart {
     var celery: Celery { site.celery }
     var configuration: WorkerConfiguration { site.configuration }
+    var clock: any EngineClock { site.clock }
     var nodename: String { site.nodename }
     var logger: Logger { site.logger }
 }

@@ -6,12 +6,14 @@ extension AMQPDeliveryBatch {
         exchange: Range<Int>,
         routingKey: Range<Int>,
         properties: Range<Int>,
-        body: Range<Int>
+        body: Range<Int>,
+        channel: UInt16 = 0,
+        tag: UInt64 = 0
     ) -> AMQPDeliveryBatch {
         let delivery = AMQPDelivery(
-            channel: 0,
+            channel: channel,
             redelivered: redelivered,
-            deliveryTag: 0,
+            deliveryTag: tag,
             exchange: exchange,
             routingKey: routingKey,
             properties: properties,

@@ -14,7 +14,7 @@ public struct Attempt: Sendable {
         case ignored
         /// Another task takes its place.
         case replaced(Signature)
-        /// The worker ended first; the message waits again.
+        /// The worker ended first, or flow control held the task back; it has no result yet.
         case interrupted
     }
 
@@ -48,49 +48,6 @@ public struct Attempt: Sendable {
     public func checkpoint<Value: Decodable>(as type: Value.Type) throws -> Value? {
         try checkpoint.map { try CeleryDecoder().decode(type, json: $0) }
     }
-}
-
-/// A task that runs in a test. Its time limits go by a clock of its own, which stands still until `advance(by:)`.
-public final class RunningAttempt: Sendable {
-    private let trial: TaskTrial
-    private let message: TaskMessage
-    private let servers: MemoryServers
-    private let former: Int
-
-    /// - Parameter begin: Begins the task, which may have told of itself before that returns.
-    init(_ message: TaskMessage, _ servers: MemoryServers, _ begin: () throws -> TaskTrial) rethrows {
-        self.message = message
-        self.servers = servers
-        former = servers.states(of: message.id).count
-        trial = try begin()
-    }
-
-    /// Waits for its end.
-    public var end: Attempt {
-        get async throws {
-            let ending = try Attempt.Ending(await trial.end)
-            let checkpoint = servers.checkpoint(of: message.id)
-            if case .succeeded = ending { servers.keep(checkpoint: nil, of: message.id) }
-            return Attempt(
-                id: message.id,
-                ending: ending,
-                progress: try servers.states(of: message.id).dropFirst(former).map {
-                    Attempt.Progress(state: $0.status, meta: try JSONParser.parse($0.result))
-                },
-                sent: servers.waiting.filter { $0.message.parentID == message.id }.map(SentTask.init),
-                checkpoint: checkpoint
-            )
-        }
-    }
-
-    /// Lets time pass. Past the soft time limit the task is cancelled, past the hard one it has failed, as at a worker.
-    public func advance(by time: Duration) { trial.advance(by: time) }
-
-    /// Somebody asks the task to stop, which it sees by `TaskContext.isAborted`.
-    public func abort() { servers.abort(message.id) }
-
-    /// The worker ends and does not wait for the task.
-    public func shutDown() { trial.shutDown() }
 }
 
 extension Attempt.Ending {

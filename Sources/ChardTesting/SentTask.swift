@@ -8,8 +8,9 @@ public struct SentTask: Sendable {
     /// How long it was to wait: a countdown, or the pause before a retry.
     public let delay: Duration
 
-    init(_ waiting: MemoryServers.Waiting) {
-        message = waiting.message
+    init?(_ waiting: MemoryBroker.Entry) {
+        guard let task = waiting.task else { return nil }
+        message = task
         queue = waiting.queue
         delay = waiting.delay
     }

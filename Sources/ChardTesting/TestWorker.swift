@@ -13,13 +13,15 @@ public final class TestWorker: Sendable {
     /// - Parameters:
     ///   - configuration: What `queues.yaml` says, where that matters; nothing of it is connected to.
     ///   - logger: Gets what a worker logs; by default nobody does.
+    ///   - flowControl: Whether concurrency limits, unique tasks, debouncing and pauses apply.
     ///   - register: Registers the tasks; the same function serves your program.
     public init(
         _ configuration: WorkerConfiguration = WorkerConfiguration(),
         logger: Logger = Logger(label: "chard.testing") { _ in SwiftLogNoOpLogHandler() },
+        flowControl: Bool = false,
         register: (Celery) throws -> Void
     ) throws {
-        worker = try MemoryWorker(configuration, logger: logger)
+        worker = try MemoryWorker(configuration, logger: logger, flowControl: flowControl)
         try register(worker.celery)
     }
 
@@ -27,7 +29,7 @@ public final class TestWorker: Sendable {
     public var celery: Celery { worker.celery }
 
     /// What was sent and has not run, the oldest first: by tasks, by `celery`, and the next tries of tasks.
-    public var waiting: [SentTask] { worker.servers.waiting.map(SentTask.init) }
+    public var waiting: [SentTask] { worker.waiting.compactMap(SentTask.init) }
 
     // MARK: To the end
 
@@ -57,16 +59,29 @@ public final class TestWorker: Sendable {
         try await value(of: try await celery.send(name, args: args, kwargs: kwargs, options).id)
     }
 
-    /// Runs a chain or a group, and returns its value: of a group the list of its members'.
+    /// Runs a chain, a group or a chord, and returns its value: of a group the list of its members'.
     ///
-    /// - Throws: `TaskFailure`, also for a chord: its body is started by counts in Redis.
+    /// - Throws: `TaskFailure`, as its sender sees it.
     public func run(_ signature: Signature) async throws -> CeleryValue {
         try await value(of: try await celery.send(signature))
     }
 
+    /// Runs all waiting tasks, and those that they send, in the order in which they are due.
+    ///
+    /// - Returns: The attempts that ran. Read the results of dropped duplicates with `celery.result(id)`.
+    @discardableResult
+    public func runWaiting() async throws -> [Attempt] {
+        var attempts: [Attempt] = []
+        while let next = worker.waiting.min(by: { $0.due < $1.due }) {
+            let running = try RunningAttempt(next, worker)
+            if await running.hasRun { attempts.append(try await running.end) }
+        }
+        return attempts
+    }
+
     private func value(of result: CanvasResult) async throws -> CeleryValue {
         guard let children = result.children else {
-            return try await value(of: result.id, roots: Set([result.id] + result.parents.map(\.id)))
+            return try await value(of: result.id, roots: Set(([result] + result.parents).flatMap { [$0.id] + $0.tasks.map(\.id) }))
         }
         var values: [CeleryValue] = []
         for child in children { values.append(try await value(of: child)) }
@@ -79,7 +94,7 @@ public final class TestWorker: Sendable {
     private func value(of id: String, roots: Set<String>) async throws -> CeleryValue {
         var failure: TaskFailure?
         while let next = worker.next(leadingTo: id, roots: roots) {
-            let attempt = try await begin(next).end
+            let attempt = try await RunningAttempt(next, worker).end
             switch attempt.ending {
             case .succeeded(let value) where attempt.id == id: return value
             case .succeeded, .retry, .replaced, .interrupted: break
@@ -96,7 +111,13 @@ public final class TestWorker: Sendable {
             case .ignored: failure = TaskFailure(id: attempt.id, state: .pending)
             }
         }
-        throw failure ?? .neverRun(id)
+        if let failure { throw failure }
+        // It may have ended earlier, or as a duplicate.
+        switch try Attempt.Ending(worker.finalState(of: id)) {
+        case .succeeded(let value): return value
+        case .failed(let exception): throw TaskFailure(id: id, state: worker.finalState(of: id)?.status ?? .failure, exception: exception)
+        default: throw TaskFailure.neverRun(id)
+        }
     }
 
     // MARK: One try
@@ -137,12 +158,8 @@ public final class TestWorker: Sendable {
     }
 
     private func begin(_ id: String) throws -> RunningAttempt {
-        guard let waiting = worker.servers.remove(id) else { throw TaskFailure.neverRun(id) }
-        return try begin(waiting)
-    }
-
-    private func begin(_ waiting: MemoryServers.Waiting) throws -> RunningAttempt {
-        try RunningAttempt(waiting.message, worker.servers) { try worker.begin(waiting) }
+        guard let waiting = worker.waiting(id) else { throw TaskFailure.neverRun(id) }
+        return try RunningAttempt(waiting, worker)
     }
 }
 
@@ -157,7 +174,7 @@ extension SendOptions {
 
 extension TaskFailure {
     fileprivate static func neverRun(_ id: String) -> TaskFailure {
-        let text = "nothing that waits leads to this task; a chord's body needs Redis: test it and its parts each alone"
+        let text = "no waiting message leads to this task; check that the tasks before it are registered, and that nothing holds it back"
         return TaskFailure(id: id, state: .pending, exception: .runtimeError(text))
     }
 }

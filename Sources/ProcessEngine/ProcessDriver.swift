@@ -1,3 +1,4 @@
+import CeleryWorker
 import ChardPostgres
 import Synchronization
 
@@ -8,11 +9,12 @@ actor ProcessDriver {
 
     private let pool: PostgresPool
     private let name: String
+    private let celery: Celery
     private var registration: Task<Int, any Error>?
     private var signs: Task<Void, Never>?
     private let messages = Atomic(0)
 
-    init(_ pool: PostgresPool, name: String) { (self.pool, self.name) = (pool, name) }
+    init(_ pool: PostgresPool, name: String, celery: Celery) { (self.pool, self.name, self.celery) = (pool, name, celery) }
 
     /// Its number; registers it first.
     func id() async throws -> Int {
@@ -31,7 +33,7 @@ actor ProcessDriver {
         registration = new
         do {
             let id = try await new.value
-            signs = signs ?? Task { await Self.showUp(pool, id, name) }
+            signs = signs ?? Task { await Self.showUp(pool, id, celery) }
             return id
         } catch {
             registration = nil
@@ -46,10 +48,11 @@ actor ProcessDriver {
         (signs, registration) = (nil, nil)
     }
 
-    private static func showUp(_ pool: PostgresPool, _ id: Int, _ name: String) async {
-        while (try? await Task.sleep(for: .seconds(1))) != nil {
-            _ = try? await pool.query("UPDATE chard.process_drivers SET seen = now() WHERE id = $1", [.int(id)])
-        }
+    private static func showUp(_ pool: PostgresPool, _ id: Int, _ celery: Celery) async {
+        await BackgroundLoop("sending the heartbeat of the process engine", every: .seconds(1), for: celery) { _ in
+            _ = try await pool.query("UPDATE chard.process_drivers SET seen = now() WHERE id = $1", [.int(id)])
+            return nil
+        }.run()
     }
 
     /// A number for a message that no other has.

@@ -49,7 +49,7 @@ package final class ProcessEngine: Sendable {
         pool = PostgresPool(url, options: options, logger: celery.logger)
         readers = PostgresPool(url, options: PostgresPoolOptions(size: 2), logger: celery.logger)
         artifacts = ArtifactStore(above: self.settings.artifactsAbove)
-        driver = ProcessDriver(pool, name: "\(celery.processID)@\(Hostname.full)")
+        driver = ProcessDriver(pool, name: "\(celery.processID)@\(Hostname.full)", celery: celery)
         courier = ProcessCourier(celery, url)
         courier.refused = { [weak self] process, call, error in
             try await self?.submit(process, .command(.failed(call: call, error)), isPatient: true)

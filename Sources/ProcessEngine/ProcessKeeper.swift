@@ -3,6 +3,7 @@ import CeleryWorker
 import ChardDurableProcesses
 import ChardPostgres
 import Logging
+import Synchronization
 
 /// Looks after what nobody reports: times that have come, messages of drivers that died, tasks whose reports were lost.
 extension ProcessEngine {
@@ -15,40 +16,35 @@ extension ProcessEngine {
 
     /// Goes on until its task is cancelled.
     func keep() async {
-        var turn = 0
-        while !Task.isCancelled {
-            do {
-                try await prepare()
-                try await wakeDue()
-                try await admit()
-                if turn.isMultiple(of: 2) { try await takeOver() }
-                if turn.isMultiple(of: 60) { try await askForLost() }
-            } catch {
-                celery.logger.debug("processes: \(error)")
-            }
-            turn += 1
-            try? await Task.sleep(for: Self.interval)
+        await loop("running the timers of durable processes", every: Self.interval) { [self] turn in
+            try await prepare()
+            try await wakeDue()
+            try await admit()
+            if turn.isMultiple(of: 2) { try await takeOver() }
+            if turn.isMultiple(of: 60) { try await askForLost() }
+            return nil
         }
+    }
+
+    /// An outage of the database passes, but a missing permission does not.
+    private func loop(_ what: String, every interval: Duration, _ job: @escaping BackgroundLoop.Job) async {
+        let isDenied: @Sendable (any Error) -> Bool = { ($0 as? PostgresError)?.sqlState == "42501" }
+        await BackgroundLoop(what, every: interval, for: celery, stopsWork: isDenied, job: job).run()
     }
 
     /// Work on the history, which has time: a small step, then a pause.
     func tidy() async {
-        var clearing = ContinuousClock.now
-        while !Task.isCancelled {
-            var isBusy = false
-            do {
-                try await prepare()
-                isBusy = try await indexEarlier()
-                if let age = settings.keep, clearing <= .now {
-                    let count = try await clear(HistoryFilter(olderThan: age), share: 0.2, isAlone: true)
-                    if count > 0 { celery.logger.info("processes: \(count) that ended long ago are cleared away") }
-                    clearing = .now + min(max(age / 100, .seconds(1)), .seconds(600))
-                }
-            } catch {
-                celery.logger.debug("processes: \(error)")
-            }
+        let clearing = Mutex(ContinuousClock.now)
+        await loop("pruning the history of durable processes", every: Self.leisure) { [self] _ in
             artifacts.forgetUnused()
-            try? await Task.sleep(for: isBusy ? .milliseconds(50) : Self.leisure)
+            try await prepare()
+            let isBusy = try await indexEarlier()
+            if let age = settings.keep, clearing.withLock({ $0 <= .now }) {
+                let count = try await clear(HistoryFilter(olderThan: age), share: 0.2, isAlone: true)
+                if count > 0 { celery.logger.info("processes: \(count) that ended long ago are cleared away") }
+                clearing.withLock { $0 = .now + min(max(age / 100, .seconds(1)), .seconds(600)) }
+            }
+            return isBusy ? .milliseconds(50) : nil
         }
     }
 

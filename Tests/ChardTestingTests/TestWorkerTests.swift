@@ -151,8 +151,8 @@ struct TestWorkerTests {
             try await worker.run(.chain([Add.s("a"), Add.s(2)]))
         }
         #expect(failure?.exception?.type == "TypeError")
-        let chord = await #expect(throws: TaskFailure.self) { try await worker.run(.chord([Add.s(1)], body: Add.s(1))) }
-        #expect(chord?.description.contains("needs Redis") == true)
+        #expect(try await worker.run(.chord([Add.s(1, 1), Add.s(2, 2)], body: Add.si(3, 4))) == 7)
+        #expect(worker.waiting.isEmpty)
     }
 
     @Test func twoTasksOfOneNameAreRefused() async throws {

@@ -332,7 +332,7 @@ def test_who_sends_an_equal_task_gets_the_id_of_the_one_that_counts(
     eventually(lambda: len(visits(file)) == 2, WAIT, what="both")
     assert call("a", 4) != first, "it runs already, and may not know what is new"
     eventually(lambda: ended(file) == 3, WAIT, what="all of them")
-    assert not redis.keys(f"*{place}*claim:agents.visit*")
+    eventually(lambda: not redis.zcard(f"{place}claims"), WAIT, what="no claim")
 
 
 def test_a_redis_that_is_away_lets_nobody_pass(

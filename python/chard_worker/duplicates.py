@@ -25,21 +25,26 @@ class Duplicates:
         try:
             message.unpack(self._accept)
             args, kwargs, embed = message.payload
-            reply = {"args": _plain(args), "kwargs": _plain(kwargs), "alone": not any(embed.values())}
+            # Celery gives the last task of a chain an empty list.
+            alone = not embed.get("callbacks") and not embed.get("chord") and embed.get("chain") is None
+            reply = {"args": _plain(args), "kwargs": _plain(kwargs), "alone": alone}
         except Exception:
             # It is a duplicate of nothing, and the child reports what is wrong with it.
             reply = {"alone": False}
         return End(SUCCEEDED, result=json.dumps(reply).encode())
 
-    def has_ended(self, task: str, task_id: str) -> End:
-        return End(SUCCEEDED, result=b"true" if self._final_state(task, task_id) else b"false")
+    def final_state(self, task: str, task_id: str) -> End:
+        meta = self._final_meta(task, task_id)
+        return End(SUCCEEDED, result=json.dumps(meta["status"] if meta else None).encode())
 
     def copy_result(self, task: str, source: str, target: str) -> None:
-        if meta := self._final_state(task, source):
-            backend = self._app.tasks[task].backend
+        backend = self._app.tasks[task].backend
+        if meta := self._final_meta(task, source):
             backend.store_result(target, meta["result"], meta["status"], traceback=meta.get("traceback"))
+        elif stores_states(backend):
+            backend.mark_as_revoked(target, f"duplicate of task {source}, whose result is unavailable")
 
-    def _final_state(self, task: str, task_id: str) -> Any:
+    def _final_meta(self, task: str, task_id: str) -> Any:
         backend = self._app.tasks[task].backend
         meta = backend.get_task_meta(task_id, cache=False) if stores_states(backend) else None
         return meta if meta and meta["status"] in states.READY_STATES else None

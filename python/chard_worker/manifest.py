@@ -157,6 +157,7 @@ def _task(task: Any, options: dict[str, Any], is_async: bool) -> dict[str, Any]:
         "options": options,
         "parameters": [one.name for one in parameters if one.kind <= one.POSITIONAL_OR_KEYWORD],
         "variadic": any(one.kind == one.VAR_POSITIONAL for one in parameters),
+        "other_arguments": any(one.kind > one.POSITIONAL_OR_KEYWORD for one in parameters),
         "defaults": {one.name: one.default for one in parameters if _is_scalar(one.default)},
         "async": is_async,
         "events": bool(task.send_events),

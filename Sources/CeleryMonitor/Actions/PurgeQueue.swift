@@ -1,3 +1,5 @@
+import CeleryWorker
+
 /// Drops what waits in a queue.
 struct PurgeQueue: Action {
     static let name = "queue-purge"
@@ -14,9 +16,10 @@ struct PurgeQueue: Action {
     }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
-        guard let count = try await monitor.broker.purge(queue) else {
+        guard var count = try await monitor.broker.purge(queue) else {
             throw PageError.notFound("purging \(queue): the broker has no such queue")
         }
+        count += try await monitor.celery.purgeParked(of: queue)
         monitor.deadLetters.expire(queue)
         await monitor.broker.look()
         return "\(Format.number(count, "message")) of queue \(queue) dropped."

@@ -68,7 +68,7 @@ final class EventFeed: Sendable {
             group.addTask { await watch.run() }
             group.addTask { await self.standBy() }
             group.addTask { await self.noticeStandstill() }
-            group.addTask { await HistoryKeeper(history: self.history, logger: self.logger).run() }
+            group.addTask { await HistoryKeeper(history: self.history, celery: self.celery).run() }
             if settings.enablesEvents { group.addTask { await self.enableEvents() } }
         }
     }

@@ -1,19 +1,14 @@
-import Logging
+import CeleryWorker
 
 /// Keeps the history within its limits, a small step at a time, so that events need not wait long.
 struct HistoryKeeper: Sendable {
     let history: History
-    let logger: Logger
+    let celery: Celery
 
     func run() async {
-        while !Task.isCancelled {
-            var hasMore = false
-            do {
-                if history.isWriter { hasMore = try await history.prune() }
-            } catch {
-                logger.debug("keeping the history small: \(error)")
-            }
-            try? await Task.sleep(for: hasMore ? .milliseconds(50) : .seconds(5))
-        }
+        await BackgroundLoop("pruning the monitor's history", every: .seconds(5), for: celery) { _ in
+            guard history.isWriter, try await history.prune() else { return nil }
+            return .milliseconds(50)
+        }.run()
     }
 }

@@ -6,9 +6,9 @@ import ChardRedis
 public struct CanvasResult: Sendable {
     /// The ids of the whole, as Celery writes them down.
     public let tuple: ResultTuple
-    private let results: RedisResults?
+    private let results: (any ResultStore)?
 
-    init(_ tuple: ResultTuple, results: RedisResults?) {
+    init(_ tuple: ResultTuple, results: (any ResultStore)?) {
         self.tuple = tuple
         self.results = results
     }
@@ -72,13 +72,13 @@ public struct CanvasResult: Sendable {
     /// `GroupResult.save`.
     public func save() async throws {
         guard let results else { throw CeleryError.noResultBackend(id) }
-        _ = try await results.client.send(results.saveCommand(tuple))
+        try await results.prepare(groups: [tuple], chords: [])
     }
 
     /// Drops the saved ids, not the results. Celery's `GroupResult.delete`.
     public func deleteSaved() async throws {
         guard let results else { throw CeleryError.noResultBackend(id) }
-        _ = try await results.client.send(RedisCommand("DEL", key: results.chords.key(id)))
+        try await results.deleteGroup(id)
     }
 
     /// Drops the stored results of all its tasks and of what came before them.
@@ -90,9 +90,9 @@ public struct CanvasResult: Sendable {
     }
 }
 
-extension RedisResults {
+extension ResultStore {
     func savedGroup(_ id: String) async throws -> ResultTuple? {
-        guard let bytes = try await client.send(RedisCommand("GET", key: chords.key(id))).bytes else { return nil }
+        guard let bytes = try await groupDocument(id) else { return nil }
         return try JSONParser.parse(StoredPayload.text(bytes))["result"].flatMap { ResultTuple(celeryValue: $0) }
     }
 }

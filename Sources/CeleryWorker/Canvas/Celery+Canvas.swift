@@ -21,7 +21,7 @@ extension Celery {
         canvas.replyTo = replyTo
         let plan = try canvas.apply(signature, args: args, kwargs: kwargs)
         try await carryOut(plan)
-        return CanvasResult(plan.result, results: results)
+        return CanvasResult(plan.result, results: resultStore)
     }
 
     /// A group's result that was saved, by whoever sent it; nil if there is none of that id. Celery's
@@ -29,7 +29,7 @@ extension Celery {
     ///
     /// - Throws: `CeleryError.noResultBackend` without Redis, or what it answers.
     public func restoreGroup(_ id: String) async throws -> CanvasResult? {
-        guard let results else { throw CeleryError.noResultBackend(id) }
+        guard let results = resultStore else { throw CeleryError.noResultBackend(id) }
         return try await results.savedGroup(id).map { CanvasResult($0, results: results) }
     }
 }

@@ -1,6 +1,7 @@
 import CeleryProtocol
 import ChardAMQP
 import ChardRedis
+import OrderedCollections
 
 extension Celery {
     /// Does what a plan says; returns when Redis has the chords' sizes and the broker has confirmed the messages.
@@ -10,19 +11,25 @@ extension Celery {
     /// - Parameter builtinsQueue: Where Celery's own tasks (`celery.accumulate`, …) go that no route names: a worker
     ///   sends them to the queue that it consumes, since nobody may consume the default one.
     /// - Parameter parentPriority: That of messages without one of their own.
+    /// - Parameter headers: Added to each message.
     /// - Throws: `UnsendableSignature` before anything was sent, or what Redis or the broker said.
     func carryOut(
         _ plan: CanvasPlan,
         mayRepeat: Bool = false,
         builtinsQueue: String? = nil,
-        parentPriority: UInt8? = nil
+        parentPriority: UInt8? = nil,
+        headers: CeleryMap = [:]
     ) async throws {
         let signatures = await registry.direct.handOver(plan.messages)
-        if signatures.isEmpty, redisCommands(plan).isEmpty { return }
+        let (groups, chords) = plan.records
+        let results = groups.isEmpty && chords.isEmpty ? nil : resultStore
+        if signatures.isEmpty, results == nil { return }
         let settings = configuration.resultBackend
         if settings.isRPC, plan.hasChord { try RPCResults(self, settings).ensureChordsAllowed() }
         let now = Timestamp(microsecondsSince1970: now)
+        let chain = middleware.chain
         try await SendSpans.during { spans in
+            var outgoing: [OutgoingTask] = []
             let messages = try signatures.map { signature in
                 do {
                     return try SignatureMessage(
@@ -33,36 +40,39 @@ extension Celery {
                         builtinsQueue: builtinsQueue,
                         parentPriority: parentPriority,
                         spans: spans
-                    )
+                    ) { draft, queue in
+                        for (name, value) in headers { draft.headers[name] = value }
+                        if let chain { outgoing.append(try chain.prepare(&draft, queue: queue)) }
+                    }
                 } catch {
                     throw UnsendableSignature(error)
                 }
             }
-            let commands = redisCommands(plan)
-            if let results, !commands.isEmpty {
-                let replies = try await results.client.pipeline(commands)
-                if let error = replies.lazy.compactMap(\.firstError).first { throw RedisError.server(error) }
+            @Sendable func publishAll() async throws {
+                try await results?.prepare(groups: groups, chords: chords)
+                try await publish(messages.filter { $0.delay == .zero }.map { AMQPMessage($0.publication) })
+                for message in messages where message.delay > .zero {
+                    try await publish(message.publication, delay: message.delay)
+                }
             }
-            try await publish(messages.filter { $0.delay == .zero }.map { AMQPMessage($0.publication) })
-            for message in messages where message.delay > .zero {
-                try await publish(message.publication, delay: message.delay)
-            }
+            guard let chain else { return try await publishAll() }
+            try await chain.send(outgoing, publishAll)
         }
     }
+}
 
-    private func redisCommands(_ plan: CanvasPlan) -> [RedisCommand] {
-        guard let results else { return [] }
-        return plan.steps.flatMap { step -> [RedisCommand] in
+extension CanvasPlan {
+    /// What the result store must know before the messages are published.
+    fileprivate var records: (groups: [ResultTuple], chords: [(group: String, size: Int)]) {
+        var (groups, chords) = ([ResultTuple](), [(group: String, size: Int)]())
+        for step in steps {
             switch step {
-            case .publish: return []
-            case .saveGroup(let group): return [results.saveCommand(group)]
-            case .chordSize(let group, let size):
-                return [
-                    RedisCommand("DEL", key: results.chords.key(group, ".c")),
-                    results.setCommand(results.chords.key(group, ".s"), Array(String(size).utf8)),
-                ]
+            case .publish: break
+            case .saveGroup(let group): groups.append(group)
+            case .chordSize(let group, let size): chords.append((group, size))
             }
         }
+        return (groups, chords)
     }
 }
 

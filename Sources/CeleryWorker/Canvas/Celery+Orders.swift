@@ -65,7 +65,7 @@ extension Celery {
             case .success(let value): (.success, value)
             case .failure(let exception): (.failure, exception.value)
             }
-        try await results?.store(ResultDocument(taskID: id, status: status, result: JSONWriter.bytes(value)))
+        try await resultStore?.store(ResultDocument(taskID: id, status: status, result: JSONWriter.bytes(value)))
     }
 }
 

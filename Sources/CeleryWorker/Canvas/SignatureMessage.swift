@@ -22,7 +22,8 @@ struct SignatureMessage {
         mayRepeat: Bool,
         builtinsQueue: String? = nil,
         parentPriority: UInt8? = nil,
-        spans: SendSpans? = nil
+        spans: SendSpans? = nil,
+        prepare: (inout TaskMessage.Draft, _ queue: String) throws -> Void = { _, _ in }
     ) throws {
         let id = Self.text(signature.options["task_id"]) ?? TaskID.make()
         var draft = try TaskMessage.Draft(signature, id: id, origin: celery.origin, now: now)
@@ -33,6 +34,7 @@ struct SignatureMessage {
         if let parentPriority, signature.options["priority"] ?? .null == .null { draft.priority = parentPriority }
         try Self.set(signature.options, on: &draft)
         let (exchange, key) = Self.route(signature, own, celery, builtinsQueue, fallbackAgent: draft.rootID ?? id)
+        try prepare(&draft, key)
         spans?.begin(&draft, exchange: exchange, routingKey: key)
         publication = try draft.publication(exchange: exchange, routingKey: key, now: now)
         // A detour ends at the default exchange; what goes elsewhere waits where it arrives.

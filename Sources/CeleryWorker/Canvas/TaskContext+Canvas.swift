@@ -39,7 +39,7 @@ extension TaskContext {
             "chord": body.celeryValue,
             "root_id": .string(message.rootID ?? id),
         ])
-        _ = try await results.client.send(RedisCommand("INCRBY", key: results.chords.key(group, ".t"), "1"))
+        try await results.growChord(group)
         return try await send(part)
     }
 }

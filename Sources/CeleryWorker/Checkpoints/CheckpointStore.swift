@@ -2,18 +2,8 @@ import ChardCompression
 import ChardRedis
 
 /// Checkpoints in Redis, beside the results; compressed when that makes them smaller.
-struct CheckpointStore: Sendable {
-    /// Who asks: the number of the start, or the fence of the lease.
-    struct Writer: Sendable, Hashable {
-        var fence: Int
-        /// Nil for a run without a lease.
-        var leaseKey: String?
-
-        init(fence: Int, leaseKey: String? = nil) {
-            self.fence = fence
-            self.leaseKey = leaseKey
-        }
-    }
+struct CheckpointStore: CheckpointLedger {
+    typealias Writer = CheckpointWriter
 
     let client: RedisClient
     let results: RedisResultCommands

@@ -31,12 +31,6 @@ extension TaskContext {
     /// As `checkpoint(_:)`, for bytes of any kind.
     public func checkpoint(bytes: [UInt8]) async throws {
         run.hasCheckpoint.store(true, ordering: .relaxed)
-        if let servers = services.celery.servers {
-            guard bytes.count <= checkpointLimit else {
-                throw CheckpointError.tooLarge(bytes.count, limit: checkpointLimit)
-            }
-            return servers.keep(checkpoint: bytes, of: id)
-        }
         do {
             try await checkpoints().write(bytes, of: id, by: checkpointWriter)
         } catch CheckpointError.superseded {
@@ -47,7 +41,6 @@ extension TaskContext {
 
     /// As `lastCheckpoint(as:)`, for bytes of any kind.
     public func lastCheckpointBytes() async throws -> [UInt8]? {
-        if let servers = services.celery.servers { return servers.checkpoint(of: id) }
         let bytes: [UInt8]?
         do {
             bytes = try await checkpoints().read(of: id, by: checkpointWriter)
@@ -64,7 +57,7 @@ extension TaskContext {
     /// How long a checkpoint is kept.
     package var checkpointLifetime: Duration { services.configuration.worker.checkpointExpires }
 
-    private func checkpoints() throws(CheckpointError) -> CheckpointStore {
+    private func checkpoints() throws(CheckpointError) -> any CheckpointLedger {
         guard let checkpoints = services.checkpoints else {
             throw .notAvailable("they need Redis as the result backend; set result_backend.url")
         }

@@ -49,7 +49,10 @@ extension Celery {
     /// Tells monitors of sent tasks, as far as `send_sent_event` asks for it. What cannot be told is not an error of
     /// sending.
     func announce(_ drafts: [TaskMessage.Draft], queues: [String]) async {
-        guard configuration.broker.sendSentEvent, servers == nil else { return }
+        if configuration.broker.sendSentEvent { await taskPublisher.announce(drafts, queues: queues) }
+    }
+
+    func publishSentEvents(_ drafts: [TaskMessage.Draft], queues: [String]) async {
         do {
             try await declareEvents()
             try await publisher.publish(

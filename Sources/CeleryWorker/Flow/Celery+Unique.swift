@@ -1,52 +1,90 @@
 import CeleryProtocol
+import OrderedCollections
 
-/// Tasks of which one of several equal ones is enough, as their sender sees it.
+/// Unique tasks at their producer, which saves sending a duplicate. In doubt it sends, and the worker decides.
 extension Celery {
-    /// Sends those of which no equal one waits or runs; for the others there is the id of that one.
-    ///
-    /// Without Redis all are sent, and the worker that gets an equal one drops it.
+    /// - Returns: For each task its own id, or that of the duplicate that is already waiting or running.
     func sendUnique(
         _ drafts: [TaskMessage.Draft],
         to queues: [String],
         _ send: ([TaskMessage.Draft], [String]) async throws -> Void
     ) async throws -> [String] {
-        guard let store = flowStore else {
-            try await send(drafts, queues)
-            return drafts.map(\.id)
+        var (drafts, ids) = (drafts, drafts.map(\.id))
+        var claims: [String: String] = [:]
+        var new: [Int] = []
+        let store = holdStore
+        for index in drafts.indices {
+            if let store, let (key, rule) = claim(of: drafts[index]) {
+                let draft = drafts[index]
+                var holder = claims[key]
+                if holder == nil { holder = try? await self.holder(of: key, rule, draft, queues[index], store) }
+                if let holder {
+                    ids[index] = holder
+                    continue
+                }
+                claims[key] = draft.id
+                drafts[index].headers[FlowKeys.claimHeader] = .string(key)
+            }
+            new.append(index)
         }
-        var ids = drafts.map(\.id)
-        var claims: [(key: String, id: String)] = []
-        for (index, draft) in drafts.enumerated() {
-            guard let (key, rule) = claim(of: draft) else { continue }
-            let wait = draft.eta.map { Duration.microseconds(max(0, $0.microsecondsSince1970 - now)) } ?? .zero
-            guard let first = try? await store.claim(key, for: draft.id, rule.time + wait) else { continue }
-            ids[index] = first
-            if first == draft.id { claims.append((key, first)) }
-        }
-        let new = drafts.indices.filter { ids[$0] == drafts[$0].id }
         do {
             if !new.isEmpty { try await send(new.map { drafts[$0] }, new.map { queues[$0] }) }
         } catch {
-            for claim in claims { try? await store.unclaim(claim.key, of: claim.id) }
+            // A claim that stays is found to be dead when its queue is empty.
+            for (key, id) in claims { try? await store?.releaseWaitingClaim(key, of: id) }
             throw error
         }
         return ids
     }
 
-    /// Whether any task is unique, so that senders of others ask nobody.
+    /// Whether any task is unique, so that the producers of others make no requests.
     var hasUniqueTasks: Bool { configuration.catalogue.hasUniqueTasks || registry.hasUniqueTasks }
 
-    /// Nil for a task that others may equal, and where only its worker knows the names of its arguments.
+    /// Takes the claim, or returns the id of its holder.
+    private func holder(
+        of key: String,
+        _ rule: Uniqueness,
+        _ draft: TaskMessage.Draft,
+        _ queue: String,
+        _ store: any HoldStore
+    ) async throws -> String? {
+        func until(_ time: Timestamp) -> Duration { .microseconds(max(0, time.microsecondsSince1970 - now)) }
+        let delay = draft.eta.map(until) ?? .zero
+        // A message with a countdown is in its queue too, until a worker delays it.
+        var own = Claim.waiting(draft.id, in: queue)
+        own.ignoresResult = draft.ignoreResult ?? false
+        let time = min(rule.time + delay, draft.expires.map(until) ?? rule.time + delay)
+        var expected: Claim?
+        while case .found(let found) = try await store.swapClaim(key, from: expected, to: own, lifetime: time, listedFor: time) {
+            if let found, try await isHeld(found, under: rule) {
+                // Only a worker can give a caller the result of a task that stores none.
+                return found.ignoresResult && !own.ignoresResult ? nil : found.id
+            }
+            // The worker that gets this message tells it that the result of the period is gone.
+            if let found, found.standing(under: rule) == .heldIfStored { return nil }
+            expected = found
+        }
+        return nil
+    }
+
+    private func isHeld(_ claim: Claim, under rule: Uniqueness) async throws -> Bool {
+        func hasEnded() async throws -> Bool { try await resultStore?.meta(of: claim.id)?.status.isReady == true }
+        switch claim.standing(under: rule) {
+        case .free: return false
+        case .held: return true
+        case .heldIfStored: return claim.ignoresResult ? true : try await hasEnded()
+        case .heldIfUnfinished: return try await !hasEnded()
+        case .heldIfQueued: return try await hasEnded() ? false : try await taskPublisher.depth(of: claim.queue) > 0
+        }
+    }
+
     private func claim(of draft: TaskMessage.Draft) -> (key: String, rule: Uniqueness)? {
         let task = registry[draft.task]
         let settings = configuration.catalogue.settings(forTask: draft.task)?.flow
         guard let rule = FlowRules(task?.options ?? TaskOptions(), settings).unique, draft.retries == 0,
-            case .values(let args, let kwargs) = draft.arguments,
-            args.isEmpty || !(task?.parameterNames.isEmpty ?? true)
+            case .values(let args, let kwargs) = draft.arguments
         else { return nil }
-        return (
-            rule.text(draft.task, FlowArguments(args: args, kwargs: kwargs, parameters: task?.parameterNames ?? [])),
-            rule
-        )
+        let arguments = FlowArguments(args: args, kwargs: kwargs, parameters: task?.parameterNames ?? [])
+        return rule.claimKey(draft.task, arguments).map { ($0, rule) }
     }
 }

@@ -74,7 +74,7 @@ struct FlowBook: Sendable {
             if let only = pause.queue, only != queue { continue }
             if let pattern = patterns[index], !pattern.matches(task) { continue }
             let given = pause.arguments.isEmpty ? nil : arguments()
-            if pause.arguments.allSatisfy({ name, value in given?.key([name]) == FlowArguments.key(name, value) }) {
+            if pause.arguments.allSatisfy({ name, value in given?.has(name, value: value) == true }) {
                 return pause
             }
         }

@@ -23,13 +23,13 @@ public struct FlowControl: Sendable {
         package var running: Int
     }
 
-    private let celery: Celery
-    private let store: FlowStore
+    let celery: Celery
+    let store: any HoldStore
 
     /// - Parameter celery: Whose Redis the workers share.
     /// - Throws: `CeleryError` without one.
     public init(_ celery: Celery) throws {
-        guard let store = celery.flowStore else {
+        guard let store = celery.holdStore else {
             throw CeleryError.notRunning("steering tasks needs Redis as the result backend; set result_backend.url")
         }
         self.celery = celery
@@ -66,8 +66,8 @@ public struct FlowControl: Sendable {
 
     /// What is paused now, the oldest first.
     public func pauses() async throws -> [Pause] {
-        let now = WallClock.microseconds
-        return FlowBook(try await store.live.texts()).pauses.filter { !$0.isOver(at: now) }
+        let now = celery.now
+        return FlowBook(try await store.entries()).pauses.filter { !$0.isOver(at: now) }
     }
 
     // MARK: Rules
@@ -97,27 +97,30 @@ public struct FlowControl: Sendable {
 
     /// What was set, in the order in which it is looked at.
     public func rules() async throws -> [Rule] {
-        FlowBook(try await store.live.texts()).rules.map { Rule(task: $0.pattern.text, definition: $0.definition) }
+        FlowBook(try await store.entries()).rules.map { Rule(task: $0.pattern.text, definition: $0.definition) }
     }
 
     private func set(_ text: String?, _ name: String) async throws {
-        try await store.live.set(text, of: name, change: TaskID.make())
+        try await store.setEntry(text, named: name)
     }
 
     // MARK: Who waits
 
-    /// Those that wait at the queues of the settings, at most `limit` lines of each.
+    /// At most `limit` lines of each queue.
     package func lines(limit: Int = 500) async throws -> [Line] {
         var all: [Line] = []
-        for queue in celery.configuration.catalogue.queues {
-            var cursor = 0
-            for (line, room) in try await store.lines(of: queue.name, from: &cursor, count: limit).prefix(limit) {
-                let place = WaitingRooms.room(room, of: queue.name)
+        for queue in Set(celery.configuration.catalogue.queues.map(\.name) + (try await store.queuesWithRooms())).sorted() {
+            var (cursor, lines) = (0, [(line: FlowLine, room: Int)]())
+            repeat {
+                lines += try await store.lines(of: queue, from: &cursor, count: min(limit, 500))
+            } while cursor != 0 && lines.count < limit
+            for (line, room) in lines.prefix(limit) {
+                let place = ParkedMessage.room(room, of: queue)
                 switch line {
                 case .limit(let task, let key):
                     let running = try await store.taken(line)
-                    all.append(Line(queue: queue.name, room: place, task: task, key: key, running: running))
-                case .pause(let id): all.append(Line(queue: queue.name, room: place, task: nil, key: id, running: 0))
+                    all.append(Line(queue: queue, room: place, task: task, key: key, running: running))
+                case .pause(let id): all.append(Line(queue: queue, room: place, task: nil, key: id, running: 0))
                 case .stray: break
                 }
             }

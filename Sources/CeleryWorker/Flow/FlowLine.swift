@@ -1,12 +1,12 @@
 /// Who waits for one and the same thing: tasks of one kind and key for one of their slots, or what a pause holds back.
-enum FlowLine: Sendable, Hashable {
+package enum FlowLine: Sendable, Hashable {
     case limit(task: String, key: String)
     case pause(String)
     /// What lies in a waiting room of that number although nobody knows why: it goes back to its queue.
     case stray(Int)
 
     /// As Redis and the header of a waiting message have it.
-    var text: String {
+    package var text: String {
         switch self {
         case .limit(let task, let key): "limit\t\(task)\t\(key)"
         case .pause(let id): "pause\t\(id)"

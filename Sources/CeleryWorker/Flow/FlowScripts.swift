@@ -2,9 +2,9 @@ import ChardRedis
 
 /// What workers agree upon in Redis; all keys are in one slot of a cluster.
 enum FlowScripts {
-    static let all = [take, keep, free, room, parked, left, claim, unclaim, burst, answered]
+    static let all = [take, keep, free, room, parked, left, lock, unlock] + DuplicateScripts.all
 
-    private static let clock = """
+    static let clock = """
         local t = redis.call('TIME')
         local now = t[1] * 1000 + math.floor(t[2] / 1000)
 
@@ -13,16 +13,16 @@ enum FlowScripts {
     /// Takes a slot, or keeps it for longer.
     ///
     /// Keys: the line's slots, by token when they expire; the queue's rooms; how many rooms were made; whether nothing may
-    /// be taken now. Arguments: line, token, limit, milliseconds, 1 if the message was given the slot. Answers 1, 0 when it must
+    /// be taken now. Arguments: line, token, limit, milliseconds, the token of a reserved slot. Answers 1, 0 when it must
     /// wait, -1 when Redis knows nothing of the queue, -2 when it has forgotten all a moment ago.
     static let take = RedisScript(
         clock + """
             if redis.call('EXISTS', KEYS[3]) == 0 then return -1 end
             redis.call('ZREMRANGEBYSCORE', KEYS[1], '-inf', now)
-            if not redis.call('ZSCORE', KEYS[1], ARGV[2]) then
+            if redis.call('ZREM', KEYS[1], ARGV[5]) == 0 and not redis.call('ZSCORE', KEYS[1], ARGV[2]) then
               if redis.call('EXISTS', KEYS[4]) == 1 then return -2 end
               if redis.call('ZCARD', KEYS[1]) >= tonumber(ARGV[3]) then return 0 end
-              if ARGV[5] ~= '1' and redis.call('HEXISTS', KEYS[2], ARGV[1]) == 1 then return 0 end
+              if ARGV[5] == '' and redis.call('HEXISTS', KEYS[2], ARGV[1]) == 1 then return 0 end
             end
             redis.call('ZADD', KEYS[1], now + ARGV[4], ARGV[2])
             redis.call('PEXPIRE', KEYS[1], ARGV[4] + 60000)
@@ -40,17 +40,26 @@ enum FlowScripts {
             """
     )
 
-    /// Gives a slot back, and takes the next for whoever waits in the line.
+    /// Frees a slot, and reserves one for the next message of the line. Queues take turns.
     ///
-    /// Keys: the line's slots, the queue's rooms. Arguments: line, token, limit, milliseconds, the next token. Answers the room of
-    /// the line when its next has a slot now.
+    /// Keys: the line's slots, the queue's rooms, the line's queues by their last turn. Arguments: line, token, limit,
+    /// milliseconds, the next token, queue. Returns the room, or a list with the queue whose turn it is.
     static let free = RedisScript(
         clock + """
             redis.call('ZREM', KEYS[1], ARGV[2])
             local room = redis.call('HGET', KEYS[2], ARGV[1])
-            if not room then return false end
+            if room then
+              redis.call('ZADD', KEYS[3], 'NX', 0, ARGV[6])
+              redis.call('PEXPIRE', KEYS[3], ARGV[4])
+            else
+              redis.call('ZREM', KEYS[3], ARGV[6])
+            end
+            local queue = redis.call('ZRANGE', KEYS[3], 0, 0)[1]
+            if not queue then return false end
             redis.call('ZREMRANGEBYSCORE', KEYS[1], '-inf', now)
             if redis.call('ZCARD', KEYS[1]) >= tonumber(ARGV[3]) then return false end
+            if queue ~= ARGV[6] then return {queue} end
+            redis.call('ZADD', KEYS[3], redis.call('ZRANGE', KEYS[3], -1, -1, 'WITHSCORES')[2] + 1, queue)
             redis.call('ZADD', KEYS[1], now + ARGV[4], ARGV[5])
             redis.call('PEXPIRE', KEYS[1], ARGV[4] + 60000)
             return room
@@ -59,12 +68,14 @@ enum FlowScripts {
 
     /// The room in which a line waits; one of its own as long as there are few.
     ///
-    /// Keys: rooms by line, free rooms, how many were made, when somebody went there last. Arguments: line, most rooms.
+    /// Keys: rooms by line, free rooms, how many were made, when somebody went there last, all queues with rooms.
+    /// Arguments: line, most rooms, queue.
     static let room = RedisScript(
         clock + """
             redis.call('HSET', KEYS[4], ARGV[1], now)
             local room = redis.call('HGET', KEYS[1], ARGV[1])
             if room then return room end
+            redis.call('ZADD', KEYS[5], now, ARGV[3])
             room = redis.call('LPOP', KEYS[2])
             if not room then
               local made = tonumber(redis.call('GET', KEYS[3]) or '0')
@@ -110,10 +121,8 @@ enum FlowScripts {
             """
     )
 
-    /// Claims to be the one of several equal tasks that counts.
-    ///
-    /// Keys: the claim, an id. Arguments: the task's id, milliseconds. Answers the id of the one that has it.
-    static let claim = RedisScript(
+    /// Keys: the lock. Arguments: owner, milliseconds. Returns the owner that has it.
+    static let lock = RedisScript(
         """
         local id = redis.call('GET', KEYS[1])
         if id and id ~= ARGV[1] then return id end
@@ -122,50 +131,11 @@ enum FlowScripts {
         """
     )
 
-    /// Keys: the claim. Arguments: the task's id.
-    static let unclaim = RedisScript(
+    /// Keys: the lock. Arguments: owner.
+    static let unlock = RedisScript(
         """
         if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end
         return 0
-        """
-    )
-
-    /// A task of a burst has come, or has come back after its wait.
-    ///
-    /// Keys: the burst, a hash: `id` of the last, `first` when it began, `due`, `over` when it has run, `from` and `place` as below.
-    /// Arguments: the task's id, milliseconds of the wait, of the longest one or 0, 1 if it comes back, the channel that brought it,
-    /// its place there: a worker looks at several at once, and asks in no order. Answers `run`, `wait` with milliseconds, or
-    /// `after` with the id of the one that runs in its place.
-    static let burst = RedisScript(
-        clock + """
-            local last = redis.call('HMGET', KEYS[1], 'id', 'first', 'due', 'over', 'from', 'place')
-            local isLast = last[1] == ARGV[1]
-            if ARGV[4] == '1' or isLast then
-              if last[1] and not isLast then return {'after', last[1]} end
-              local rest = last[3] and last[3] - now or 0
-              if rest > 5 then return {'wait', tostring(rest)} end
-            else
-              if not last[4] and last[5] == ARGV[5] and tonumber(last[6]) > tonumber(ARGV[6]) then return {'after', last[1]} end
-              local first = last[2] and not last[4] and tonumber(last[2]) or now
-              local due = now + ARGV[2]
-              if tonumber(ARGV[3]) > 0 then due = math.min(due, first + ARGV[3]) end
-              redis.call('DEL', KEYS[1])
-              redis.call('HSET', KEYS[1], 'id', ARGV[1], 'first', first, 'due', due, 'from', ARGV[5], 'place', ARGV[6])
-              redis.call('PEXPIRE', KEYS[1], 2 * ARGV[2] + 3600000)
-              if due - now > 5 then return {'wait', tostring(due - now)} end
-            end
-            redis.call('HSET', KEYS[1], 'id', ARGV[1], 'over', 1)
-            return {'run'}
-            """
-    )
-
-    /// Those who wait for the result of a task have got it. Several may say so at once, so each is named.
-    ///
-    /// Keys: the list. Arguments: their ids. Answers how many wait still.
-    static let answered = RedisScript(
-        """
-        for _, id in ipairs(ARGV) do redis.call('LREM', KEYS[1], 1, id) end
-        return redis.call('LLEN', KEYS[1])
         """
     )
 }

@@ -3,72 +3,77 @@ import ChardAMQP
 import Logging
 import Synchronization
 
-/// Hands slots that all workers share on to whoever waits for them.
+/// Passes a free concurrency slot on to the next parked message.
 final class FlowSlots: WorkerPart {
     let site: WorkerSite
-    private let gate: FlowGate
+    private let flow: FlowState
+    private let pool: WorkerPool
     private let broker: BrokerSide
+    private let troubles: Troubles
 
-    init(_ site: WorkerSite, _ gate: FlowGate, _ broker: BrokerSide) {
+    init(_ site: WorkerSite, _ flow: FlowState, _ pool: WorkerPool, _ broker: BrokerSide, _ troubles: Troubles) {
         self.site = site
-        self.gate = gate
+        self.flow = flow
+        self.pool = pool
         self.broker = broker
+        self.troubles = troubles
     }
 
-    /// The run has ended, or does not begin: the next may.
-    func leave(_ slot: FlowHold.Slot, _ lane: Lane) {
-        guard let store = gate.store else { return }
-        // A worker ends when that is done.
-        broker.movingCount.add(1, ordering: .relaxed)
-        Task {
-            defer { broker.movingCount.subtract(1, ordering: .releasing) }
-            await callNext(slot, lane, store)
-        }
+    func leave(_ slot: Holds.Slot, _ queue: QueueSettings) {
+        broker.inBackground(clock) { await self.callNext(slot, queue) }
     }
 
-    /// Gives a slot to whoever has waited longest for it.
+    /// The limit that applies now; nil if the task has none any more.
+    func limit(of line: FlowLine, in queue: String) -> Int? {
+        guard case .limit(let task, _) = line else { return nil }
+        let known = pool.lanes.all.first { $0.queue.name == queue }?.tasks[task]
+        return flow.book.rules(of: task, known?.rules.flow).concurrency?.limit
+    }
+
+    /// Frees a slot and gives one to the message that has waited longest. After a failure, the background loop does so.
     ///
-    /// What fails here is made good by the next look at the lines, after a second or when the slot has expired.
-    ///
-    /// - Returns: Whether somebody had waited for it.
+    /// - Returns: Whether a message got a slot.
     @discardableResult
-    func callNext(_ slot: FlowHold.Slot, _ lane: Lane, _ store: FlowStore) async -> Bool {
-        let (next, queue) = (TaskID.make(), lane.queue)
-        // It may have been changed since the slot was taken.
-        var limit = slot.limit
-        if case .limit(let task, _) = slot.line,
-            let rule = gate.book.rules(of: task, lane.tasks[task]?.rules.flow).concurrency
-        {
-            limit = rule.limit
-        }
+    func callNext(_ slot: Holds.Slot, _ own: QueueSettings) async -> Bool {
+        guard let store = flow.store else { return false }
+        let (next, line, limit) = (TaskID.make(), slot.line, limit(of: slot.line, in: own.name) ?? 0)
+        var queue = own
         do {
-            let room = try await store.free(slot.token, slot.line, of: queue.name, limit: limit, next: next)
-            guard let room else { return false }
-            if try await call(slot.line, from: room, of: queue, token: next) { return true }
-            // Who comes in before the room is closed must not be forgotten there; who comes later sees to it himself.
-            guard try await store.left(room, slot.line, of: queue.name, token: next),
-                try await call(slot.line, from: room, of: queue, token: next)
-            else { return false }
-            try await store.parked(in: room, slot.line, of: queue.name)
-            return true
+            // Other workers may change whose turn it is, so the attempts are bounded.
+            for _ in 0..<8 {
+                switch try await store.free(slot.token, line, of: queue.name, limit: limit, next: next) {
+                case .none: return false
+                case .room(let room): return try await call(line, from: room, of: queue, token: next, store)
+                case .queue(let name) where name == own.name: queue = own
+                case .queue(let name):
+                    // A slot that is reserved for a queue without consumers would block the line.
+                    if try await flow.rooms.isConsumed(name) {
+                        queue = configuration.catalogue.queue(named: name)
+                    } else {
+                        try await store.skip(name, in: line)
+                    }
+                }
+            }
         } catch {
-            logger.debug("giving the next of \(slot.line.text) its turn: \(error)")
-            // Should the message be on its way after all, it asks for a slot of its own.
-            try? await store.drop(next, slot.line)
-            return false
+            troubles.note("starting the next parked task", error, isBypassed: true)
+            // If the message is on its way after all, it asks for a slot of its own.
+            try? await store.drop(next, line)
         }
+        return false
     }
 
-    private func call(
-        _ line: FlowLine,
-        from room: Int,
-        of queue: QueueSettings,
-        token: String
-    ) async throws(AMQPError) -> Bool {
-        do throws(AMQPError) {
-            return try await gate.rooms.call(line, from: room, of: queue, token: token)
-        } catch  where error.code == .channelClosed(404) {
-            return false
+    private func call(_ line: FlowLine, from room: Int, of queue: QueueSettings, token: String, _ store: any HoldStore) async throws -> Bool {
+        func call() async throws(AMQPError) -> Bool {
+            do throws(AMQPError) {
+                return try await flow.rooms.call(line, from: room, of: queue, token: token)
+            } catch  where error.code == .channelClosed(404) {
+                return false
+            }
         }
+        if try await call() { return true }
+        // A message may have arrived before the holding queue was closed. A later one opens it again itself.
+        guard try await store.left(room, line, of: queue.name, token: token), try await call() else { return false }
+        try await store.parked(in: room, line, of: queue.name)
+        return true
     }
 }

@@ -4,18 +4,11 @@ import ChardIO
 import ChardRedis
 
 /// Slots, waiting rooms and claims in Redis, under `chard-flow-`.
-struct FlowStore: Sendable {
+struct FlowStore: HoldStore {
     let client: RedisClient
-    private let prefix: String
+    let prefix: String
     /// What was said while workers run.
-    let live: LiveEntries
-
-    /// A slot whose worker is silent for so long is free again.
-    static let patience = Duration.seconds(10)
-    /// How long a slot is kept for a message that is on its way to a worker.
-    static let journey = Duration.seconds(60)
-    /// Waiting rooms of one queue, each a queue of the broker; beyond that lines share them.
-    static let mostRooms = 1000
+    private let live: LiveEntries
 
     /// - Parameter place: Of the queues, for Redis may serve several brokers.
     fileprivate init(_ results: RedisResults, place: String) {
@@ -29,31 +22,23 @@ struct FlowStore: Sendable {
     private func free(_ queue: String) -> String { "\(prefix)free:\(queue)" }
     private func made(_ queue: String) -> String { "\(prefix)made:\(queue)" }
     private func came(_ queue: String) -> String { "\(prefix)came:\(queue)" }
+    private var queuesKey: String { "\(prefix)parking" }
     private var quiet: String { "\(prefix)quiet" }
+    private func queues(_ line: FlowLine) -> String { "\(prefix)queues:\(line.text)" }
+
+    func entries() async throws -> [String: String] { try await live.texts() }
+
+    func setEntry(_ text: String?, named name: String) async throws {
+        try await live.set(text, of: name, change: TaskID.make())
+    }
 
     // MARK: Slots
 
-    enum Taking: Sendable, Hashable {
-        case taken
-        case full
-        /// Redis knows nothing of the queue.
-        case unknown
-        /// Redis has forgotten who runs; they are about to say so again.
-        case notNow
-    }
-
-    /// - Parameter isNext: Whether the message was given the slot by whoever had it before.
-    func take(
-        _ token: String,
-        _ line: FlowLine,
-        of queue: String,
-        limit: Int,
-        isNext: Bool = false
-    ) async throws -> Taking {
+    func take(_ token: String, _ line: FlowLine, of queue: String, limit: Int, turn: String?) async throws -> SlotTaking {
         let reply = try await client.evaluate(
             FlowScripts.take,
             keys: [slots(line), rooms(queue), made(queue), quiet],
-            arguments: [line.text, token, limit, Self.patience.milliseconds, isNext ? 1 : 0]
+            arguments: [line.text, token, limit, HoldLimits.lease.milliseconds, turn ?? ""]
         )
         switch reply.integer {
         case 1: return .taken
@@ -65,21 +50,22 @@ struct FlowStore: Sendable {
 
     /// Keeps a slot that is in use, also where Redis has forgotten it.
     func keep(_ token: String, _ line: FlowLine) async throws {
-        let arguments: [any RedisArgument] = [token, Self.patience.milliseconds]
+        let arguments: [any RedisArgument] = [token, HoldLimits.lease.milliseconds]
         _ = try await client.evaluate(FlowScripts.keep, keys: [slots(line)], arguments: arguments)
     }
 
-    /// Gives a slot back.
-    ///
-    /// - Parameter next: The token for the next in the line.
-    /// - Returns: The room in which that one waits; nil when nobody does, or there is no slot.
-    func free(_ token: String, _ line: FlowLine, of queue: String, limit: Int, next: String) async throws -> Int? {
+    func free(_ token: String, _ line: FlowLine, of queue: String, limit: Int, next: String) async throws -> NextInLine {
         let reply = try await client.evaluate(
             FlowScripts.free,
-            keys: [slots(line), rooms(queue)],
-            arguments: [line.text, token, limit, Self.journey.milliseconds, next]
+            keys: [slots(line), rooms(queue), queues(line)],
+            arguments: [line.text, token, limit, HoldLimits.turn.milliseconds, next, queue]
         )
-        return reply.text.flatMap(Int.init)
+        if let other = reply.array?.first?.text { return .queue(other) }
+        return reply.text.flatMap(Int.init).map(NextInLine.room) ?? .none
+    }
+
+    func skip(_ queue: String, in line: FlowLine) async throws {
+        _ = try await client.send(RedisCommand("ZREM", key: queues(line), queue))
     }
 
     /// Nobody takes the slot.
@@ -97,8 +83,8 @@ struct FlowStore: Sendable {
     func room(of line: FlowLine, in queue: String) async throws -> Int {
         let reply = try await client.evaluate(
             FlowScripts.room,
-            keys: [rooms(queue), free(queue), made(queue), came(queue)],
-            arguments: [line.text, Self.mostRooms]
+            keys: [rooms(queue), free(queue), made(queue), came(queue), queuesKey],
+            arguments: [line.text, HoldLimits.rooms, queue]
         )
         guard let room = reply.text.flatMap(Int.init) else {
             throw RedisError.protocolError(endpoint: "\(client.url)", reason: "no number for a waiting room")
@@ -126,6 +112,10 @@ struct FlowStore: Sendable {
         return reply.integer == 1
     }
 
+    func queuesWithRooms() async throws -> [String] {
+        (try await client.send(RedisCommand("ZRANGE", key: queuesKey, 0, -1)).array ?? []).compactMap(\.text)
+    }
+
     /// How many rooms the queues have; nil for those of which Redis knows nothing.
     func madeRooms(of queues: [String]) async throws -> [Int?] {
         guard !queues.isEmpty else { return [] }
@@ -147,7 +137,7 @@ struct FlowStore: Sendable {
     /// Some of the lines that wait at a queue, with their rooms.
     ///
     /// - Parameter cursor: Where to go on; 0 at first, and again after the last.
-    func lines(of queue: String, from cursor: inout Int, count: Int = 200) async throws -> [(line: FlowLine, room: Int)]
+    func lines(of queue: String, from cursor: inout Int, count: Int) async throws -> [(line: FlowLine, room: Int)]
     {
         let reply = try await client.send(RedisCommand("HSCAN", key: rooms(queue), cursor, "COUNT", count)).array ?? []
         cursor = reply.first?.text.flatMap(Int.init) ?? 0
@@ -158,79 +148,18 @@ struct FlowStore: Sendable {
         }
     }
 
-    // MARK: Equal tasks
+    // MARK: Locks
 
-    /// - Parameter key: Of all that is equal.
-    /// - Returns: The id of the one that counts; its own when that is this one.
-    func claim(_ key: String, for id: String, _ time: Duration) async throws -> String {
-        let reply = try await client.evaluate(
-            FlowScripts.claim,
-            keys: ["\(prefix)claim:\(key)"],
-            arguments: [id, max(1, time.milliseconds)]
-        )
-        return reply.text ?? id
+    func lock(_ name: String, for owner: String, _ time: Duration) async throws -> Bool {
+        let arguments: [any RedisArgument] = [owner, max(1, time.milliseconds)]
+        return try await client.evaluate(FlowScripts.lock, keys: [lock(name)], arguments: arguments).text == owner
     }
 
-    func unclaim(_ key: String, of id: String) async throws {
-        _ = try await client.evaluate(FlowScripts.unclaim, keys: ["\(prefix)claim:\(key)"], arguments: [id])
+    func unlock(_ name: String, of owner: String) async throws {
+        _ = try await client.evaluate(FlowScripts.unlock, keys: [lock(name)], arguments: [owner])
     }
 
-    enum Burst: Sendable, Hashable {
-        case run
-        case wait(Duration)
-        /// That one runs in its place.
-        case after(String)
-    }
-
-    /// - Parameters:
-    ///   - channel: What brought the task, over all workers.
-    ///   - place: Its place among what that brought.
-    func burst(
-        _ key: String,
-        _ id: String,
-        _ rule: Debounce,
-        isBack: Bool,
-        from channel: String,
-        place: UInt64
-    ) async throws -> Burst {
-        let reply = try await client.evaluate(
-            FlowScripts.burst,
-            keys: ["\(prefix)burst:\(key)"],
-            arguments: [
-                id, rule.wait.milliseconds, rule.atMost?.milliseconds ?? 0, isBack ? 1 : 0, channel, Int(place),
-            ]
-        )
-        let words = reply.array ?? []
-        switch words.first?.text {
-        case "wait": return .wait(.milliseconds(words.last?.text.flatMap(Double.init) ?? 0))
-        case "after": return .after(words.last?.text ?? "")
-        default: return .run
-        }
-    }
-
-    // MARK: Who gets another's result
-
-    private func followers(_ id: String) -> String { "\(prefix)same:\(id)" }
-
-    /// A task is not run; its sender gets the result of `id`.
-    func follow(_ id: String, _ follower: String) async throws {
-        let replies = try await client.pipeline([
-            RedisCommand("RPUSH", key: followers(id), follower),
-            RedisCommand("PEXPIRE", key: followers(id), Duration.seconds(7 * 86_400).milliseconds),
-        ])
-        if let error = replies.lazy.compactMap(\.firstError).first { throw error }
-    }
-
-    func followers(of id: String) async throws -> [String] {
-        let reply = try await client.send(RedisCommand("LRANGE", key: followers(id), 0, 999))
-        return (reply.array ?? []).compactMap(\.text)
-    }
-
-    /// - Returns: Whether there are more.
-    func answered(_ followers: [String], of id: String) async throws -> Bool {
-        let key = self.followers(id)
-        return try await client.evaluate(FlowScripts.answered, keys: [key], arguments: followers).integer ?? 0 > 0
-    }
+    private func lock(_ name: String) -> String { "\(prefix)claim:\(name)" }
 }
 
 extension Celery {
@@ -245,5 +174,5 @@ extension Celery {
 }
 
 extension Duration {
-    var milliseconds: Int { Int(nanoseconds / 1_000_000) }
+    package var milliseconds: Int { Int(nanoseconds / 1_000_000) }
 }

@@ -5,11 +5,7 @@ import Synchronization
 /// Where messages wait that may not begin yet, for others and not for a time: queues of the broker, `chard.waiting.<queue>.<n>`, one
 /// for each line as long as there are few. Whoever has a slot for the next of a line moves it to `chard.turn.<queue>`, which all
 /// workers of the queue consume beside it, so that it need not stand behind the backlog a second time.
-final class WaitingRooms: Sendable {
-    /// The line in which a message waits, so that lines can share a room.
-    private static let lineHeader = "x-chard-line"
-    /// The slot that a message was given.
-    static let turnHeader = "x-chard-turn"
+final class WaitingRooms: HoldingQueues {
     private static let perStep = 200
 
     private let celery: Celery
@@ -19,14 +15,10 @@ final class WaitingRooms: Sendable {
 
     init(_ celery: Celery) { self.celery = celery }
 
-    static func room(_ number: Int, of queue: String) -> String {
-        QueueNames.fitting("chard.waiting.", "\(queue).\(number)")
-    }
-    static func turns(of queue: String) -> String { QueueNames.fitting("chard.turn.", queue) }
-
     /// As safe as the queue itself.
     static func arguments(_ queue: QueueSettings) -> [String: AMQPArgument] {
-        queue.kind == .quorum || queue.replication == .mirrored ? ["x-queue-type": .string("quorum")] : [:]
+        if queue.kind == .quorum || queue.replication == .mirrored { return ["x-queue-type": .string("quorum")] }
+        return queue.maxPriority.map { ["x-max-priority": .integer(Int32(clamping: $0))] } ?? [:]
     }
 
     func close() { moverBox.withLock { $0?.stop() } }
@@ -46,21 +38,12 @@ final class WaitingRooms: Sendable {
         return AMQPPublisher(urls: celery.configuration.broker.urls, options: options, logger: celery.logger)
     }
 
-    /// Puts copies of messages into their rooms; returns when the broker has them.
-    ///
-    /// - Returns: Which of them it has not, and why.
-    func put(_ all: [(FlowKeeper.Parking, room: Int)]) async throws -> [(index: Int, error: AMQPError)] {
-        let messages = try all.map { parking, room in
-            let headers = parking.headers.merging([Self.lineHeader: .string(parking.line.text), Self.turnHeader: .null])
-            { $1 }
-            var message = AMQPMessage(try parking.delivery.copy(adding: headers, mayExpire: false))
-            message.routingKey = Self.room(room, of: parking.delivery.lane.queue.name)
-            return message
-        }
-        for ((parking, _), message) in zip(all, messages) {
+    func put(_ all: [(AMQPMessage, QueueSettings)]) async throws -> [(index: Int, error: AMQPError)] {
+        let messages = all.map(\.0)
+        for (message, queue) in all {
             let name = message.routingKey
             guard !known.withLock({ $0.contains(name) }) else { continue }
-            let arguments = Self.arguments(parking.delivery.lane.queue)
+            let arguments = Self.arguments(queue)
             try await celery.publisher.perform { (connection, channel) throws(AMQPError) in
                 _ = try connection.ensureQueue(name, arguments: arguments, channel: channel)
             }
@@ -75,15 +58,8 @@ final class WaitingRooms: Sendable {
         return failures
     }
 
-    /// Gives the next of a line its turn.
-    ///
-    /// - Parameter token: Of its slot.
-    /// - Returns: Whether there was one.
-    func call(_ line: FlowLine, from room: Int, of queue: QueueSettings, token: String) async throws(AMQPError) -> Bool
-    {
-        let (source, turns, arguments) = (
-            Self.room(room, of: queue.name), Self.turns(of: queue.name), Self.arguments(queue)
-        )
+    func call(_ line: FlowLine, from room: Int, of queue: QueueSettings, token: String) async throws(AMQPError) -> Bool {
+        let (source, arguments) = (ParkedMessage.room(room, of: queue.name), Self.arguments(queue))
         return try await mover.perform { (connection, channel) throws(AMQPError) in
             try connection.selectConfirms(channel: channel)
             var published: UInt64 = 0
@@ -93,10 +69,9 @@ final class WaitingRooms: Sendable {
                     .isEmpty
             }
             while let batch = try connection.get(source, channel: channel)?.batch {
-                let (message, owner) = Self.message(batch, to: queue.name, token: token)
-                let isIts = owner == nil || owner == line.text
-                var copy = message
-                if isIts { copy.routingKey = turns }
+                let message = ParkedMessage(batch)
+                let isIts = message.belongs(to: line)
+                let copy = isIts ? message.called(line, of: queue.name, token: token) : message.returned(to: queue.name)
                 if try !publish(copy) {
                     // Another channel: confirms are counted on this one.
                     try connection.openChannel(channel + 1)
@@ -118,20 +93,55 @@ final class WaitingRooms: Sendable {
         }
     }
 
-    /// Sends what lies in a room back to its queue, in its order.
-    ///
-    /// - Returns: How many that were; there may be more, when it is as many as one step takes.
     func empty(_ room: Int, of queue: String) async throws(AMQPError) -> Int {
-        let source = Self.room(room, of: queue)
-        return try await mover.perform { (connection, channel) throws(AMQPError) in
-            try connection.selectConfirms(channel: channel)
-            var (messages, last): ([AMQPMessage], UInt64) = ([], 0)
-            while messages.count < Self.perStep, let batch = try connection.get(source, channel: channel)?.batch {
-                messages.append(Self.message(batch, to: queue, token: nil).0)
-                last = batch.deliveries[0].deliveryTag
+        try await step(ParkedMessage.room(room, of: queue), to: queue) { _ in false }.taken
+    }
+
+    func discard(
+        from source: String,
+        of queue: String,
+        only line: FlowLine?
+    ) async throws(AMQPError) -> (count: Int, turns: [ParkedMessage.Turn]) {
+        var (count, turns) = (0, [ParkedMessage.Turn]())
+        do throws(AMQPError) {
+            // Only the messages of a turn queue have slots, and have to be read.
+            if line == nil, source != ParkedMessage.turns(of: queue) {
+                count = try await mover.perform { (connection, channel) throws(AMQPError) in
+                    try connection.purgeQueue(source, channel: channel)
+                }
+                return (count, [])
             }
-            guard !messages.isEmpty else { return 0 }
-            guard try connection.publish(messages, after: 0, timeout: .seconds(15), channel: channel).isEmpty else {
+            while true {
+                let step = try await step(source, to: queue) { line.map($0.belongs) ?? true }
+                count += step.deleted
+                turns += step.turns
+                if step.taken < Self.perStep { break }
+            }
+        } catch  where error.code == .channelClosed(404) {}
+        return (count, turns)
+    }
+
+    /// Takes some messages, and moves those that are not deleted back to their queue.
+    private func step(
+        _ source: String,
+        to queue: String,
+        deleting isDeleted: @escaping @Sendable (ParkedMessage) -> Bool
+    ) async throws(AMQPError) -> (taken: Int, deleted: Int, turns: [ParkedMessage.Turn]) {
+        try await mover.perform { (connection, channel) throws(AMQPError) in
+            try connection.selectConfirms(channel: channel)
+            var (kept, turns) = ([AMQPMessage](), [ParkedMessage.Turn]())
+            var (taken, last): (Int, UInt64) = (0, 0)
+            while taken < Self.perStep, let batch = try connection.get(source, channel: channel)?.batch {
+                let message = ParkedMessage(batch)
+                if !isDeleted(message) {
+                    kept.append(message.returned(to: queue))
+                } else if let turn = message.turn {
+                    turns.append(turn)
+                }
+                (taken, last) = (taken + 1, batch.deliveries[0].deliveryTag)
+            }
+            guard taken > 0 else { return (0, 0, []) }
+            if !kept.isEmpty, try !connection.publish(kept, after: 0, timeout: .seconds(15), channel: channel).isEmpty {
                 throw AMQPError(
                     .unroutable,
                     attempt: "emptying \(source)",
@@ -140,7 +150,17 @@ final class WaitingRooms: Sendable {
             }
             connection.acknowledge(last, multiple: true, channel: channel)
             try connection.flushAcknowledgements()
-            return messages.count
+            return (taken, taken - kept.count, turns)
+        }
+    }
+
+    func isConsumed(_ queue: String) async throws(AMQPError) -> Bool {
+        do throws(AMQPError) {
+            return try await mover.perform { (connection, channel) throws(AMQPError) in
+                try connection.declareQueue(ParkedMessage.turns(of: queue), passive: true, channel: channel).consumers > 0
+            }
+        } catch  where error.code == .channelClosed(404) {
+            return false
         }
     }
 
@@ -151,9 +171,9 @@ final class WaitingRooms: Sendable {
         defer { asker.stop() }
         return try await asker.perform { (connection, channel) throws(AMQPError) in
             var (number, filled) = (0, [Int]())
-            while number < FlowStore.mostRooms {
+            while number < HoldLimits.rooms {
                 do throws(AMQPError) {
-                    let name = Self.room(number, of: queue)
+                    let name = ParkedMessage.room(number, of: queue)
                     if try connection.declareQueue(name, passive: true, channel: channel).messages > 0 {
                         filled.append(number)
                     }
@@ -166,21 +186,15 @@ final class WaitingRooms: Sendable {
             return (number, filled)
         }
     }
+}
 
-    /// The message as it goes on, and the line in which it waited.
-    private static func message(_ batch: AMQPDeliveryBatch, to queue: String, token: String?) -> (AMQPMessage, String?)
-    {
+extension ParkedMessage {
+    fileprivate init(_ batch: AMQPDeliveryBatch) {
         let delivery = batch.deliveries[0]
-        var bytes = Array(batch.bytes[delivery.properties])
-        var line: String?
-        if var properties = try? BasicProperties(decoding: bytes) {
-            line = properties.headers?.removeValue(forKey: lineHeader)?.stringValue
-            properties.headers?[turnHeader] = token.map { .string($0) }
-            if delivery.redelivered { properties.headers?[TaskMessage.againHeader] = true }
-            properties = properties.forTheSameQueue
-            bytes = (try? properties.encoded()) ?? bytes
-        }
-        let body = Array(batch.bytes[delivery.body])
-        return (AMQPMessage(exchange: "", routingKey: queue, properties: bytes, body: body), line)
+        self.init(
+            properties: Array(batch.bytes[delivery.properties]),
+            body: Array(batch.bytes[delivery.body]),
+            isRedelivered: delivery.redelivered
+        )
     }
 }

@@ -36,7 +36,7 @@ final class Postponement: WorkerPart {
 
     /// Puts a message off until its time: for a moment here, for longer in the broker.
     func postpone(_ delivery: Delivery, _ message: TaskMessage, until eta: Timestamp) async {
-        let wait = Duration.microseconds(eta.microsecondsSince1970 - WallClock.microseconds)
+        let wait = Duration.microseconds(eta.microsecondsSince1970 - clock.wallTime)
         let number = held.hold(message, eta: eta)
         if wait <= Celery.holdLimit {
             hold(delivery, for: wait) { [held] in held.remove(number) }
@@ -69,9 +69,6 @@ final class Postponement: WorkerPart {
         for wait: Duration,
         isFine: Bool = false
     ) async -> Bool {
-        broker.movingCount.add(1, ordering: .relaxed)
-        defer { broker.movingCount.subtract(1, ordering: .releasing) }
-        pool.runners.finished(lane: delivery.lane.index)
         let isRefused = Atomic<Bool>(false)
         let isMoved = await repeater.untilDone(delivery, false, "putting \(message.label) off", hasSlot: false) {
             // A worker's own queue is gone soon after it: what waits for its time waits here.
@@ -106,7 +103,6 @@ final class Postponement: WorkerPart {
     /// Keeps a message here until its time, as Celery does, where the broker's user may not use queues for that.
     private func keep(_ delivery: Delivery, for wait: Duration) {
         pool.keeps(1, delivery.lane)
-        pool.runners.resumed(lane: delivery.lane.index)
         hold(delivery, for: wait) { [pool] in pool.keeps(-1, delivery.lane) }
     }
 
@@ -119,10 +115,9 @@ final class Postponement: WorkerPart {
         reservation: RateReservation? = nil,
         ended: @escaping @Sendable () -> Void = {}
     ) {
-        pool.runners.finished(lane: delivery.lane.index)
         heldCount.add(1, ordering: .relaxed)
-        Task {
-            try? await Task.sleep(for: max(wait, .zero))
+        clock.spawn { [self] in
+            try? await clock.sleep(for: max(wait, .zero))
             heldCount.subtract(1, ordering: .relaxed)
             ended()
             guard delivery.isCurrent else { return }
@@ -132,6 +127,7 @@ final class Postponement: WorkerPart {
                 var entry = PriorityDispatch.Entry(batch: delivery.batch, index: delivery.index, epoch: delivery.epoch)
                 entry.isAnnounced = delivery.isAnnounced
                 entry.reservation = reservation
+                entry.receivedAt = delivery.receivedAt
                 pool.runners.push(entry, lane: delivery.lane.index)
                 // It would wait behind tasks with leases, for hours perhaps, while others have slots.
                 if pool.isHeldUp(delivery.lane) { broker.submit(.adjust(delivery.lane)) }
@@ -148,8 +144,8 @@ final class Postponement: WorkerPart {
         }
     }
 
-    func publishRetry(of run: TaskRun, after delay: Duration) async throws {
-        let now = Timestamp(microsecondsSince1970: WallClock.microseconds)
+    private func publishRetry(of run: TaskRun, after delay: Duration) async throws {
+        let now = Timestamp(microsecondsSince1970: clock.wallTime)
         let arguments = run.state.withLock { $0.retryArguments }
         var retry = try run.message.retryDraft(
             eta: delay > .zero ? now.advanced(by: delay) : nil,
@@ -157,6 +153,7 @@ final class Postponement: WorkerPart {
             kwargs: arguments,
             ignoreResult: run.ignoresResult
         )
+        if let step = run.message.header(FlowArguments.stepHeader) { retry.headers[FlowArguments.stepHeader] = step }
         let queue = run.delivery.lane.queue.name
         try await SendSpans.during { spans in
             spans?.begin(&retry, routingKey: queue)

@@ -26,9 +26,11 @@ final class RateLimits: Sendable {
     private let hasOverrides = Atomic<Bool>(false)
     private let cluster: ClusterRate?
     private let logger: Logger
+    private let clock: any EngineClock
 
     /// - Parameter results: The Redis of limits with scope cluster; without one they hold for each worker.
-    init(results: RedisResults?, logger: Logger) {
+    init(results: RedisResults?, logger: Logger, clock: any EngineClock = SystemClock()) {
+        self.clock = clock
         cluster = results.map(ClusterRate.init)
         self.logger = logger
     }
@@ -76,7 +78,7 @@ final class RateLimits: Sendable {
     /// Reserves the next free slot, in nanoseconds of `MonotonicTime`.
     func reserve(_ limit: Limit) async -> Int64 {
         if limit.scope == .cluster, let slot = await reserveInCluster(limit) { return slot }
-        return ledger(of: limit) { $0.reserve(now: MonotonicTime.now.nanoseconds) }
+        return ledger(of: limit) { $0.reserve(now: clock.now.nanoseconds) }
     }
 
     /// Nil while Redis is away: the limit then holds for each worker by itself.
@@ -88,7 +90,7 @@ final class RateLimits: Sendable {
         do {
             let wait = try await cluster.reserve(limit.task, interval: limit.rate.interval)
             state.withLock { $0.isRedisAway = false }
-            return MonotonicTime.now.advanced(byNanoseconds: wait).nanoseconds
+            return clock.now.advanced(byNanoseconds: wait).nanoseconds
         } catch {
             warnOnce("reserving a start of \(limit.task): \(error)")
             return nil

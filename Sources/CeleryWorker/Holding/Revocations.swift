@@ -42,6 +42,8 @@ final class Revocations: Sendable {
 
     // MARK: Asking
 
+    var isEmpty: Bool { !hasAny.load(ordering: .relaxed) }
+
     func contains(_ id: String) -> Bool {
         guard hasAny.load(ordering: .relaxed) else { return false }
         return state.withLock { $0.ids.contains(id) }

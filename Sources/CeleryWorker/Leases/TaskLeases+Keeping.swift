@@ -8,22 +8,20 @@ extension TaskLeases {
     /// Renews leases and looks for lapsed ones, until it is cancelled.
     func keep() async {
         guard let leases = store else { return warnOfMissingLeases() }
-        await withTaskGroup { group in
-            group.addTask { await self.repeatedly(every: leases.duration / 3) { await self.renewAll(leases) } }
-            group.addTask {
-                var patience = MonotonicTime(nanoseconds: 0)
-                await self.repeatedly(every: self.configuration.worker.leaseCheck) {
-                    await self.moveLapsed(leases, &patience)
-                }
-            }
-        }
-    }
-
-    private func repeatedly(every interval: Duration, _ body: () async -> Void) async {
-        while !Task.isCancelled {
-            guard (try? await Task.sleep(for: interval)) != nil else { return }
-            await body()
-        }
+        let patience = Mutex(MonotonicTime(nanoseconds: 0))
+        let loops = [
+            BackgroundLoop("renewing leases", every: leases.duration / 3, for: celery) { [self] _ in
+                try await renewAll(leases)
+                return nil
+            },
+            BackgroundLoop("looking for lapsed leases", every: configuration.worker.leaseCheck, for: celery) { [self] _ in
+                var until = patience.withLock { $0 }
+                defer { patience.withLock { $0 = until } }
+                try await moveLapsed(leases, &until)
+                return nil
+            },
+        ]
+        await BackgroundLoop.run(loops)
     }
 
     private func warnOfMissingLeases() {
@@ -36,29 +34,26 @@ extension TaskLeases {
 
     // MARK: Renewing
 
-    private func renewAll(_ leases: LeaseStore) async {
+    private func renewAll(_ leases: LeaseStore) async throws {
         let runs = runs.running.all.filter { $0.delivery.hold?.isHeld == true }
-        await withTaskGroup { group in
+        try await withThrowingTaskGroup { group in
             for run in runs {
                 guard let hold = run.delivery.hold else { continue }
-                group.addTask { await self.renew(hold, run, leases) }
+                group.addTask { try await self.renew(hold, run, leases) }
             }
+            try await group.waitForAll()
         }
     }
 
     /// A Redis that does not answer is no reason to stop: while it is away, nobody can take the lease.
-    private func renew(_ hold: LeaseHold, _ run: TaskRun, _ leases: LeaseStore) async {
-        do {
-            switch try await leases.renew(hold) {
-            case .renewed: return
-            case .lost: runs.loseLease(run)
-            case .unknown:
-                logger.warning("Redis has lost the lease of \(run.message.label); putting it back")
-                guard hold.isHeld else { return }
-                if try await !leases.restore(hold, LeaseStore.Message(run), worker: nodename) { runs.loseLease(run) }
-            }
-        } catch {
-            logger.warning("renewing the lease of \(run.message.label): \(error); trying again")
+    private func renew(_ hold: LeaseHold, _ run: TaskRun, _ leases: LeaseStore) async throws {
+        switch try await leases.renew(hold) {
+        case .renewed: return
+        case .lost: runs.loseLease(run)
+        case .unknown:
+            logger.warning("Redis has lost the lease of \(run.message.label); putting it back")
+            guard hold.isHeld else { return }
+            if try await !leases.restore(hold, LeaseStore.Message(run), worker: nodename) { runs.loseLease(run) }
         }
     }
 
@@ -68,7 +63,8 @@ extension TaskLeases {
     ///
     /// - Parameter patience: Until then nothing is taken away: Redis was gone, so nobody could renew, and every lease
     ///   would seem to have lapsed. Its holders get the time of one lease to come back.
-    private func moveLapsed(_ leases: LeaseStore, _ patience: inout MonotonicTime) async {
+    private func moveLapsed(_ leases: LeaseStore, _ patience: inout MonotonicTime) async throws {
+        var failure: (any Error)?
         // Others see to it; this worker's publisher is about to close.
         guard !broker.isDraining.load(ordering: .relaxed) else { return }
         for lane in pool.consumed where lane.hasLeases {
@@ -84,9 +80,10 @@ extension TaskLeases {
                 for entry in entries { try await move(entry, queue, leases) }
             } catch {
                 patience = MonotonicTime.now.advanced(by: leases.duration)
-                logger.warning("looking for lapsed leases of queue \(queue): \(error); trying again")
+                failure = error
             }
         }
+        if let failure { throw failure }
     }
 
     private func move(_ entry: LeaseStore.Entry, _ queue: String, _ leases: LeaseStore) async throws {

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardAMQP
+import ChardIO
 import ChardRedis
 import Logging
 import Synchronization
@@ -17,7 +18,6 @@ final class TaskLeases: WorkerPart {
     private let documents: ResultDocuments
     private let repeater: Repeater
     private let workflow: Workflow
-    private let refusals: Refusals
 
     init(
         _ site: WorkerSite,
@@ -27,8 +27,7 @@ final class TaskLeases: WorkerPart {
         _ broker: BrokerSide,
         outbox: Outbox,
         repeater: Repeater,
-        workflow: Workflow,
-        refusals: Refusals
+        workflow: Workflow
     ) {
         self.site = site
         self.store = store
@@ -38,7 +37,6 @@ final class TaskLeases: WorkerPart {
         self.outbox = outbox
         self.repeater = repeater
         self.workflow = workflow
-        self.refusals = refusals
         results = site.celery.results
         documents = ResultDocuments(site: site)
     }
@@ -52,10 +50,9 @@ final class TaskLeases: WorkerPart {
         )
     }
 
-    /// Takes the lease of a run, and answers the broker once the message is safe in Redis. False when the run must not
-    /// begin; its message has then been answered, or went back to the broker.
-    func take(_ hold: LeaseHold, _ run: TaskRun) async -> Bool {
-        guard let leases = store, let taking = await taking(of: hold, run, leases) else { return false }
+    /// Takes the lease of a run, and answers the broker once the message is safe in Redis.
+    func take(_ hold: LeaseHold, _ run: TaskRun) async -> Verdict {
+        guard let leases = store, let taking = await taking(of: hold, run, leases) else { return .abandon }
         switch taking {
         case .taken(let fence, let starts):
             let answer = Outbox.Item(run.delivery, .acknowledge)
@@ -67,24 +64,21 @@ final class TaskLeases: WorkerPart {
             outbox.append(answer)
             outbox.flush()
             logger.debug("Task \(run.message.label) has its lease \(fence), start \(starts)")
-            return await mayBegin(hold, run)
+            return await mayBegin(hold, run) ? .pass : .abandon
         case .hasSucceeded:
-            runs.totals.duplicates.add(1, ordering: .relaxed)
             logger.info("Task \(run.message.label) was delivered again after it had ended; not run")
-            if await workflow.finishChord(run) { outbox.append(run.delivery, .acknowledge) }
+            return await workflow.finishChord(run) ? .discard : .abandon
         case .isDuplicate:
-            runs.totals.duplicates.add(1, ordering: .relaxed)
             logger.info("Task \(run.message.label) is under way elsewhere, or over; this copy is dropped")
-            outbox.append(run.delivery, .acknowledge)
+            return .discard
         case .tooManyStarts(let starts):
-            await refusals.refuse(run.delivery, .tooManyDeliveries(run.message, starts: starts))
+            return .refuse(.tooManyDeliveries(run.message, starts: starts))
         }
-        return false
     }
 
     /// Asks Redis for the lease until it answers; nil when the message is no longer ours.
     private func taking(of hold: LeaseHold, _ run: TaskRun, _ leases: LeaseStore) async -> LeaseStore.Taking? {
-        var delay = Duration.milliseconds(50)
+        var delays = Backoff(from: .milliseconds(50), to: .seconds(5))
         while run.delivery.isCurrent {
             do {
                 let copy = LeaseHeader(run.message)
@@ -103,7 +97,7 @@ final class TaskLeases: WorkerPart {
                 )
             } catch {
                 logger.log(
-                    level: delay > .seconds(2) ? .warning : .debug,
+                    level: delays.pause > .seconds(2) ? .warning : .debug,
                     "taking the lease of \(run.message.label): \(error); trying again"
                 )
             }
@@ -111,8 +105,7 @@ final class TaskLeases: WorkerPart {
                 broker.giveBack(run.delivery)
                 return nil
             }
-            try? await Task.sleep(for: delay)
-            delay = min(delay * 2, .seconds(5))
+            await delays.sleep(clock)
         }
         return nil
     }

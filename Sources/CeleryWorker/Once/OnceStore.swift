@@ -1,7 +1,7 @@
 import ChardRedis
 
 /// Which steps were done, and what they answered.
-protocol OnceLedger: Sendable {
+package protocol OnceLedger: Sendable {
     /// - Parameter takesOver: Whether the step may begin although a dead run has begun it.
     func begin(_ step: OnceStep, takesOver: Bool) async throws -> OnceState
     /// The run still works on it.
@@ -15,15 +15,15 @@ protocol OnceLedger: Sendable {
 }
 
 /// A step as one run of a task sees it.
-struct OnceStep: Sendable {
-    var name: String
+package struct OnceStep: Sendable {
+    package var name: String
     /// Of the run.
     var token: String
     /// How long the answer is kept.
     var lifetime: Duration
 }
 
-enum OnceState: Sendable, Hashable {
+package enum OnceState: Sendable, Hashable {
     case mayRun
     case done([UInt8])
     /// Another run works on it.

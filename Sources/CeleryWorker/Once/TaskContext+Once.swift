@@ -118,13 +118,12 @@ extension TaskContext {
     }
 
     private func onceLedger() throws(OnceError) -> any OnceLedger {
-        if let servers = services.celery.servers { return servers }
         guard let results = services.results else {
             throw .notAvailable("that needs Redis as the result backend; set result_backend.url")
         }
         guard PoolMembership.current == nil else {
             throw .notAvailable("tasks with pool: processes can't; let the task run on the worker's threads")
         }
-        return OnceStore(client: results.client, results: results.commands)
+        return results.onceLedger
     }
 }

@@ -41,6 +41,15 @@ final class BrokerSide: Sendable {
         }
     }
 
+    /// Starts work that a shutdown waits for.
+    func inBackground(_ clock: any EngineClock, _ work: @escaping @Sendable () async -> Void) {
+        movingCount.add(1, ordering: .relaxed)
+        clock.spawn {
+            await work()
+            self.movingCount.subtract(1, ordering: .releasing)
+        }
+    }
+
     /// Gives a message that has not begun back to its queue.
     func giveBack(_ delivery: Delivery) {
         submit(.giveBack(lane: delivery.lane.index, epoch: delivery.epoch, tag: delivery.frame.deliveryTag))

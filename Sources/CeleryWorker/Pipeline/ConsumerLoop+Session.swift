@@ -1,4 +1,5 @@
 import ChardAMQP
+import ChardIO
 import Logging
 import Synchronization
 
@@ -33,7 +34,7 @@ extension ConsumerLoop: AMQPSessionDelegate {
         let lanes = parts.pool.lanes.all
         let worn = parts.worn.indices(of: batch, lanes: lanes)
         guard worn.isEmpty else { return renew(worn, of: batch, lanes) }
-        parts.pool.runners.push(batch, lanes: lanes, without: releases.skipped)
+        parts.pool.runners.push(batch, lanes: lanes, without: releases.skipped, at: .now)
         giveBackOfFullLanes(lanes)
         nap(after: batch)
     }
@@ -129,7 +130,7 @@ extension ConsumerLoop: AMQPSessionDelegate {
     private func takeTurns(_ lane: Lane, _ connection: AMQPConnection) throws(AMQPError) {
         guard lane.takesTurns.load(ordering: .relaxed), channels[lane.index] == true, !turning.contains(lane.index)
         else { return }
-        let queue = WaitingRooms.turns(of: lane.queue.name)
+        let queue = ParkedMessage.turns(of: lane.queue.name)
         try parts.topology.ensure(queue, WaitingRooms.arguments(lane.queue), on: connection)
         try connection.consume(queue, consumerTag: turnTag(lane), channel: lane.channel)
         turning.insert(lane.index)

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardAMQP
+import ChardIO
 import Synchronization
 
 /// One message that the broker lent us, until it is answered.
@@ -14,6 +15,7 @@ struct Delivery: Sendable {
     let isAnnounced: Bool
     /// Its place among those that may have to wait for their turn; see `ParkingOrder`.
     let ticket: Int?
+    let receivedAt: MonotonicTime?
     /// The lease that takes the broker's place, where the task has one.
     let hold: LeaseHold?
 
@@ -24,6 +26,7 @@ struct Delivery: Sendable {
         reservation = entry.reservation
         isAnnounced = entry.isAnnounced
         ticket = entry.ticket
+        receivedAt = entry.receivedAt
         self.lane = lane
         hold = nil
     }
@@ -37,6 +40,7 @@ struct Delivery: Sendable {
         reservation = delivery.reservation
         isAnnounced = delivery.isAnnounced
         ticket = delivery.ticket
+        receivedAt = delivery.receivedAt
         self.hold = hold
     }
 
@@ -48,11 +52,14 @@ struct Delivery: Sendable {
         return lane.epoch.load(ordering: .relaxed) == epoch
     }
 
-    /// One that has waited for its turn came by a queue of its own, which is nobody's business.
-    var routingKey: String {
-        let key = String(decoding: batch.bytes[frame.routingKey], as: UTF8.self)
-        return lane.takesTurns.load(ordering: .relaxed) && key == WaitingRooms.turns(of: lane.queue.name) ? lane.queue.name : key
+    /// Whether it came through the turn queue, with a reserved slot.
+    var isTurn: Bool {
+        lane.takesTurns.load(ordering: .relaxed)
+            && batch.bytes[frame.routingKey].elementsEqual(ParkedMessage.turns(of: lane.queue.name).utf8)
     }
+
+    /// One that has waited for its turn came by a queue of its own, which is nobody's business.
+    var routingKey: String { isTurn ? lane.queue.name : String(decoding: batch.bytes[frame.routingKey], as: UTF8.self) }
     var exchange: String { String(decoding: batch.bytes[frame.exchange], as: UTF8.self) }
 
     var info: DeliveryInfo {

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardIO
 import Synchronization
 
 /// Runs one task's body and turns whatever happens into an `Outcome`. The only place that catches a task's errors.
@@ -6,7 +7,12 @@ enum Execution {
     @inline(__always)
     static func execute(_ run: TaskRun, _ context: TaskContext) async -> Outcome {
         do {
-            let value = try await run.known.task.body(context)
+            let value =
+                if let middleware = context.services.middleware {
+                    try await middleware.run(context).json
+                } else {
+                    try await run.known.task.body(context)
+                }
             guard value.count < maxResultBytes else { return tooLarge(value.count, run) }
             return .succeeded(value)
         } catch {
@@ -76,7 +82,7 @@ extension ExceptionRecord {
         case let exception as any PythonException: self = exception.exceptionRecord
         case let error as ArgumentError: self = .typeError(error.description)
         default:
-            var path = String(reflecting: Swift.type(of: error))
+            var path = ErrorName.of(error)
             // What is private, or in a function, has a place in its name that changes with each start.
             if path.utf8.contains(UInt8(ascii: "(")) { path.replace(/\(unknown context at [^)]*\)\./, with: "") }
             let name = path.split(separator: ".", maxSplits: 1)

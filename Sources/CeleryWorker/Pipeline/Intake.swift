@@ -5,7 +5,8 @@ import Synchronization
 
 /// The life of a message, from the runner that took it to its settlement. Read this first.
 ///
-/// Each thing that may keep a task from beginning, or that it needs beside its body, is a part of its own behind one call.
+/// A message passes the gates, runs and is settled, or a gate's verdict sends it to `Departures`. Both ways end in
+/// `HoldRelease.release`.
 final class Intake: WorkerPart {
     let site: WorkerSite
     let parts: Parts
@@ -13,14 +14,12 @@ final class Intake: WorkerPart {
     /// Whom the life of a message leads to, in this order.
     struct Parts: Sendable {
         let pool: WorkerPool
-        let revocations: Revocations
         let overrides: TaskOverrides
-        let refusals: Refusals
-        let postponement: Postponement
-        let flow: FlowKeeper
-        let rates: RateGate
+        let flow: FlowState
+        let parking: Parking
         let leases: TaskLeases
-        let redelivery: Redelivery
+        let gates: Gates
+        let departures: Departures
         let runs: Runs
         let events: EventSink
         let log: RunLog
@@ -28,6 +27,7 @@ final class Intake: WorkerPart {
         let services: TaskServices
         let settlement: Settlement
         let python: PythonRunner?
+        let embedding: Engine.Options?
     }
 
     init(_ site: WorkerSite, _ parts: Parts) {
@@ -52,68 +52,75 @@ final class Intake: WorkerPart {
         var delivery = Delivery(entry, lane: parts.pool.lanes[index])
         task.current = nil
         // What came over a connection that is gone, the broker delivers again.
-        guard delivery.isCurrent else {
-            parts.flow.releasePlace(of: delivery)
-            return parts.pool.runners.finished(lane: index)
+        guard delivery.isCurrent else { return await parts.departures.leave(delivery, nil, refusal: nil) }
+        let message: TaskMessage
+        do throws(MessageError) {
+            message = try site.decode(delivery)
+        } catch {
+            return await parts.departures.leave(delivery, nil, refusal: .undecodable(error))
         }
-        switch admit(delivery) {
-        case .run(let message, let known):
-            // What holds it back has taken it, or dropped it.
-            var flowHold: FlowHold?
-            if parts.flow.concerns(known) {
-                flowHold = await parts.flow.mayPass(delivery, message, known)
-                if flowHold == nil { return }
-            } else {
-                parts.flow.releasePlace(of: delivery)
-            }
-            if let limit = parts.rates.limits.limit(of: known),
-                await !parts.rates.mayStart(delivery, message, at: limit)
-            {
-                if let slot = flowHold?.slot { parts.flow.slots.leave(slot, delivery.lane) }
-                return
-            }
-            if known.rules.isLeased { delivery = parts.leases.leasable(delivery, message) }
-            let run = TaskRun(delivery: delivery, message: message, known: known, flow: flowHold)
-            task.adopt(run)
-            parts.runs.running.insert(run)
-            if known.rules.blocks { parts.pool.runners.willBlock() }
-            await process(run)
-        case .later(let message, let eta):
-            parts.flow.releasePlace(of: delivery)
-            await parts.postponement.postpone(delivery, message, until: eta)
-        case .turnAway(let refusal):
-            parts.flow.releasePlace(of: delivery)
-            await parts.refusals.turnAway(delivery, refusal)
+        let known = parts.overrides.applied(to: delivery.lane.tasks[message.task])
+        let holds = parts.flow.holds(of: delivery, message, known)
+        guard let known else { return await parts.departures.leave(delivery, holds, refusal: .unknownTask(message)) }
+        if known.rules.isLeased { delivery = parts.leases.leasable(delivery, message) }
+        let run = TaskRun(delivery: delivery, message: message, known: known, holds: holds)
+        if !parts.gates.mayApply(to: run) {
+            enter(run, in: task)
+        } else if await !passGates(run, in: task) {
+            return
         }
+        if known.rules.blocks { parts.pool.runners.willBlock() }
+        await process(run)
     }
 
-    /// Decodes a delivery and decides what to do with it.
-    private func admit(_ delivery: Delivery) -> Admission {
-        do throws(MessageError) {
-            let message = try site.decode(delivery)
-            return Admission.decide(
-                message,
-                task: parts.overrides.applied(to: delivery.lane.tasks[message.task]),
-                now: message.needsClock ? WallClock.microseconds : 0,
-                revocation: parts.revocations.revocation(of: message)
-            )
-        } catch {
-            return .turnAway(.undecodable(error))
+    /// From now on the task counts as running, and can be stopped.
+    @inline(__always)
+    private func enter(_ run: TaskRun, in task: RunnerTask) {
+        parts.parking.releasePlace(of: run.delivery)
+        task.adopt(run)
+        parts.runs.running.insert(run)
+    }
+
+    /// False if the message has left the worker.
+    @inline(never)
+    private func passGates(_ run: TaskRun, in task: RunnerTask) async -> Bool {
+        run.pause()
+        let verdict = await verdict(of: parts.gates.entry, run)
+        guard case .pass = verdict else {
+            await parts.departures.leave(run, verdict)
+            return false
         }
+        enter(run, in: task)
+        if parts.gates.start.contains(where: { $0.applies(to: run) }) {
+            let mayStart = await parts.pool.runners.uncancelled { [self] in
+                let verdict = await self.verdict(of: parts.gates.start, run)
+                if case .pass = verdict { return true }
+                await parts.departures.leave(run, verdict)
+                return false
+            }
+            guard mayStart else { return false }
+        }
+        run.begin()
+        return true
+    }
+
+    private func verdict(of gates: [any Gate], _ run: TaskRun) async -> Verdict {
+        for gate in gates where gate.applies(to: run) {
+            do {
+                let verdict = try await gate.check(run)
+                guard case .pass = verdict else { return verdict }
+            } catch {
+                celery.troubles.note("asking whether \(run.message.label) may begin", error)
+                return .wait(.here(.milliseconds(500)))
+            }
+        }
+        return .pass
     }
 
     @inline(__always)
     private func process(_ run: TaskRun) async {
         let (runs, settlement) = (parts.runs, parts.settlement)
-        if run.delivery.hold != nil || run.isRepeat {
-            guard await parts.pool.runners.uncancelled({ await self.mayBegin(run) }) else {
-                runs.stuck.ended(run)
-                // Whoever has claimed it, because it was revoked meanwhile, also finishes it.
-                if run.claimSettlement() { runs.finish(run) }
-                return
-            }
-            run.begin()
-        }
+        parts.embedding?.started(run.message.id)
         if runs.isTraced { runs.beginSpan(of: run) }
         if run.known.rules.isPython { return await processInPython(run) }
         parts.events.started(run, traceID: runs.isTraced ? run.span?.traceID : nil)
@@ -134,19 +141,10 @@ final class Intake: WorkerPart {
         await parts.settlement.settle(run, outcome)
     }
 
-    /// Whether a run that must ask first is to begin.
-    private func mayBegin(_ run: TaskRun) async -> Bool {
-        if let hold = run.delivery.hold { return await parts.leases.take(hold, run) }
-        // Others run the same task under the same id, each for itself.
-        guard run.delivery.lane.queue.broadcast == nil else { return true }
-        guard await parts.redelivery.mayStart(run) else { return false }
-        return !run.state.withLock(\.isSettled)
-    }
-
     @inline(__always)
     private func execute(_ run: TaskRun) async -> Outcome {
         let outcome =
-            run.known.rules.pool == .processes
+            run.known.rules.pool == .processes && parts.embedding == nil
             ? await parts.pool.processes.execute(run)
             : await Execution.execute(run, TaskContext(run: run, services: parts.services))
         parts.runs.stuck.ended(run)
@@ -164,9 +162,4 @@ final class Intake: WorkerPart {
             parts.events.received(message, from: delivery.lane.queue.name)
         }
     }
-}
-
-extension TaskMessage {
-    /// Whether the time decides what to do with it.
-    fileprivate var needsClock: Bool { eta != nil || expires != nil }
 }

@@ -22,6 +22,7 @@ final class Lane: Sendable {
     /// How many of its slots hold runs with a lease, for which the broker need not wait.
     let leased = Atomic<Int>(0)
     let hasPythonTasks: Bool
+    let hasFlowRules: Bool
     /// Whether a task of the queue may have a lease.
     let hasLeases: Bool
     /// Whether a task of the queue may be acknowledged before it runs, so that no prefetch bounds what is not stored yet.
@@ -96,6 +97,7 @@ final class Lane: Sendable {
         let late = tasks.values.filter { $0.rules.delivery == .atLeastOnce && !$0.rules.isLeased && queue.partition == nil }
         asyncPlaces = late.compactMap(\.task.python?.asyncConcurrency).max() ?? 0
         hasPythonTasks = tasks.values.contains(where: \.rules.isPython)
+        hasFlowRules = tasks.values.contains { $0.rules.flow != nil }
         hasLeases = tasks.values.contains(where: \.rules.isLeased)
         hasEarlyAcknowledgements = tasks.values.contains { $0.rules.delivery == .atMostOnce }
     }

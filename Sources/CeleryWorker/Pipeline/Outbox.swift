@@ -25,6 +25,8 @@ final class Outbox: Sendable {
         var ready: [Item] = []
         /// Tasks whose results are published once more; see `ResultEchoes`.
         var echoes: [String] = []
+        /// In place of the commands, for a store that is not Redis.
+        var documents: [ResultDocument] = []
 
         var isEmpty: Bool { items.isEmpty && ready.isEmpty }
         var count: Int { items.count + ready.count }
@@ -40,13 +42,15 @@ final class Outbox: Sendable {
 
     private let state = Mutex(State())
     private let results: RedisResultCommands?
+    private let keepsDocuments: Bool
     private let waker: Waker
     /// From this size on, the other thread is woken while the runner goes on.
     private static let wakeSize = 256
     /// Whether the other thread is about to look by itself.
     let isPaced = Atomic<Bool>(false)
 
-    init(results: RedisResultCommands?, waker: Waker) {
+    init(results: RedisResultCommands?, keepsDocuments: Bool = false, waker: Waker) {
+        self.keepsDocuments = keepsDocuments
         self.results = results
         self.waker = waker
     }
@@ -75,7 +79,7 @@ final class Outbox: Sendable {
     ///   - isFirst: Whether nothing was stored under the id so far, as far as this worker knows.
     ///   - now: Microseconds since 1970, UTC, for the date in the document.
     func append(_ item: Item, document: ResultDocument, isFirst: Bool, now: Int64) {
-        guard let results else { return append(item) }
+        guard let results else { return appendUnencoded(item, document) }
         append(item) { state in
             document.write(into: &state.scratch, now: now, stamp: &state.stamp)
             state.batch.replies += results.store(
@@ -91,11 +95,18 @@ final class Outbox: Sendable {
 
     /// Adds a run that has ended as most do: with the first state under its id, and nothing to say but its result.
     func append(_ item: Item, success result: [UInt8], id: String, now: Int64) {
-        guard let results else { return append(item) }
+        guard let results else {
+            return appendUnencoded(item, ResultDocument(taskID: id, status: .success, result: result))
+        }
         append(item) { state in
             ResultDocument.writeSuccess(result, taskID: id, into: &state.scratch, now: now, stamp: &state.stamp)
             state.batch.replies += results.store(state.scratch, id: id, isFirst: true, into: &state.batch.commands)
         }
+    }
+
+    private func appendUnencoded(_ item: Item, _ document: @autoclosure () -> ResultDocument) {
+        guard keepsDocuments else { return append(item) }
+        append(item) { $0.batch.documents.append(document()) }
     }
 
     /// - Parameter store: Writes a document, and the commands that store it.

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardIO
 import Synchronization
 
 /// Repeats what a server refuses, until it is done.
@@ -28,7 +29,7 @@ struct Repeater: Sendable {
         hasSlot: Bool = true,
         _ body: @Sendable (_ isRepeat: Bool) async throws -> Void
     ) async -> Bool {
-        var delay = Duration.milliseconds(200)
+        var delays = Backoff(from: .milliseconds(200), to: .seconds(10))
         var isRepeat = false
         var isSlotLent = false
         defer { if isSlotLent { takeBackSlot(of: delivery) } }
@@ -45,8 +46,7 @@ struct Repeater: Sendable {
             }
             isRepeat = true
             guard delivery.isCurrent || isOnlyCopy else { return false }
-            try? await Task.sleep(for: delay)
-            delay = min(delay * 2, .seconds(10))
+            await delays.sleep(pool.clock)
         }
     }
 

@@ -12,13 +12,11 @@ final class Runs: WorkerPart {
     let totals = WorkerTotals()
     /// Whether the program has a tracer; without one no run pays for traces.
     let isTraced = !(InstrumentationSystem.instrument is NoOpInstrument)
-    private let pool: WorkerPool
-    private let slots: FlowSlots
+    private let release: HoldRelease
 
-    init(_ site: WorkerSite, _ pool: WorkerPool, _ slots: FlowSlots) {
+    init(_ site: WorkerSite, _ release: HoldRelease) {
         self.site = site
-        self.pool = pool
-        self.slots = slots
+        self.release = release
         stuck = StuckRuns(logger: site.logger)
     }
 
@@ -27,9 +25,7 @@ final class Runs: WorkerPart {
         // First: a worker that ends sends its spans as soon as no run is left.
         if isTraced { run.span?.end() }
         running.remove(run)
-        if let hold = run.delivery.hold { pool.released(hold, run.delivery.lane) }
-        if let slot = run.flow?.slot { slots.leave(slot, run.delivery.lane) }
-        pool.runners.finished(lane: run.delivery.lane.index)
+        release.release(run.delivery, run.holds)
         run.state.withLock { state in
             state.isSettled = true
             state.handle = nil

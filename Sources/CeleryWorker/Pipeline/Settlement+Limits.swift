@@ -7,14 +7,16 @@ import Synchronization
 extension Settlement {
     /// Stops and settles the runs whose time is up.
     func checkTimeLimits(_ now: MonotonicTime) {
-        for run in underWay {
-            let elapsed = run.elapsed(at: now)
-            if let hard = run.hardTimeLimit, elapsed > hard.nanoseconds {
-                exceedHardLimit(run, hard)
-            } else if let soft = run.softTimeLimit, elapsed > soft.nanoseconds, run.state.withLock({ $0.stop == nil }) {
-                logger.warning("Soft time limit (\(soft.secondsText)s) exceeded for \(run.message.label)")
-                run.stop(.softTimeLimit)
-            }
+        for run in underWay { checkTimeLimits(of: run, elapsed: run.elapsed(at: now)) }
+    }
+
+    /// - Parameter elapsed: Nanoseconds.
+    func checkTimeLimits(of run: TaskRun, elapsed: Int64) {
+        if let hard = run.hardTimeLimit, elapsed > hard.nanoseconds {
+            exceedHardLimit(run, hard)
+        } else if let soft = run.softTimeLimit, elapsed > soft.nanoseconds, run.state.withLock({ $0.stop == nil }) {
+            logger.warning("Soft time limit (\(soft.secondsText)s) exceeded for \(run.message.label)")
+            run.stop(.softTimeLimit)
         }
     }
 

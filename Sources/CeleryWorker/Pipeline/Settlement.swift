@@ -16,12 +16,13 @@ final class Settlement: WorkerPart {
     private let documents: ResultDocuments
     private let workflow: Workflow
     private let leases: TaskLeases
-    private let followers: Followers
+    private let release: HoldRelease
     private let messages: ResultMessages
     private let postponement: Postponement
     private let deadLetters: DeadLetters
     private let starts: StartCounter
     private let python: PythonEndings?
+    private let observer: Engine.Options?
 
     init(
         _ site: WorkerSite,
@@ -33,13 +34,15 @@ final class Settlement: WorkerPart {
         services: TaskServices,
         workflow: Workflow,
         leases: TaskLeases,
-        followers: Followers,
+        release: HoldRelease,
         messages: ResultMessages,
         postponement: Postponement,
         deadLetters: DeadLetters,
         starts: StartCounter,
-        python: PythonEndings?
+        python: PythonEndings?,
+        observer: Engine.Options?
     ) {
+        self.observer = observer
         self.python = python
         self.site = site
         self.runs = runs
@@ -50,7 +53,7 @@ final class Settlement: WorkerPart {
         self.services = services
         self.workflow = workflow
         self.leases = leases
-        self.followers = followers
+        self.release = release
         self.messages = messages
         self.postponement = postponement
         self.deadLetters = deadLetters
@@ -79,11 +82,10 @@ final class Settlement: WorkerPart {
         }
     }
 
-    /// Settles what most runs are: they succeed, and nothing is to be published or told, so nothing is to be waited for. False for
-    /// all others.
+    /// `carryOut` for the usual run, which succeeds and has no step to wait for. False for all others.
     private func settlePlainly(_ run: TaskRun, _ outcome: Outcome) -> Bool {
-        guard case .succeeded(let result) = outcome, run.flow == nil, run.delivery.hold == nil, messages.rpc == nil,
-            !run.message.body.hasEmbed
+        guard case .succeeded(let result) = outcome, run.holds?.isShared != true, run.delivery.hold == nil,
+            messages.rpc == nil, !run.message.body.hasEmbed
         else { return false }
         note(outcome, of: run)
         let answer = SettlementPlan.Answer(run.known.rules.delivery)
@@ -95,7 +97,7 @@ final class Settlement: WorkerPart {
                 now: WallClock.microseconds
             )
         } else {
-            store(run, plan(outcome, run))
+            store(documents.document(plan(outcome, run), run), Outbox.Item(run.delivery, answer), isFirst: isFirst(run))
         }
         conclude(outcome, answer, of: run)
         return true
@@ -130,19 +132,30 @@ final class Settlement: WorkerPart {
         }
         note(outcome, of: run)
         guard await isPublished(plan, run) else { return }
-        if let hold = run.flow, await !followers.share(hold, run, outcome, plan) { return }
+        let isOnlyCopy = run.known.rules.delivery == .atMostOnce
+        if run.holds?.isShared == true, await !release.settle(run, as: fate(outcome, plan, run), isOnlyCopy: isOnlyCopy) {
+            return
+        }
+        if run.state.withLock(\.stop) == .shutdown, case .waiting = fate(outcome, plan, run) {
+            await runners.uncancelled { await self.starts.uncount(run) }
+        }
         if let hold = run.delivery.hold, !hold.isWaiting {
             guard await leases.settled(hold, run, outcome, plan) else { return }
-        } else if let report = plan.report {
-            guard await isReported(report, plan, run) else { return }
-            outbox.append(run.delivery, plan.answer)
         } else {
-            if messages.rpc != nil, await !runners.uncancelled({ [plan] in await self.messages.send(plan, of: run) }) {
-                return
-            }
-            store(run, plan)
+            let document = documents.document(plan, run)
+            guard await record(plan, document, run.delivery, run.message, isFirst: isFirst(run)) else { return }
         }
         conclude(outcome, plan.answer, of: run)
+    }
+
+    private func fate(_ outcome: Outcome, _ plan: SettlementPlan, _ run: TaskRun) -> HoldRelease.Fate {
+        if let delay = outcome.retryDelay { return .retrying(after: delay) }
+        // The broker delivers a message again that is requeued or left unanswered.
+        if run.known.rules.delivery == .atLeastOnce, plan.answer == .requeue || plan.answer == .none { return .waiting }
+        // Its duplicates may want the result that it ignores.
+        let full = SettlementPlan(outcome, delivery: run.known.rules.delivery, ignoresResult: false, keepsRejected: false)
+        let document = documents.document(full, run).flatMap { $0.status.isReady ? $0 : nil }
+        return .finished(Followers.Ending(of: run.message.id, run.known, document, succeeded: outcome.isSuccess))
     }
 
     private func plan(_ outcome: Outcome, _ run: TaskRun, _ causes: [CanvasPlan] = []) -> SettlementPlan {
@@ -169,6 +182,7 @@ final class Settlement: WorkerPart {
         if outcome.isSuccess { services.dropCheckpoint(of: run) }
         if answer != .requeue { starts.forget(run) }
         if !outcome.isRetry { events.ended(run, outcome) }
+        observer?.ended(run.message.id, outcome)
     }
 
     /// Publishes the next try or a dead letter; false when the message went back to the broker before that was done.
@@ -192,29 +206,50 @@ final class Settlement: WorkerPart {
         }
     }
 
-    /// Stores the state and tells the workflow; false when the message went back to the broker before that was done.
-    private func isReported(_ report: WorkflowReport, _ plan: SettlementPlan, _ run: TaskRun) async -> Bool {
-        let document = documents.document(plan, run)
-        return await runners.uncancelled {
-            await self.workflow.tell(
-                report,
-                of: MessageInHand(delivery: run.delivery, message: run.message),
-                document: document,
-                isOnlyCopy: plan.answer == .none
-            )
+    /// The last steps of every plan, for runs and refusals: store the state, notify the workflow, answer the broker.
+    ///
+    /// - Returns: False if the message went back to the broker before that was done.
+    func record(
+        _ plan: SettlementPlan,
+        _ document: ResultDocument?,
+        _ delivery: Delivery,
+        _ message: TaskMessage?,
+        isFirst: Bool
+    ) async -> Bool {
+        let isOnlyCopy = plan.answer == .none
+        if let report = plan.report, let message {
+            let cause = MessageInHand(delivery: delivery, message: message)
+            let isTold = await runners.uncancelled {
+                await self.workflow.tell(report, of: cause, document: document, isOnlyCopy: isOnlyCopy)
+            }
+            if isTold { outbox.append(delivery, plan.answer) }
+            return isTold
         }
+        if messages.rpc != nil {
+            let isSent = await runners.uncancelled {
+                await self.messages.send(document, of: message, delivery, isOnlyCopy: isOnlyCopy)
+            }
+            guard isSent else { return false }
+        }
+        store(document, Outbox.Item(delivery, plan.answer), isFirst: isFirst)
+        return true
+    }
+
+    private func isFirst(_ run: TaskRun) -> Bool {
+        run.message.retries == 0 && !run.isRepeat && !run.state.withLock { $0.hasStoredState }
     }
 
     /// Hands storing and answer over to the connection thread.
-    private func store(_ run: TaskRun, _ plan: SettlementPlan) {
-        let item = Outbox.Item(run.delivery, plan.answer)
-        guard let document = documents.document(plan, run) else { return outbox.append(item) }
-        outbox.append(
-            item,
-            document: document,
-            isFirst: run.message.retries == 0 && !run.isRepeat && !run.state.withLock { $0.hasStoredState },
-            now: WallClock.microseconds
-        )
+    private func store(_ document: ResultDocument?, _ item: Outbox.Item, isFirst: Bool) {
+        guard let document else { return outbox.append(item) }
+        outbox.append(item, document: document, isFirst: isFirst, now: WallClock.microseconds)
+    }
+
+    /// The worker exits although these runs have not ended.
+    func abandonRuns() async {
+        await withDiscardingTaskGroup { group in
+            for run in underWay { group.addTask { await self.starts.uncount(run) } }
+        }
     }
 }
 

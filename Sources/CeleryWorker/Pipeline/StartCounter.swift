@@ -41,16 +41,34 @@ struct StartCounter: WorkerPart {
 
     /// Notes that an attempt has sent its successor, so that a copy of it does not send another.
     func markRetried(_ run: TaskRun) async {
-        guard let results = celery.results else { return }
-        try? await results.markRetried(id: run.message.id, retries: run.message.retries)
+        guard let results = celery.resultStore else { return }
+        do {
+            try await results.markRetried(id: run.message.id, retries: run.message.retries)
+        } catch {
+            celery.troubles.note("recording that a task was retried", error, isBypassed: true)
+        }
+    }
+
+    /// The worker has interrupted the run to shut down, which does not count against `max_deliveries`.
+    func uncount(_ run: TaskRun) async {
+        guard let results = celery.resultStore, run.known.rules.delivery == .atLeastOnce, run.delivery.hold == nil,
+            !run.state.withLock({ exchange(&$0.isUncounted, with: true) })
+        else { return }
+        do {
+            try await withTimeout(.seconds(2), "waiting for Redis", clock: clock) {
+                try await results.uncountStart(id: run.message.id, retries: run.message.retries)
+            }
+        } catch {
+            logger.warning("the interrupted start of \(run.message.label) counts against max_deliveries: \(error)")
+        }
     }
 
     func forget(_ run: TaskRun) {
         let (queue, starts) = run.state.withLock { ($0.startQueue, $0.starts) }
         let message = run.message
         // What cannot be deleted now goes by itself.
-        if starts > 1, let results = celery.results, !TaskID.isUnique(message.id) {
-            Task { try? await results.forgetStarts(id: message.id, retries: message.retries) }
+        if starts > 1, let results = celery.resultStore, !TaskID.isUnique(message.id) {
+            clock.spawn { try? await results.forgetStarts(id: message.id, retries: message.retries) }
         }
         guard let queue else { return }
         Task {

@@ -26,6 +26,8 @@ final class TaskRun: Sendable {
         var hasStoredState = false
         /// Whether an async Python task has returned its slot while it runs.
         var hasLentSlot = false
+        /// Whether this start was taken off the count, after a shutdown.
+        var isUncounted = false
         var stop: Stop?
         var handle: Task<Void, Never>?
         /// Result tuples of the tasks that this one sent.
@@ -45,8 +47,8 @@ final class TaskRun: Sendable {
     let known: KnownTask
     /// Whether the task may have run before: the broker has delivered the message before, or a sender has sent it again.
     let isRepeat: Bool
-    /// What it has of the others' goods; nil for most.
-    let flow: FlowHold?
+    /// Nil unless flow control applies to it.
+    let holds: Holds?
     /// When the body began, in nanoseconds of `MonotonicTime`; 0 while the run still asks whether it may.
     private let began: Atomic<Int64>
     let state = Mutex(State())
@@ -59,8 +61,8 @@ final class TaskRun: Sendable {
     /// Grows with each run that begins.
     let number = Atomic<Int>(0)
 
-    init(delivery: Delivery, message: TaskMessage, known: KnownTask, flow: FlowHold? = nil) {
-        self.flow = flow
+    init(delivery: Delivery, message: TaskMessage, known: KnownTask, holds: Holds? = nil) {
+        self.holds = holds
         self.delivery = delivery
         self.message = message
         self.known = known

@@ -30,7 +30,7 @@ final class WorkerPool: WorkerPart {
     private let broker: BrokerSide
     private let state: Mutex<Size>
 
-    init(_ site: WorkerSite, _ broker: BrokerSide, events: EventSink) {
+    init(_ site: WorkerSite, _ broker: BrokerSide, events: EventSink, hasThreads: Bool) {
         self.site = site
         self.broker = broker
         let (celery, configuration) = (site.celery, site.configuration)
@@ -46,7 +46,8 @@ final class WorkerPool: WorkerPart {
         runners = RunnerPool(
             lanes: lanes.map { ($0.queue.priority, $0.queue.concurrency) },
             totalSlots: initialSize,
-            maxRunners: min(slots + 4, 1024)
+            maxRunners: min(slots + 4, 1024),
+            hasThreads: hasThreads
         )
         processes = ProcessPool(configuration.worker, logger: site.logger) { events.passOn($0, $1) }
         python = PythonPool(configuration, size: initialSize ?? slots, logger: site.logger)

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardAMQP
+import ChardIO
 import Logging
 import Synchronization
 
@@ -88,7 +89,7 @@ extension ConsumerLoop {
         let gone = renewed.epochs.indices.filter { lanes[$0].epoch.load(ordering: .relaxed) != renewed.epochs[$0] }
         guard isDraining else {
             let skipped = releases.skipped.union(gone)
-            parts.pool.runners.push(renewed.batch, lanes: lanes, without: skipped, except: renewed.renewed)
+            parts.pool.runners.push(renewed.batch, lanes: lanes, without: skipped, except: renewed.renewed, at: .now)
             return giveBackOfFullLanes(lanes)
         }
         for (index, delivery) in renewed.batch.deliveries.enumerated() where !renewed.renewed.contains(index) {

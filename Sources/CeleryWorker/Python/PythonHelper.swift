@@ -87,8 +87,9 @@ struct PythonHelper: Sendable {
         _ = try await request("copy_result", ["task": .string(task), "source": .string(id), "target": .string(other)])
     }
 
-    func hasEnded(_ id: String, task: String) async throws -> Bool {
-        try await request("has_ended", ["task": .string(task), "task_id": .string(id)]).result == Array("true".utf8)
+    /// Nil if the app's backend has none.
+    func finalState(of id: String, task: String) async throws -> TaskState? {
+        try await value("final_state", ["task": .string(task), "task_id": .string(id)]).stringValue.map(TaskState.init(rawValue:))
     }
 
     /// Calls a Python task as the inline errback of a task that is not Python's.
@@ -102,7 +103,7 @@ struct PythonHelper: Sendable {
         var arguments: FlowArguments
         if !message.isOpaque, let values = try? message.body.values() {
             arguments = FlowArguments(args: values.args, kwargs: values.kwargs, parameters: task.parameters)
-            arguments.isAlone = !message.body.hasEmbed
+            arguments.isAlone = !message.body.continuesWorkflow
         } else {
             let reply = try await value("arguments", about: PythonMessage(delivery))
             let (args, kwargs) = (reply["args"]?.arrayValue ?? [], reply["kwargs"]?.mapValue ?? [:])

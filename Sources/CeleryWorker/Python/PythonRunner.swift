@@ -60,7 +60,7 @@ final class PythonRunner: WorkerPart, PythonJob.Observer {
     private func flags(of run: TaskRun) -> PythonFrame.Flags {
         var flags: PythonFrame.Flags = []
         // Duplicates get their copy of the result from the app's backend.
-        if helper.sharesBackend, run.flow?.isShared != true { flags.insert(.mayHandOver) }
+        if helper.sharesBackend, run.holds?.isShared != true { flags.insert(.mayHandOver) }
         if run.known.rules.delivery == .atLeastOnce { flags.insert(.isAcknowledgedLate) }
         if events.isEnabled, run.known.rules.sendsEvents { flags.insert(.hasEvents) }
         if run.known.rules.ignoreResult, run.ignoresResult { flags.insert(.ignoresResult) }

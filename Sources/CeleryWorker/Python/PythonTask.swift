@@ -10,6 +10,8 @@ struct PythonTask: Sendable {
     /// The parameters that can be passed by position.
     let parameters: [String]
     let isVariadic: Bool
+    /// Whether it may get arguments that `parameters` does not name.
+    let acceptsOtherArguments: Bool
     /// The default values that JSON can express.
     let defaults: CeleryMap
     /// For an `async def` task, how many of those may run at once; otherwise nil.
@@ -36,6 +38,7 @@ struct PythonTask: Sendable {
                 maxDeliveries: settings.maxDeliveries,
                 parameters: task["parameters"]?.arrayValue?.compactMap(\.stringValue) ?? [],
                 isVariadic: task["variadic"]?.boolValue ?? true,
+                acceptsOtherArguments: task["other_arguments"]?.boolValue ?? true,
                 defaults: task["defaults"]?.mapValue ?? [:],
                 asyncConcurrency: task["async"]?.boolValue == true ? manifest.asyncConcurrency : nil,
                 sendsEvents: task["events"]?.boolValue ?? true,

@@ -196,12 +196,13 @@ package struct ResultTooLarge: Error, Sendable {
 func withTimeout<Value: Sendable>(
     _ timeout: Duration,
     _ what: String,
+    clock: any EngineClock = SystemClock(),
     _ body: @escaping @Sendable () async throws -> Value
 ) async throws -> Value {
     try await withThrowingTaskGroup(of: Value?.self) { group in
         group.addTask { try await body() }
         group.addTask {
-            try await Task.sleep(for: timeout)
+            try await clock.sleep(for: timeout)
             return nil
         }
         defer { group.cancelAll() }

@@ -4,14 +4,7 @@ import CeleryProtocol
 struct ResultMessages: Sendable {
     /// Nil unless the backend is `rpc://`.
     let rpc: RPCResults?
-    let documents: ResultDocuments
     let repeater: Repeater
-
-    /// Sends the state that ends a run. False when the message went back to the broker before that was done.
-    func send(_ plan: SettlementPlan, of run: TaskRun) async -> Bool {
-        guard let document = documents.document(plan, run) else { return true }
-        return await send(document, of: run.message, run.delivery, isOnlyCopy: plan.answer == .none)
-    }
 
     /// Sends a state to the sender of a message; nothing unless the backend is `rpc://`.
     func send(

@@ -1,4 +1,5 @@
 import ChardAMQP
+import ChardIO
 import DequeModule
 
 /// Which delivery runs next: a pure decision over the queues that a worker consumes.
@@ -13,6 +14,8 @@ struct PriorityDispatch {
         var index: Int
         /// The connection that brought it; an acknowledgement is good on that one only.
         var epoch: Int
+        /// When this worker received it.
+        var receivedAt: MonotonicTime?
         /// When the task may start, if its rate is limited and it has waited here.
         var reservation: RateReservation?
         /// Whether monitors have been told that it is here.

@@ -33,14 +33,14 @@ final class RunnerPool: TaskExecutor, Sendable {
         var handedOut = 0
         var handedOutAtLastLook = 0
         var isStopped = false
-        var issueTicket: (@Sendable () -> Int)?
+        var issueTicket: (@Sendable (_ lane: Int) -> Int?)?
 
         var hasWork: Bool { !jobs.isEmpty || dispatch.hasNext }
         var activeCount: Int { runnerCount - parked.count }
 
         mutating func nextDelivery() -> (entry: PriorityDispatch.Entry, lane: Int)? {
             guard var next = dispatch.next() else { return nil }
-            next.entry.ticket = issueTicket?()
+            next.entry.ticket = issueTicket?(next.lane)
             handedOut += 1
             return next
         }
@@ -53,13 +53,16 @@ final class RunnerPool: TaskExecutor, Sendable {
 
     private let state: Mutex<State>
     private let maxRunners: Atomic<Int>
+    private let hasThreads: Bool
     private let hooks = Mutex<Hooks?>(nil)
 
     /// - Parameters:
     ///   - lanes: Priority and slots of each queue.
     ///   - totalSlots: How many tasks may run at once in all; nil for as many as the lanes allow.
     ///   - maxRunners: How many threads there may be; beyond that, blocked bodies hold up the others.
-    init(lanes: [(priority: Int, slots: Int)], totalSlots: Int?, maxRunners: Int) {
+    ///   - hasThreads: Without threads, work happens only in `step`.
+    init(lanes: [(priority: Int, slots: Int)], totalSlots: Int?, maxRunners: Int, hasThreads: Bool = true) {
+        self.hasThreads = hasThreads
         state = Mutex(State(dispatch: PriorityDispatch(lanes: lanes, totalSlots: totalSlots)))
         self.maxRunners = Atomic(max(2, maxRunners))
     }
@@ -76,14 +79,14 @@ final class RunnerPool: TaskExecutor, Sendable {
     }
 
     /// Gives each delivery a ticket as a runner takes it: only here are they still in their order. `issue` must not call the pool.
-    func issueTickets(_ issue: @escaping @Sendable () -> Int) {
+    func issueTickets(_ issue: @escaping @Sendable (_ lane: Int) -> Int?) {
         state.withLock { $0.issueTicket = issue }
     }
 
     // MARK: From the connection
 
     /// Takes over the deliveries of one read, but for those of some lanes, and some by their index.
-    func push(_ batch: AMQPDeliveryBatch, lanes: [Lane], without: Set<Int> = [], except: Set<Int> = []) {
+    func push(_ batch: AMQPDeliveryBatch, lanes: [Lane], without: Set<Int> = [], except: Set<Int> = [], at time: MonotonicTime? = nil) {
         wakeOne { state in
             for index in batch.deliveries.indices where except.isEmpty || !except.contains(index) {
                 guard let lane = Lane.index(ofChannel: batch.deliveries[index].channel), lane < lanes.count else {
@@ -91,7 +94,7 @@ final class RunnerPool: TaskExecutor, Sendable {
                 }
                 guard without.isEmpty || !without.contains(lane) else { continue }
                 let epoch = lanes[lane].epoch.load(ordering: .relaxed)
-                state.dispatch.add(PriorityDispatch.Entry(batch: batch, index: index, epoch: epoch), lane: lane)
+                state.dispatch.add(PriorityDispatch.Entry(batch: batch, index: index, epoch: epoch, receivedAt: time), lane: lane)
             }
         }
     }
@@ -209,7 +212,7 @@ final class RunnerPool: TaskExecutor, Sendable {
 
     private func want(_ state: inout State) -> Wanted {
         if let runner = state.parked.popLast() { return .parked(runner) }
-        guard state.runnerCount < maxRunners.load(ordering: .relaxed) else { return .none }
+        guard hasThreads, state.runnerCount < maxRunners.load(ordering: .relaxed) else { return .none }
         state.runnerCount += 1
         return .new
     }
@@ -244,17 +247,26 @@ final class RunnerPool: TaskExecutor, Sendable {
     private func run(_ runner: Runner) {
         guard let hooks = hooks.withLock({ $0 }) else { return }
         var before = Int.max
-        while let work = next(runner, before: &before, idle: hooks.idle) {
-            switch work {
-            case .job(let job): job.runSynchronously(on: asUnownedTaskExecutor())
-            case .delivery(let entry, let lane):
-                let task = RunnerTask()
-                let handle = Task.immediate(executorPreference: self) {
-                    await hooks.handle(entry, lane, task, nextDelivery)
-                    task.end()
-                }
-                task.returned(handle)
+        while let work = next(runner, before: &before, idle: hooks.idle) { perform(work, hooks) }
+    }
+
+    /// Does one piece of work on the caller's thread. Returns false if there was none.
+    func step() -> Bool {
+        guard let hooks = hooks.withLock({ $0 }), let work = state.withLock({ take(&$0) }) else { return false }
+        perform(work, hooks)
+        return true
+    }
+
+    private func perform(_ work: Work, _ hooks: Hooks) {
+        switch work {
+        case .job(let job): job.runSynchronously(on: asUnownedTaskExecutor())
+        case .delivery(let entry, let lane):
+            let task = RunnerTask()
+            let handle = Task.immediate(executorPreference: self) {
+                await hooks.handle(entry, lane, task, nextDelivery)
+                task.end()
             }
+            task.returned(handle)
         }
     }
 

@@ -11,7 +11,7 @@ import Synchronization
 /// looks at nothing but the constant `thread`, and then touches only what the mutex guards.
 final class RunnerTask: @unchecked Sendable {
     private let thread = pthread_self()
-    private var isSuspended = false
+    private var isSuspended: Bool
     private var isOver = false
     /// The run under way, if it began before the first suspension.
     var current: TaskRun?
@@ -22,6 +22,9 @@ final class RunnerTask: @unchecked Sendable {
         /// The run that began after the suspension, when its delivery had to wait first.
         var run: TaskRun?
     }
+
+    /// - Parameter isSuspended: For an ordinary Swift task, whose creator then calls `belongs(to:)`.
+    init(isSuspended: Bool = false) { self.isSuspended = isSuspended }
 
     /// Whether what ran last has suspended.
     var hasMoved: Bool { pthread_self() != thread || isSuspended }
@@ -48,10 +51,15 @@ final class RunnerTask: @unchecked Sendable {
     func returned(_ handle: Task<Void, Never>) {
         guard !isOver else { return }
         isSuspended = true
-        let run = suspended.withLock { state in
+        (note(handle) ?? current)?.belongs(to: handle)
+    }
+
+    func belongs(to handle: Task<Void, Never>) { note(handle)?.belongs(to: handle) }
+
+    private func note(_ handle: Task<Void, Never>) -> TaskRun? {
+        suspended.withLock { state in
             state.handle = handle
             return state.run
         }
-        (run ?? current)?.belongs(to: handle)
     }
 }

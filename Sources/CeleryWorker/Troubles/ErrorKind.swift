@@ -49,5 +49,8 @@ enum ErrorKind: Sendable, Hashable {
         }
     }
 
+    /// False for an error in the data, such as a result that cannot be decoded.
+    static func isOfServer(_ error: any Error) -> Bool { error is AMQPError || error is RedisError }
+
     var isMending: Bool { if case .mending = self { true } else { false } }
 }

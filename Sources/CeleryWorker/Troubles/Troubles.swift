@@ -6,7 +6,7 @@ import Synchronization
 /// the end.
 ///
 /// Whoever tries again tells of each failure. A trouble that nobody has told of for a while is over.
-final class Troubles: Sendable {
+package final class Troubles: Sendable {
     private struct Trouble {
         var text: String
         var isMending: Bool
@@ -34,7 +34,7 @@ final class Troubles: Sendable {
     ///   - what: Was attempted; for the log.
     ///   - error: Its text tells one trouble from another.
     ///   - isBypassed: The work is done in another way meanwhile, which is not as good.
-    func note(_ what: @autoclosure () -> String, _ error: any Error, isBypassed: Bool = false) {
+    package func note(_ what: @autoclosure () -> String, _ error: any Error, isBypassed: Bool = false) {
         let now = MonotonicTime.now
         let text = "\(error)"
         let line = state.withLock { troubles -> String? in
@@ -65,7 +65,7 @@ final class Troubles: Sendable {
     }
 
     /// Says what is over; to be called every few seconds.
-    func review() {
+    package func review() {
         let now = MonotonicTime.now
         let over = state.withLock { troubles in
             let over = troubles.filter { now.nanoseconds(since: $0.value.last) > Self.memory }
@@ -79,7 +79,7 @@ final class Troubles: Sendable {
     }
 
     /// What somebody must mend fails at once, the rest after a while.
-    var verdict: ProcessHealth.Verdict {
+    package var verdict: ProcessHealth.Verdict {
         let now = MonotonicTime.now
         let present = state.withLock { troubles in
             troubles.values.filter { now.nanoseconds(since: $0.last) <= Self.memory }

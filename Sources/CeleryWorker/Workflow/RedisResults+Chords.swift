@@ -12,26 +12,28 @@ struct ChordFailure: Error {
     var exception: ExceptionRecord { .chordError(text) }
 }
 
-/// Reads what the parts of a chord have returned.
 extension RedisResults {
     func call(_ call: ChordCommands.RedisCall) async throws(RedisError) -> RedisValue {
         try await client.evaluate(call.script, keys: call.keys, arguments: call.arguments)
     }
+}
 
+/// Reads what the parts of a chord have returned.
+extension ResultStore {
     /// The results of a chord's header in order, those of groups within it as lists.
     ///
     /// - Throws: `ChordFailure` when a part has failed, or a result cannot be had.
     func chordValues(of group: String) async throws -> [CeleryValue] {
-        if let bytes = try await client.send(RedisCommand("GET", key: chords.key(group))).bytes {
+        if let bytes = try await groupDocument(group) {
             let stored = try? JSONParser.parse(StoredPayload.text(bytes))
             guard let saved = stored?["result"].flatMap(ResultTuple.init(celeryValue:)) else {
                 throw ChordFailure(text: "Join error: the saved group \(group) cannot be read", cause: nil)
             }
             return try await joined(saved)
         }
-        let parts = try await client.send(chords.parts(of: group)).array ?? []
+        let parts = try await chordParts(group)
         return try parts.map { part in
-            guard let bytes = part.bytes, case .array(let fields) = try? JSONParser.parse(StoredPayload.text(bytes)),
+            guard let bytes = part, case .array(let fields) = try? JSONParser.parse(StoredPayload.text(bytes)),
                 fields.count == 4,
                 let id = fields[1].stringValue, let state = fields[2].stringValue
             else { throw ChordFailure(text: "Join error: a part of group \(group) cannot be read", cause: nil) }

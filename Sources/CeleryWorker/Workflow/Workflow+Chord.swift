@@ -13,23 +13,19 @@ extension Workflow {
             logger.error("chord \(membership.group): no Redis result backend is configured, so its body never runs")
             return
         }
-        let part = Self.part(membership.taskID, report)
         let token = TaskID.make()
         let isFirst = !cause.isRepeat
+        let part = ChordPart(
+            group: membership.group,
+            task: membership.taskID,
+            index: membership.index,
+            json: Self.part(membership.taskID, report),
+            isFirst: isFirst,
+            size: membership.body.extra["chord_size"]?.intValue
+        )
         var hasWaited = false
         while true {
-            let reply = try await results.call(
-                results.chords.countPart(
-                    of: membership.group,
-                    task: membership.taskID,
-                    index: membership.index,
-                    part: part,
-                    token: token,
-                    isFirst: isFirst,
-                    size: membership.body.extra["chord_size"]?.intValue
-                )
-            )
-            switch ChordCount(reply) {
+            switch try await results.count(part, token: token) {
             case .incomplete, .done: return
             case .ours:
                 return try await keepingLease(of: membership.group, token, results) {
@@ -39,7 +35,7 @@ extension Workflow {
                 // Another worker publishes the body. If it should die over it, this part is still here to do it.
                 guard cause.delivery.isCurrent else { return }
                 hasWaited = true
-                try await Task.sleep(for: .seconds(1))
+                try await clock.sleep(for: .seconds(1))
             }
         }
     }
@@ -55,13 +51,15 @@ extension Workflow {
     private func keepingLease(
         of group: String,
         _ token: String,
-        _ results: RedisResults,
+        _ results: any ResultStore,
         _ body: () async throws -> Void
     ) async throws {
-        let keeper = Task {
-            while (try? await Task.sleep(for: ChordCommands.renewal)) != nil {
+        let keeper = clock.spawn {
+            while (try? await clock.sleep(for: ChordCommands.renewal)) != nil {
                 // One that fails is made up for by the next; the lease may lapse meanwhile, which does no harm.
-                _ = try? await results.call(results.chords.extendLease(of: group, token: token))
+                do { _ = try await results.extendChordLease(group, token: token) } catch {
+                    if !Task.isCancelled { celery.troubles.note("renewing the lease of a chord", error, isBypassed: true) }
+                }
             }
         }
         defer { keeper.cancel() }
@@ -71,14 +69,14 @@ extension Workflow {
     private func complete(
         _ membership: ChordMembership,
         _ token: String,
-        _ results: RedisResults,
+        _ results: any ResultStore,
         _ cause: MessageInHand,
         mayRepeat: Bool
     ) async throws {
         let group = membership.group
         do {
             let values = try await results.chordValues(of: group)
-            guard try await results.call(results.chords.extendLease(of: group, token: token)).integer == 1 else {
+            guard try await results.extendChordLease(group, token: token) else {
                 logger.warning("chord \(group): its body is being published by another worker")
                 return
             }
@@ -88,15 +86,15 @@ extension Workflow {
             do {
                 let plan = try canvas.apply(membership.body, args: [.array(values)])
                 // A frozen signature that is applied again has the same ids: only a copy may be taken for one that has run.
-                try await carryOut(plan, mayRepeat: mayRepeat, for: cause.delivery)
+                try await carryOut(plan, mayRepeat: mayRepeat, for: cause.delivery, isStep: true)
             } catch let error where error is CanvasError || error is UnsendableSignature {
                 throw ChordFailure(text: "Callback error: \(error)", cause: nil)
             }
-            _ = try await results.call(results.chords.finish(group, token: token))
+            try await results.finishChord(group, token: token)
         } catch let failure as ChordFailure {
             logger.error("Chord \(group) raised: \(failure.exception.pythonRepr)")
             try await fail(membership, failure, cause)
-            _ = try await results.client.send(RedisCommand("DEL", key: results.chords.key(group, ".s")))
+            try await results.abandonChord(group)
         }
     }
 
@@ -185,34 +183,5 @@ extension Workflow {
             for task in Signature.list(signature.kwargs["tasks"]) { errbacks += resultAndErrbacks(task).errbacks }
         }
         return (signature.options["task_id"]?.stringValue, errbacks)
-    }
-}
-
-/// What counting a part has shown.
-private enum ChordCount {
-    /// Others are to come, or the chord has failed.
-    case incomplete
-    /// The body was published before.
-    case done
-    /// This worker is to publish the body.
-    case ours
-    /// Another worker has that to do.
-    case others
-
-    init(_ reply: RedisValue) {
-        let numbers = (reply.array ?? []).map { $0.integer ?? $0.text.flatMap(Int.init) }
-        guard numbers.count == 4, let count = numbers[0], let added = numbers[1] else {
-            self = .incomplete
-            return
-        }
-        if count == -1 {
-            self = .done
-        } else if numbers[3] == 1 {
-            self = .ours
-        } else if let size = numbers[2], count >= size + added {
-            self = .others
-        } else {
-            self = .incomplete
-        }
     }
 }

@@ -10,7 +10,7 @@ struct Workflow: WorkerPart {
     let services: TaskServices
 
     var site: WorkerSite { services.site }
-    var results: RedisResults? { services.results }
+    var results: (any ResultStore)? { services.results }
     private var repeater: Repeater { services.repeater }
 
     /// A planner for what a run publishes: ids that are the same when the run is repeated, and the run as the parent.
@@ -59,6 +59,8 @@ struct Workflow: WorkerPart {
     /// Publishes what a run causes, again and again until it is confirmed.
     func publish(_ plans: [CanvasPlan], of run: TaskRun) async -> Publishing {
         let unsendable = Mutex<ExceptionRecord?>(nil)
+        // The last plan is the rest of the chain or a replacement, unless there are only callbacks.
+        let continuesWorkflow = (try? run.message.body.embed).map { !$0.chain.isEmpty || $0.callbacks.isEmpty } ?? true
         let isDone = await repeater.untilDone(
             run.delivery,
             run.known.rules.delivery == .atMostOnce,
@@ -66,7 +68,10 @@ struct Workflow: WorkerPart {
         ) { isRepeat in
             let mayRepeat = run.isRepeat || isRepeat
             do {
-                for plan in plans { try await carryOut(plan, mayRepeat: mayRepeat, for: run.delivery) }
+                for (index, plan) in plans.enumerated() {
+                    let isStep = continuesWorkflow && index == plans.count - 1
+                    try await carryOut(plan, mayRepeat: mayRepeat, for: run.delivery, isStep: isStep)
+                }
             } catch let error as UnsendableSignature {
                 unsendable.withLock { $0 = error.exception }
             }
@@ -132,10 +137,11 @@ struct Workflow: WorkerPart {
 
     /// Publishes a plan.
     ///
+    /// - Parameter isStep: Whether a workflow waits for its tasks, so that they must not be dropped as duplicates.
     /// - Throws: `UnsendableSignature` for what cannot be sent: at once where that is final, such as an exchange that does not
     ///   exist, and when the broker has refused it for some seconds. What may be over in a moment is thrown at once, to be tried
     ///   again.
-    func carryOut(_ plan: CanvasPlan, mayRepeat: Bool = true, for delivery: Delivery) async throws {
+    func carryOut(_ plan: CanvasPlan, mayRepeat: Bool = true, for delivery: Delivery, isStep: Bool = false) async throws {
         var mayRepeat = mayRepeat
         var delay = Duration.milliseconds(200)
         while true {
@@ -144,7 +150,8 @@ struct Workflow: WorkerPart {
                     plan,
                     mayRepeat: mayRepeat,
                     builtinsQueue: delivery.lane.queue.name,
-                    parentPriority: site.inheritedPriority(of: delivery)
+                    parentPriority: site.inheritedPriority(of: delivery),
+                    headers: isStep ? [FlowArguments.stepHeader: true] : [:]
                 )
             } catch let error as AMQPError where error.isRefusal && !services.broker.isDraining.load(ordering: .relaxed)
             {
@@ -152,7 +159,7 @@ struct Workflow: WorkerPart {
                 logger.warning("\(error); trying again in \(delay.secondsText) s")
             }
             mayRepeat = true
-            try await Task.sleep(for: delay)
+            try await clock.sleep(for: delay)
             delay *= 2
         }
     }

@@ -9,6 +9,7 @@ struct PurgeCommand: AsyncParsableCommand {
         commandName: "purge",
         abstract: "Drop all messages that wait in the queues. There is no undo.",
         discussion: """
+            Tasks that a limit or a pause has parked are dropped too. \
             Tasks that wait for their time (countdown, eta, retries) are not in the queues yet and stay. A queue that -Q \
             names and the broker does not have is an error; nothing is dropped then.
             """
@@ -46,8 +47,9 @@ struct PurgeCommand: AsyncParsableCommand {
         let celery = Celery(configuration: configuration.quiet)
         defer { celery.close() }
         for name in names {
-            let count = try await celery.audited("queue-purge", name, outcome: { $0.map { "\($0) dropped" } ?? "no such queue" }) {
-                try await admin.purge(name)
+            let count: Int? = try await celery.audited("queue-purge", name, outcome: { $0.map { "\($0) dropped" } ?? "no such queue" }) {
+                guard let count = try await admin.purge(name) else { return nil }
+                return dead ? count : count + (try await celery.purgeParked(of: name))
             }
             purged.append((name, count))
         }

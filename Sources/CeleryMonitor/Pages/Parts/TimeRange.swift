@@ -22,7 +22,7 @@ enum TimeRange: String, CaseIterable, Sendable {
     /// Of one point of a chart; seconds.
     var step: Double {
         switch self {
-        case .quarter: 15
+        case .quarter: 20
         case .hour: 60
         case .sixHours: 300
         case .day: 1200

@@ -5,8 +5,8 @@ import CeleryWorker
 struct FlowCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "flow",
-        abstract: "Show and set how many tasks of a kind run at once, and which of equal ones run.",
-        subcommands: [FlowList.self, FlowSet.self, FlowReset.self],
+        abstract: "Show and change concurrency limits, unique tasks and debouncing.",
+        subcommands: [FlowList.self, FlowSet.self, FlowReset.self, FlowRelease.self, FlowDrop.self],
         defaultSubcommand: FlowList.self
     )
 }
@@ -15,11 +15,13 @@ struct FlowCommand: AsyncParsableCommand {
 struct FlowList: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "list",
-        abstract: "Show what is paused, what was set, and who waits for a turn."
+        abstract: "List pauses, rules set at run time, parked tasks and the claims of unique tasks."
     )
 
     @OptionGroup var settings: SettingsOptions
     @OptionGroup var output: JSONOption
+
+    private static let mostClaims = 500
 
     func run() async throws {
         let celery = Celery(configuration: try settings.load().quiet)
@@ -28,24 +30,41 @@ struct FlowList: AsyncParsableCommand {
         let (pauses, rules, lines) = (try await flow.pauses(), try await flow.rules(), try await flow.lines())
         let (admin, _) = try await AMQPBrokerAdmin.connect(celery.configuration.broker, name: "chard flow")
         var turns = TextTable("task", "key", "running", "waiting", "queue")
+        var held = TextTable("pause", "waiting", "queue")
+        for pause in pauses where pause.isOfWholeQueue {
+            let queue = pause.queue ?? ""
+            held.add(pause.id, "\(try await admin.status(ofQueue: queue)?.messages ?? 0)", queue)
+        }
         for line in lines {
-            guard let task = line.task else { continue }
             let waiting = try await admin.status(ofQueue: line.room)?.messages ?? 0
+            guard let task = line.task else {
+                if waiting > 0 { held.add(line.key, "\(waiting)", line.queue) }
+                continue
+            }
             turns.add(task, line.key.isEmpty ? "-" : line.key, "\(line.running)", "\(waiting)", line.queue)
         }
         await admin.close()
         var set = TextTable("task", "rules")
         for rule in rules { set.add(rule.task, rule.definition) }
+        var claims = TextTable("task", "key", "id", "state", "seconds", "queue")
+        let listed = try await flow.claims(limit: Self.mostClaims + 1)
+        for claim in listed.prefix(Self.mostClaims) {
+            let key = claim.key.isEmpty ? "-" : claim.key
+            claims.add(claim.task, key, claim.id, claim.state, "\(claim.age.components.seconds)", claim.queue)
+        }
+        defer { if listed.count > Self.mostClaims { output.note("only \(Self.mostClaims) claims are listed") } }
         if output.json {
             return CeleryValue.map([
                 "pauses": FlowTables.pauses(pauses).value, "rules": set.value, "waiting": turns.value,
+                "held": held.value, "claims": claims.value,
             ]).printAsJSON()
         }
-        if pauses.isEmpty, set.isEmpty, turns.isEmpty {
-            return print("Nothing is paused, and nobody waits for a turn.")
+        if pauses.isEmpty, set.isEmpty, turns.isEmpty, held.isEmpty, claims.isEmpty {
+            return print("There are no pauses, parked tasks or claims.")
         }
         let tables = [
-            ("Paused", FlowTables.pauses(pauses)), ("Set while workers run", set), ("Waiting for a turn", turns),
+            ("Paused", FlowTables.pauses(pauses)), ("Held by a pause", held), ("Set while workers run", set),
+            ("Waiting for a turn", turns), ("Claims of unique tasks", claims),
         ]
         for (title, table) in tables where !table.isEmpty {
             print("\(title):")
@@ -78,6 +97,7 @@ struct FlowSet: AsyncParsableCommand {
         defer { celery.close() }
         let flow = try FlowControl(celery)
         try await celery.audited("flow-set", task, details: definition) { try await flow.set(task, to: definition) }
+        await NameHints(celery: celery).check(task: task)
     }
 }
 

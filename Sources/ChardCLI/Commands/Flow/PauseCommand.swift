@@ -55,17 +55,20 @@ struct PauseCommand: AsyncParsableCommand {
             who: Celery.user
         )
         let (flow, details) = (try FlowControl(celery), until.map { "until \($0.iso); \(reason)" } ?? reason)
-        guard pause.isOfWholeQueue else {
-            return try await celery.audited("tasks-pause", pause.subject, details: details) {
+        if pause.isOfWholeQueue {
+            try await celery.audited("queue-pause", queue ?? "", details: details) {
+                let (_, silent) = try await QueuePauser(celery).pause(pause)
+                print(pause.id)
+                if !silent.isEmpty { StandardError.write("note: \(silent.joined(separator: ", ")) did not answer") }
+            }
+        } else {
+            try await celery.audited("tasks-pause", pause.subject, details: details) {
                 try await flow.pause(pause)
                 print(pause.id)
             }
         }
-        try await celery.audited("queue-pause", queue ?? "", details: details) {
-            let (_, silent) = try await QueuePauser(celery).pause(pause)
-            print(pause.id)
-            if !silent.isEmpty { StandardError.write("note: \(silent.joined(separator: ", ")) did not answer") }
-        }
+        if let queue { await NameHints(celery: celery).check(queue: queue) }
+        if let task { await NameHints(celery: celery).check(task: task) }
     }
 }
 

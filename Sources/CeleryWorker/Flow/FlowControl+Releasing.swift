@@ -1,0 +1,107 @@
+import CeleryProtocol
+
+/// Lists and releases what tasks hold.
+extension FlowControl {
+    /// A claim that currently blocks the duplicates of a unique task.
+    public struct UniqueClaim: Sendable, Hashable {
+        public var task: String
+        /// The arguments that make tasks duplicates. Long values appear as a hash.
+        public var key: String
+        /// The id of the task that holds it.
+        public var id: String
+        /// `waiting` or `running`; under `while: period` also `succeeded` or `failed`.
+        public var state: String
+        public var queue: String
+        public var age: Duration
+
+        fileprivate var stored: Claim
+    }
+
+    private static let page = 200
+
+    /// - Parameter limit: The most claims to return.
+    public func claims(limit: Int = 500) async throws -> [UniqueClaim] {
+        var (all, offset) = ([UniqueClaim](), 0)
+        while all.count < limit {
+            let keys = try await store.claimKeys(from: offset, count: Self.page)
+            for key in keys {
+                guard let claim = try await store.claim(key), claim.state != .released else { continue }
+                let task = String(key.prefix { $0 != "\t" })
+                all.append(
+                    UniqueClaim(
+                        task: task,
+                        key: String(key.dropFirst(task.count + 1)),
+                        id: claim.id,
+                        state: claim.state.rawValue,
+                        queue: claim.queue,
+                        age: claim.age,
+                        stored: claim
+                    )
+                )
+            }
+            guard keys.count == Self.page else { break }
+            offset += keys.count
+        }
+        return Array(all.prefix(limit))
+    }
+
+    /// Lets the next duplicate run. The task that held the claim is not stopped.
+    ///
+    /// - Returns: False if the claim has changed since it was listed.
+    @discardableResult
+    public func release(_ claim: UniqueClaim) async throws -> Bool {
+        try await store.release("\(claim.task)\t\(claim.key)", claim.stored) == .swapped
+    }
+
+    /// Deletes the parked tasks of a queue, and releases the claims of the tasks that were waiting in it. Call it after
+    /// purging the queue itself.
+    ///
+    /// - Returns: The number of deleted messages.
+    public func purgeParked(of queue: String) async throws -> Int {
+        let rooms = celery.openHoldingQueues()
+        defer { rooms.close() }
+        var (count, turns) = (0, [ParkedMessage.Turn]())
+        // The turn queue is last, because a worker may be moving a message there.
+        let sources = try await rooms.survey(queue).filled.map { ParkedMessage.room($0, of: queue) }
+        for source in sources + [ParkedMessage.turns(of: queue)] {
+            let discarded = try await rooms.discard(from: source, of: queue, only: nil)
+            count += discarded.count
+            turns += discarded.turns
+        }
+        do {
+            for turn in turns { try await store.drop(turn.token, turn.line) }
+            for claim in try await claims(limit: .max) where claim.queue == queue && claim.stored.isPurgeable {
+                try await release(claim)
+            }
+        } catch {
+            // A purge must work during an outage of Redis. Slots expire, and these claims block no worker.
+            celery.logger.warning("queue \(queue) was purged, but its slots and claims were not released: \(error)")
+        }
+        return count
+    }
+
+    /// Deletes the tasks that a pause has parked so far. The pause stays.
+    ///
+    /// - Returns: The number of deleted messages.
+    public func purgeParked(byPause id: String) async throws -> Int {
+        let rooms = celery.openHoldingQueues()
+        defer { rooms.close() }
+        var count = 0
+        for line in try await lines(limit: .max) where line.task == nil && line.key == id {
+            count += try await rooms.discard(from: line.room, of: line.queue, only: .pause(id)).count
+        }
+        return count
+    }
+}
+
+extension Claim {
+    /// Whether its message is in a queue that a purge empties.
+    fileprivate var isPurgeable: Bool { state == .waiting && idle >= delay }
+}
+
+extension Celery {
+    /// The part of a purge that the queue's own purge misses. Returns the number of deleted messages.
+    package func purgeParked(of queue: String) async throws -> Int {
+        holdStore == nil ? 0 : try await FlowControl(self).purgeParked(of: queue)
+    }
+}

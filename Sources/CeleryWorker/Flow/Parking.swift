@@ -1,0 +1,164 @@
+import CeleryProtocol
+import ChardAMQP
+import ChardIO
+import Logging
+import OrderedCollections
+import Synchronization
+
+/// Letting messages wait in the broker until their line moves. They go there in batches, in the order in which they came.
+final class Parking: WorkerPart {
+    /// One on its way to a waiting room.
+    struct Message: Sendable {
+        var delivery: Delivery
+        var line: FlowLine
+        /// Of the line's slots; 0: nobody begins.
+        var limit: Int
+        var headers: CeleryMap
+    }
+
+    /// Of what goes in one step, the lines of one queue.
+    private struct Group: Hashable {
+        var lane: Int
+        var line: FlowLine
+    }
+
+    private static let perStep = 500
+
+    let site: WorkerSite
+    private let flow: FlowState
+    private let slots: FlowSlots
+    private let pool: WorkerPool
+    private let broker: BrokerSide
+    private let outbox: Outbox
+    private let events: EventSink
+    private let troubles: Troubles
+
+    init(
+        _ site: WorkerSite,
+        _ flow: FlowState,
+        _ slots: FlowSlots,
+        _ pool: WorkerPool,
+        _ broker: BrokerSide,
+        outbox: Outbox,
+        events: EventSink,
+        troubles: Troubles
+    ) {
+        self.site = site
+        self.flow = flow
+        self.slots = slots
+        self.pool = pool
+        self.broker = broker
+        self.outbox = outbox
+        self.events = events
+        self.troubles = troubles
+    }
+
+    func park(_ run: TaskRun, in line: FlowLine, limit: Int) {
+        let (delivery, message) = (run.delivery, run.message)
+        broker.movingCount.add(1, ordering: .relaxed)
+        var headers = run.waitingHeaders(clock)
+        headers[ParkedMessage.lineHeader] = .string(line.text)
+        headers[ParkedMessage.turnHeader] = .null
+        // Nobody else would tell monitors of it before it begins.
+        if events.isEnabled, message.retries == 0, !message.isTold {
+            events.received(message, from: delivery.lane.queue.name)
+            headers[TaskMessage.toldHeader] = true
+        }
+        if flow.park(Message(delivery: delivery, line: line, limit: limit, headers: headers)) { startParking() }
+    }
+
+    /// Lets later messages be parked without waiting for this one. A second call does nothing.
+    @inline(__always)
+    func releasePlace(of delivery: Delivery) {
+        if let ticket = delivery.ticket, flow.releasePlace(ticket) { startParking() }
+    }
+
+    /// From now on, if any message may have to wait: other workers are not to pay for that.
+    func keepOrderIfNeeded() {
+        let hasLimit = pool.lanes.all.contains { $0.tasks.values.contains { $0.rules.flow?.concurrency != nil } }
+        guard hasLimit || !flow.book.isEmpty else { return }
+        // A partition's message may wait at a gate for long, and is alone in its lane.
+        pool.runners.issueTickets { [flow, lanes = pool.lanes] in lanes[$0].isPartition ? nil : flow.reservePlace() }
+    }
+
+    private func startParking() {
+        guard let store = flow.store else { return }
+        clock.spawn { [self] in
+            while case let all = flow.takeParking(Self.perStep), !all.isEmpty {
+                await park(all, store)
+                broker.movingCount.subtract(all.count, ordering: .releasing)
+            }
+        }
+    }
+
+    private func park(_ all: [Message], _ store: any HoldStore) async {
+        var left = all.sorted {
+            ($0.delivery.lane.index, $0.delivery.frame.deliveryTag) < (
+                $1.delivery.lane.index, $1.delivery.frame.deliveryTag
+            )
+        }
+        var delays = Backoff(from: .milliseconds(100), to: .seconds(5))
+        while true {
+            do {
+                left = try await put(left, store)
+            } catch {
+                troubles.note("letting \(left.count) messages wait for their turn", error)
+            }
+            // What came over a connection that is gone, the broker delivers again.
+            left.removeAll { !$0.delivery.isCurrent }
+            guard !left.isEmpty else { return }
+            await delays.sleep(clock)
+        }
+    }
+
+    /// - Returns: Those that are not there.
+    private func put(_ all: [Message], _ store: any HoldStore) async throws -> [Message] {
+        var rooms: [Group: Int] = [:]
+        for one in all {
+            let group = Group(lane: one.delivery.lane.index, line: one.line)
+            if rooms[group] == nil {
+                rooms[group] = try await store.room(of: one.line, in: one.delivery.lane.queue.name)
+            }
+        }
+        func room(_ one: Message) -> Int { rooms[Group(lane: one.delivery.lane.index, line: one.line)] ?? 0 }
+        let copies = try all.map { one in
+            var copy = AMQPMessage(try one.delivery.copy(adding: one.headers, mayExpire: false))
+            copy.routingKey = ParkedMessage.room(room(one), of: one.delivery.lane.queue.name)
+            return (copy, one.delivery.lane.queue)
+        }
+        let failures = try await flow.rooms.put(copies)
+        let refused = Set(failures.map(\.index))
+        if let failure = failures.first { troubles.note("letting messages wait for their turn", failure.error) }
+        let there = all.enumerated().filter { !refused.contains($0.offset) }.map(\.element)
+        var limits: OrderedDictionary<Group, Message> = [:]
+        for one in there { limits[Group(lane: one.delivery.lane.index, line: one.line)] = one }
+        for one in limits.values { await record(one, in: room(one), store) }
+        for one in there { outbox.append(one.delivery, .acknowledge) }
+        outbox.flush()
+        // A slot may have become free while they went there.
+        for one in limits.values where one.limit > 0 {
+            takeTurns(one.delivery.lane)
+            slots.leave(Holds.Slot(token: "", line: one.line), one.delivery.lane.queue)
+        }
+        return refused.map { all[$0] }
+    }
+
+    /// Repeats only this step, because publishing the copies again would run their tasks twice.
+    private func record(_ one: Message, in room: Int, _ store: any HoldStore) async {
+        var delays = Backoff(from: .milliseconds(100), to: .seconds(5))
+        repeat {
+            do {
+                return try await store.parked(in: room, one.line, of: one.delivery.lane.queue.name)
+            } catch {
+                troubles.note("recording parked tasks", error)
+            }
+            await delays.sleep(clock)
+        } while one.delivery.isCurrent
+    }
+
+    /// Consumes the queue of those whose turn it is, beside the lane's own.
+    func takeTurns(_ lane: Lane) {
+        guard !lane.takesTurns.exchange(true, ordering: .relaxed) else { return }
+        broker.submit(.adjust(lane))
+    }
+}

@@ -1,0 +1,36 @@
+import CeleryProtocol
+
+/// Decides whether a task may start now.
+///
+/// A gate records what it acquires in `run.holds`, before it asks for it. It never releases anything, and never moves or
+/// acknowledges the message: it returns a verdict, and `Departures` carries that out.
+protocol Gate: Sendable {
+    /// Called for every task, so it must be cheap.
+    func applies(to run: TaskRun) -> Bool
+
+    /// - Throws: A store's error. The message is then checked again shortly.
+    func check(_ run: TaskRun) async throws -> Verdict
+}
+
+enum Verdict: Sendable {
+    case pass
+    /// The message comes back later.
+    case wait(Wait)
+    /// The task ends without running.
+    case refuse(Admission.Refusal)
+    /// The message is a copy of one that has ended or is running elsewhere.
+    case discard
+    /// The message is no longer this worker's.
+    case abandon
+
+    enum Wait: Sendable {
+        /// Briefly, in this worker's memory.
+        case here(Duration, reservation: RateReservation? = nil, ended: @Sendable () -> Void = {})
+        /// In a delay queue.
+        case inBroker(Duration, headers: CeleryMap = [:])
+        /// Until its own ETA.
+        case until(Timestamp)
+        /// In a holding queue, until the line moves. The limit is 0 for a pause.
+        case parked(FlowLine, limit: Int)
+    }
+}

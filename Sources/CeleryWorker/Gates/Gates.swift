@@ -1,0 +1,24 @@
+/// All gates, in the order in which a message passes them.
+struct Gates: Sendable {
+    private let admission: AdmissionGate
+    private let rate: RateGate
+    /// Before the task counts as running.
+    let entry: [any Gate]
+    /// After that, so that it can be terminated, and its twin can find it.
+    let start: [any Gate]
+
+    /// - Parameter flow: The gates that apply only to a run with holds.
+    init(admission: AdmissionGate, flow: [any Gate], rate: RateGate, lease: LeaseGate, redelivery: Redelivery) {
+        self.admission = admission
+        self.rate = rate
+        entry = [admission] + flow + [rate]
+        start = [lease, redelivery]
+    }
+
+    /// False for most tasks, which then skip all gates.
+    @inline(__always)
+    func mayApply(to run: TaskRun) -> Bool {
+        run.holds != nil || run.isRepeat || run.delivery.hold != nil || admission.applies(to: run)
+            || rate.applies(to: run)
+    }
+}

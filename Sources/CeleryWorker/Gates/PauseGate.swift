@@ -1,0 +1,17 @@
+import CeleryProtocol
+
+/// Pauses by task name or argument. A paused queue is not consumed at all.
+struct PauseGate: Gate {
+    let flow: FlowState
+    let keys: FlowKeys
+    let clock: any EngineClock
+
+    func applies(to run: TaskRun) -> Bool { run.holds != nil && !flow.book.pauses.isEmpty }
+
+    func check(_ run: TaskRun) async throws -> Verdict {
+        let book = flow.book
+        let arguments = book.pauses.allSatisfy(\.arguments.isEmpty) ? .none : try await keys.arguments(of: run)
+        let pause = book.pause(of: run.message.task, in: run.delivery.lane.queue.name, at: clock.wallTime) { arguments }
+        return pause.map { .wait(.parked(.pause($0.id), limit: 0)) } ?? .pass
+    }
+}

@@ -1,0 +1,117 @@
+import CeleryProtocol
+import ChardIO
+import ChardRedis
+import Logging
+import Synchronization
+
+/// What happens to a message that was delivered before: its task may have run, wholly or in part.
+final class Redelivery: WorkerPart, Gate {
+    let site: WorkerSite
+    private let runs: Runs
+    private let broker: BrokerSide
+    private let outbox: Outbox
+    private let starts: StartCounter
+    private let troubles: Troubles
+    private let revocations: Revocations
+    private let workflow: Workflow
+
+    init(
+        _ site: WorkerSite,
+        _ runs: Runs,
+        _ broker: BrokerSide,
+        outbox: Outbox,
+        starts: StartCounter,
+        troubles: Troubles,
+        revocations: Revocations,
+        workflow: Workflow
+    ) {
+        self.site = site
+        self.runs = runs
+        self.broker = broker
+        self.outbox = outbox
+        self.starts = starts
+        self.troubles = troubles
+        self.revocations = revocations
+        self.workflow = workflow
+    }
+
+    /// A lease counts starts itself. Broadcast tasks run under the same id on every worker.
+    func applies(to run: TaskRun) -> Bool {
+        run.isRepeat && run.delivery.hold == nil && run.delivery.lane.queue.broadcast == nil
+    }
+
+    /// Starts are counted in Redis per task and attempt, and only those of redelivered messages, when they start and
+    /// not when they arrive: messages that merely waited at a worker that died are innocent.
+    func check(_ run: TaskRun) async -> Verdict {
+        await waitForTwin(of: run)
+        guard let count = await countStart(run) else { return .abandon }
+        run.state.withLock { $0.starts = count }
+        switch count {
+        case 0, -1:
+            logger.info("Task \(run.message.label) was delivered again after it had ended; not run")
+            if count == 0, await !workflow.finishChord(run) { return .abandon }
+            return .discard
+        case ...run.known.rules.maxDeliveries:
+            // It may have been revoked while it waited here.
+            if let revocation = revocations.revocation(of: run.message) {
+                return .refuse(.revoked(run.message, by: revocation, ignoresResult: run.ignoresResult))
+            }
+            return run.state.withLock(\.isSettled) ? .abandon : .pass
+        default: return .refuse(.tooManyDeliveries(run.message, starts: count))
+        }
+    }
+
+    /// The same message may still be running here, when the connection was lost under it: its end decides.
+    private func waitForTwin(of run: TaskRun) async {
+        guard runs.running.twin(of: run) != nil else {
+            // With one slot it can only come here when the other has ended, which may not be stored yet either.
+            if runs.running.takeOrphan(run) { await outboxSettled() }
+            return
+        }
+        while let twin = runs.running.twin(of: run) {
+            while runs.running.contains(twin) {
+                // The copy itself may go back to the broker meanwhile, and the next one would take another slot.
+                guard run.delivery.isCurrent else { return }
+                try? await clock.sleep(for: .milliseconds(20))
+            }
+        }
+        // Its result may not be stored yet; what is stored by this worker goes over one connection, in order, but the
+        // count below goes over another.
+        await outboxSettled()
+    }
+
+    /// The number of this start; nil when the message is no longer ours.
+    private func countStart(_ run: TaskRun) async -> Int? {
+        guard let results = celery.resultStore else { return await starts.countAtBroker(run) }
+        var delays = Backoff(from: .milliseconds(50), to: .seconds(5))
+        while run.delivery.isCurrent {
+            do {
+                return try await results.countStart(id: run.message.id, retries: run.message.retries)
+            } catch {
+                // Redis will not count for this user, whose other tasks run: the broker does.
+                if ErrorKind(error).isMending, !isWriteRefused(error) {
+                    troubles.note("counting the starts of tasks", error, isBypassed: true)
+                    return await starts.countAtBroker(run)
+                }
+                logger.debug("counting starts of \(run.message.id): \(error)")
+                await delays.sleep(clock)
+            }
+        }
+        return nil
+    }
+
+    /// Whether Redis refuses all writes, so that no result could be stored either.
+    private func isWriteRefused(_ error: any Error) -> Bool {
+        guard let code = (error as? RedisError)?.serverError?.code else { return false }
+        return code != "NOPERM"
+    }
+
+    /// Returns when everything that has left the runners so far is stored, or after a second.
+    private func outboxSettled() async {
+        outbox.flush()
+        for _ in 0..<1000 {
+            if outbox.isEmpty, broker.isSettled.load(ordering: .acquiring) { return }
+            try? await clock.sleep(for: .milliseconds(1))
+        }
+    }
+}

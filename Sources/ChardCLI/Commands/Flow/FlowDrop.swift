@@ -1,0 +1,36 @@
+import ArgumentParser
+import CeleryWorker
+
+/// `chard flow drop`: deletes the tasks that a pause holds.
+struct FlowDrop: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "drop",
+        abstract: "Delete the tasks that a pause holds. There is no undo.",
+        discussion: "The pause stays. Matching tasks that no worker has received yet stay in their queue."
+    )
+
+    @OptionGroup var settings: SettingsOptions
+
+    @Argument(help: "The id of the pause.")
+    var pause: String
+
+    @Flag(name: [.customShort("f"), .long], help: "Confirm that the tasks are deleted.")
+    var force = false
+
+    func run() async throws {
+        let celery = Celery(configuration: try settings.load().quiet)
+        defer { celery.close() }
+        let flow = try FlowControl(celery)
+        guard let found = try await flow.pauses().first(where: { $0.id == pause }) else {
+            throw CeleryError.notRunning("there is no pause \"\(pause)\"; `chard flow` lists the pauses")
+        }
+        if let queue = found.queue, found.isOfWholeQueue {
+            throw CeleryError.notRunning("the tasks of a paused queue stay in it; use `chard purge -Q \(queue)`")
+        }
+        guard force else { throw ValidationError("this deletes the paused \(found.subject); add -f to confirm") }
+        let count = try await celery.audited("flow-drop", found.subject, outcome: { "\($0) dropped" }) {
+            try await flow.purgeParked(byPause: pause)
+        }
+        print("Dropped \(count) task\(count == 1 ? "" : "s").")
+    }
+}

@@ -1,0 +1,33 @@
+import ArgumentParser
+import CeleryWorker
+
+/// `chard flow release`: frees the claims of unique tasks.
+struct FlowRelease: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "release",
+        abstract: "Release the claims of a unique task, so that its next duplicate runs.",
+        discussion: "The task that holds a claim is not stopped. `chard flow` lists the claims."
+    )
+
+    @OptionGroup var settings: SettingsOptions
+
+    @Argument(help: "The id of the task that holds the claim, or a task name for all of its claims.")
+    var task: String
+
+    func run() async throws {
+        let celery = Celery(configuration: try settings.load().quiet)
+        defer { celery.close() }
+        let flow = try FlowControl(celery)
+        let count: Int = try await celery.audited("flow-release", task, outcome: { (count: Int) in "\(count) released" }) {
+            var count = 0
+            for claim in try await flow.claims(limit: .max) where claim.id == task || claim.task == task {
+                if try await flow.release(claim) { count += 1 }
+            }
+            guard count > 0 else {
+                throw CeleryError.notRunning("\"\(task)\" holds no claim; `chard flow` lists the claims")
+            }
+            return count
+        }
+        print("Released \(count) claim\(count == 1 ? "" : "s").")
+    }
+}

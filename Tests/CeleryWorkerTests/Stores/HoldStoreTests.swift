@@ -1,0 +1,181 @@
+import Testing
+
+@testable import CeleryWorker
+
+struct HoldStoreTests {
+    private static let hour = Duration.seconds(3600)
+
+    @Test(arguments: StoreUnderTest.available) func aFreeSlotIsReservedForTheNextInLine(kind: StoreUnderTest) async throws {
+        try await kind.use { (store, _, queue) async throws in
+            let line = FlowLine.limit(task: queue, key: "")
+            func take(_ token: String, turn: String? = nil) async throws -> SlotTaking {
+                try await store.take(token, line, of: queue, limit: 1, turn: turn)
+            }
+            #expect(try await take("a") == .unknown)
+            try await store.open(queue, rooms: 0, filled: [], hasForgotten: false)
+            #expect(try await take("a") == .taken)
+            #expect(try await take("b") == .full)
+            let room = try await store.room(of: line, in: queue)
+            #expect(try await store.queuesWithRooms().contains(queue))
+            #expect(try await store.free("a", line, of: queue, limit: 1, next: "turn") == .room(room))
+            #expect(try await take("newcomer") == .full)
+            #expect(try await take("b", turn: "turn") == .taken)
+            #expect(try await take("copy of b", turn: "turn") == .full)
+        }
+    }
+
+    @Test(arguments: StoreUnderTest.available) func queuesTakeTurnsAtOneLimit(kind: StoreUnderTest) async throws {
+        try await kind.use { (store, _, name) async throws in
+            let (line, first, second) = (FlowLine.limit(task: name, key: ""), name + "1", name + "2")
+            func free(_ queue: String, limit: Int = 1) async throws -> NextInLine {
+                try await store.free("turn", line, of: queue, limit: limit, next: "turn")
+            }
+            for queue in [first, second] {
+                _ = try await store.room(of: line, in: queue)
+                #expect(try await free(queue, limit: 0) == .none)
+            }
+            #expect(try await free(first) == .room(0))
+            #expect(try await free(first) == .queue(second))
+            #expect(try await free(second) == .room(0))
+            #expect(try await free(first) == .room(0))
+            try await store.skip(second, in: line)
+            #expect(try await free(first) == .room(0))
+        }
+    }
+
+    @Test(arguments: StoreUnderTest.available) func onlyTheExpectedClaimIsReplaced(kind: StoreUnderTest) async throws {
+        try await kind.use { (store, _, key) async throws in
+            func swap(_ old: Claim?, _ new: Claim) async throws -> ClaimSwap {
+                try await store.swapClaim(key, from: old, to: new, lifetime: Self.hour, listedFor: Self.hour)
+            }
+            let (first, second) = (Claim(id: "a", token: "1", state: .running), Claim.waiting("b", in: "q", delay: .seconds(5)))
+            #expect(try await swap(first, first) == .found(nil))
+            #expect(try await swap(nil, first) == .swapped)
+            #expect(try await swap(nil, second) != .swapped)
+            #expect(try await swap(first, second) == .swapped)
+            let stored = try #require(try await store.claim(key))
+            #expect((stored.id, stored.state, stored.queue, stored.delay) == ("b", .waiting, "q", .seconds(5)))
+            #expect(try await store.claimKeys(from: 0, count: 100_000).contains(key))
+            try await store.releaseWaitingClaim(key, of: "a")
+            #expect(try await store.claim(key)?.state == .waiting)
+            try await store.releaseWaitingClaim(key, of: "b")
+            #expect(try await store.claim(key)?.state == .released)
+            #expect(try await !store.claimKeys(from: 0, count: 100_000).contains(key))
+        }
+    }
+
+    /// Format 2 stored a claim as the holder's id, under the key that locks still use.
+    @Test(arguments: StoreUnderTest.available.filter { $0 == .redis })
+    func aClaimOfFormat2StillHolds(kind: StoreUnderTest) async throws {
+        try await kind.use { (store, _, key) async throws in
+            #expect(try await store.lock(key, for: "old", Self.hour))
+            let claim = try #require(try await store.claim(key))
+            #expect((claim.id, claim.standing(under: Uniqueness())) == ("old", .heldIfUnfinished))
+            try await store.releaseWaitingClaim(key, of: "old")
+            #expect(try await store.claim(key)?.standing(under: Uniqueness()) == .free)
+        }
+    }
+
+    /// A worker asks for several tasks at once, and the request for the last may be the first to arrive.
+    @Test(arguments: StoreUnderTest.available) func theLastOfABurstRuns(kind: StoreUnderTest) async throws {
+        try await kind.use { (store, _, key) async throws in
+            func ask(_ name: String, _ place: UInt64 = 0, from channel: String = "one", wait: Duration = Self.hour) async throws -> BurstTurn {
+                let member = BurstMember(name: name, round: place == 0 ? 1 : 0, channel: channel, place: place)
+                return try await store.burst(key, member, Debounce(wait))
+            }
+            #expect(try await ask("second", 2).waits)
+            #expect(try await ask("first", 1, wait: .zero).waits, "it came earlier, so it does not end the burst")
+            #expect(try await ask("tenth", 10).waits)
+            #expect(try await ask("first") == .after("second"))
+            #expect(try await ask("elsewhere", 3, from: "another", wait: .zero) == .run, "places of two channels tell nothing")
+            #expect(try await ask("tenth") == .after("elsewhere"))
+            #expect(try await ask("late", 2, from: "another").waits, "that burst is over")
+        }
+    }
+
+    @Test(arguments: StoreUnderTest.available) func theSpareTakesThePlaceOfARevokedLastTask(kind: StoreUnderTest) async throws {
+        try await kind.use { (store, _, key) async throws in
+            for (place, name) in ["a", "b", "c"].enumerated() {
+                _ = try await store.burst(key, BurstMember(name: name, round: 0, channel: "", place: UInt64(place)), Debounce(Self.hour))
+            }
+            #expect(try await store.leaveBurst(key, member: "c") == "b")
+            #expect(try await store.leaveBurst(key, member: "a") == "b")
+            #expect(try await store.leaveBurst(key, member: "b") == nil)
+        }
+    }
+
+    /// Two workers that answer at once must not remove a follower that came in between.
+    @Test(arguments: StoreUnderTest.available) func followersWaitUntilTheyAreAnswered(kind: StoreUnderTest) async throws {
+        try await kind.use { (store, _, id) async throws in
+            func follow(_ name: String, after other: String = "") async throws -> Following {
+                try await store.follow(id + other, Follower(id: id + name), for: Self.hour)
+            }
+            for name in ["a", "b"] { #expect(try await follow(name) == .added) }
+            #expect(try await follow("", after: "a") == .forwarded(to: id))
+            let (first, second) = (try await store.followers(of: id), try await store.followers(of: id))
+            #expect(try await !store.answered(first, of: id))
+            #expect(try await follow("c") == .added)
+            #expect(try await store.answered(second, of: id))
+            #expect(try await store.followers(of: id) == [id + "c"])
+            try await store.close(id, succeeded: true, for: Self.hour)
+            #expect(try await follow("d").summary == "ended true")
+            #expect(try await !store.answered([id + "c"], of: id))
+        }
+    }
+
+    @Test(.enabled(if: StoreUnderTest.available.count == 2, ServersUnderTest.reason), arguments: 0..<20)
+    func randomRequestsGetTheSameReplies(seed: Int) async throws {
+        // Replies are comparable only while no lease has expired, so a stalled attempt is repeated.
+        for _ in 0..<5 {
+            let start = ContinuousClock.now
+            let memory = try await StoreUnderTest.memory.use { store, _, name in try await Self.replies(store, name, seed) }
+            let redis = try await StoreUnderTest.redis.use { store, _, name in try await Self.replies(store, name, seed) }
+            guard start.duration(to: .now) < HoldLimits.lease else { continue }
+            #expect(memory == redis)
+            return
+        }
+        Issue.record("Redis took more than \(HoldLimits.lease) five times")
+    }
+
+    private static func replies(_ store: any HoldStore, _ name: String, _ seed: Int) async throws -> [String] {
+        var state = UInt64(seed)
+        func pick<Value>(_ values: Value...) -> Value {
+            state = state &* 6_364_136_223_846_793_005 &+ 1_442_695_040_888_963_407
+            return values[Int(state >> 33) % values.count]
+        }
+        var replies: [String] = []
+        for queue in ["q", "r"] { try await store.open(name + queue, rooms: 2, filled: [], hasForgotten: false) }
+        for step in 0..<120 {
+            let (who, other, queue) = (name + pick("a", "b", "c"), name + pick("a", "b", "c"), name + pick("q", "r"))
+            let (line, limit, room) = (FlowLine.limit(task: name, key: pick("x", "y")), pick(1, 2), pick(0, 1))
+            func claim() -> Claim { Claim(id: who, token: pick("1", "2"), state: pick(.waiting, .running, .succeeded)) }
+            let reply: Any
+            switch pick(0, 0, 1, 1, 2, 3, 4, 5, 5, 5, 6, 7, 8, 9) {
+            case 0: reply = try await store.take(who, line, of: queue, limit: limit, turn: pick(nil, other))
+            case 1: reply = try await store.free(who, line, of: queue, limit: limit, next: other)
+            case 2: reply = try await store.parked(in: room, line, of: queue)
+            case 3: reply = try await store.left(room, line, of: queue, token: who)
+            case 4:
+                reply = try await store.swapClaim(name, from: pick(nil, claim()), to: claim(), lifetime: hour, listedFor: .zero) == .swapped
+            case 5:
+                let member = BurstMember(name: who, round: pick(0, 0, 1, 2), channel: pick("1", "2"), place: UInt64(step + pick(0, 9)))
+                let turn = try await store.burst(name, member, Debounce(pick(hour, hour, .zero)))
+                reply = turn.waits ? "waits" : "\(turn)"
+            case 6: reply = try await store.leaveBurst(name, member: who) ?? "none"
+            case 7: reply = (try await store.follow(who, Follower(id: other), for: hour).summary, try await store.followers(of: who))
+            case 8: reply = try await store.close(who, succeeded: pick(true, false), for: hour)
+            default: reply = try await store.lock(name + "lock", for: who, hour)
+            }
+            replies.append("\(step) \(reply)".replacing(name, with: ""))
+        }
+        return replies
+    }
+}
+
+extension Following {
+    fileprivate var summary: String { if case .ended(let end) = self { "ended \(end.succeeded)" } else { "\(self)" } }
+}
+
+extension BurstTurn {
+    fileprivate var waits: Bool { if case .wait = self { true } else { false } }
+}

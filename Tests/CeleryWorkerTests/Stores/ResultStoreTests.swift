@@ -1,0 +1,83 @@
+import Testing
+
+@testable import CeleryWorker
+
+struct ResultStoreTests {
+    private static func document(_ id: String, _ status: TaskState, began: Int64? = nil) -> ResultDocument {
+        var document = ResultDocument(taskID: id, status: status, result: Array("1".utf8))
+        document.runBegan = began
+        return document
+    }
+
+    @Test(arguments: StoreUnderTest.available) func aLateStateDoesNotReplaceAnEnd(kind: StoreUnderTest) async throws {
+        try await kind.use { (_, store, id) async throws in
+            #expect(try await store.meta(of: id) == nil)
+            try await store.store(Self.document(id, .failure))
+            try await store.store(Self.document(id, .retry, began: 1_000_000_000_000_000))
+            #expect(try await store.meta(of: id)?.status == .failure)
+            try await store.store(Self.document(id, .started, began: 4_000_000_000_000_000))
+            #expect(try await store.meta(of: id)?.status == .started)
+            for status in [TaskState.success, .failure] { try await store.store(Self.document(id, status)) }
+            #expect(try await store.ended(id, timeout: .seconds(60)).status == .success)
+            try await store.forget(id)
+            #expect(try await store.meta(of: id) == nil)
+        }
+    }
+
+    @Test(arguments: StoreUnderTest.available) func startsAreCountedPerAttempt(kind: StoreUnderTest) async throws {
+        try await kind.use { (_, store, id) async throws in
+            for _ in 0..<2 { try await store.uncountStart(id: id, retries: 0) }
+            #expect(try await store.countStart(id: id, retries: 0) == 1)
+            #expect(try await store.countStart(id: id, retries: 0) == 2)
+            try await store.uncountStart(id: id, retries: 0)
+            #expect(try await store.countStart(id: id, retries: 0) == 2)
+            try await store.markRetried(id: id, retries: 0)
+            #expect(try await store.countStart(id: id, retries: 0) == -1)
+            #expect(try await store.countStart(id: id, retries: 1) == 2)
+            try await store.store(Self.document(id, .success))
+            #expect(try await store.countStart(id: id, retries: 1) == 0)
+        }
+    }
+
+    @Test(arguments: StoreUnderTest.available) func aChordCountsEachPartOnce(kind: StoreUnderTest) async throws {
+        try await kind.use { (_, store, group) async throws in
+            func count(_ index: Int, _ token: String, isFirst: Bool = true) async throws -> ChordCount {
+                let part = ChordPart(group: group, task: "t\(index)", index: index, json: Array("\(index)".utf8), isFirst: isFirst)
+                return try await store.count(part, token: token)
+            }
+            try await store.prepare(groups: [], chords: [(group, 1)])
+            try await store.growChord(group)
+            #expect(try await count(1, "a") == .incomplete)
+            #expect(try await count(1, "b", isFirst: false) == .incomplete)
+            #expect(try await count(0, "c") == .ours)
+            #expect(try await store.chordParts(group) == [Array("0".utf8), Array("1".utf8)])
+            #expect(try await store.extendChordLease(group, token: "c"))
+            try await store.finishChord(group, token: "c")
+            #expect(try await count(0, "d", isFirst: false) == .done)
+            #expect(try await !store.extendChordLease(group, token: "d"))
+        }
+    }
+
+    @Test(arguments: StoreUnderTest.available) func aGroupIsSavedUntilItIsDeleted(kind: StoreUnderTest) async throws {
+        try await kind.use { (_, store, id) async throws in
+            let group = ResultTuple(id: id, children: [ResultTuple(id: "child")])
+            try await store.prepare(groups: [group], chords: [])
+            #expect(try await store.savedGroup(id) == group)
+            try await store.deleteGroup(id)
+            #expect(try await store.savedGroup(id) == nil)
+        }
+    }
+
+    @Test(arguments: StoreUnderTest.available) func aLaterStartFencesOffCheckpoints(kind: StoreUnderTest) async throws {
+        try await kind.use { (_, store, id) async throws in
+            let checkpoints = store.checkpoints(WorkerSettings())
+            try await checkpoints.write([1], of: id, by: CheckpointWriter(fence: 1))
+            #expect(try await checkpoints.read(of: id, by: CheckpointWriter(fence: 2)) == [1])
+            await #expect(throws: CheckpointError.superseded) {
+                try await checkpoints.write([2], of: id, by: CheckpointWriter(fence: 1))
+            }
+            try await checkpoints.drop(id)
+            #expect(try await checkpoints.read(of: id, by: CheckpointWriter(fence: 1)) == nil)
+        }
+    }
+}

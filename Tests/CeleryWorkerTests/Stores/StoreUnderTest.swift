@@ -1,0 +1,28 @@
+import ChardTesting
+import Testing
+
+@testable import CeleryWorker
+
+/// The conformance suites run against both, so that the memory stores cannot drift from Redis.
+enum StoreUnderTest: Sendable, CaseIterable {
+    case memory, redis
+
+    static let available = allCases.filter { $0 == .memory || ServersUnderTest.redis != nil && ServersUnderTest.broker != nil }
+
+    /// - Parameter body: Gets a name that no other test uses.
+    func use<Value>(_ body: (any HoldStore, any ResultStore, _ name: String) async throws -> Value) async throws -> Value {
+        let name = TaskID.make()
+        let celery =
+            switch self {
+            case .memory:
+                Celery(
+                    configuration: WorkerConfiguration(),
+                    logger: .silent,
+                    stores: MemoryLink(to: MemoryServers(clock: SystemClock())).stores()
+                )
+            case .redis: try Celery(configuration: ServersUnderTest.configuration(queue: QueueSettings(name: name)))
+            }
+        defer { celery.close() }
+        return try await body(try #require(celery.holdStore), try #require(celery.resultStore), name)
+    }
+}

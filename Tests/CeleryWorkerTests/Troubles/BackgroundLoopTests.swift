@@ -1,0 +1,25 @@
+import ChardRedis
+import Testing
+
+@testable import CeleryWorker
+
+struct BackgroundLoopTests {
+    @Test(arguments: [true, false]) func aFailingJobIsReportedOnceAndRepeated(stopsWork: Bool) async throws {
+        let (lines, rounds) = (Tally<String>(), Tally<Int>())
+        let celery = Celery(configuration: WorkerConfiguration(), logger: .telling(lines))
+        let loop = BackgroundLoop("pruning", every: .milliseconds(1), for: celery, stopsWork: { _ in stopsWork }) { round in
+            rounds.add(round)
+            throw RedisError.authenticationRefused(endpoint: "redis", message: "wrong password")
+        }
+        let running = Task { await loop.run() }
+        try await rounds.wait(for: 3, within: .seconds(120))
+        running.cancel()
+        await running.value
+        #expect(lines.values.count == 1 && lines.values[0].hasPrefix("pruning: "))
+        switch celery.troubles.verdict {
+        case .failing: #expect(stopsWork)
+        case .impaired: #expect(!stopsWork)
+        case let other: Issue.record("health reports \(other)")
+        }
+    }
+}

@@ -1,0 +1,141 @@
+import CeleryWorker
+import ChardTesting
+
+/// What must hold in every history.
+struct Invariants {
+    private let scenario: Scenario
+    private let ledger: Ledger.State
+
+    init(_ scenario: Scenario, _ ledger: Ledger.State) { (self.scenario, self.ledger) = (scenario, ledger) }
+
+    private func has(_ matches: (Scenario.Event) -> Bool) -> Bool { scenario.events.contains { matches($0.event) } }
+
+    /// Whether a hold may have been left to expire.
+    private var leavesLeases: Bool {
+        has {
+            switch $0 {
+            case .crash, .redisErrors: true
+            default: false
+            }
+        }
+    }
+
+    private var redelivers: Bool {
+        has {
+            switch $0 {
+            case .crash, .shutDown, .loseConnection: true
+            default: false
+            }
+        }
+    }
+
+    /// Without a crash or a store error, nothing may wait for a lease or a reserved slot to expire.
+    var deadline: Double {
+        let work = scenario.calls.reduce(0) { $0 + ($1.work + 600 + $1.retries * 2500) * ($1.retries + 1) }
+        let waits = scenario.events.reduce(0) { total, next in
+            switch next.event {
+            case .send(let single): total + (single.countdown ?? 0)
+            case .pause(_, let time): total + time + 2000
+            // A debounced task waits for a purged successor for this long.
+            case .purge where scenario.rules.contains { $0.debounce != nil }: total + 11_000
+            default: total
+            }
+        }
+        let ignores = has { if case .send(let single) = $0 { single.ignoresResult } else { false } }
+        return Double((scenario.events.last?.time ?? 0) + work * (redelivers ? 3 : 1) + waits + (ignores ? 11_000 : 0))
+            + (leavesLeases ? 140_000 : 2000)
+    }
+
+    /// For the run that has just started.
+    func ofStart() -> [String] {
+        guard let run = ledger.runs.last else { return [] }
+        let (call, rules) = (run.call, scenario.rules[run.call.kind])
+        let others = ledger.runs.dropLast().filter { $0.call.kind == call.kind && $0.call.key == call.key }
+        var problems: [String] = []
+        if let limit = rules.limit, others.count(where: \.isActive) >= limit {
+            problems.append("task \(call.number) exceeds the limit")
+        }
+        guard !redelivers else { return problems }
+        if others.contains(where: { $0.call.number == call.number && $0.attempt == run.attempt }) {
+            problems.append("task \(call.number) runs twice")
+        }
+        if rules.unique == .running, isSingle(call), ledger.purges.isEmpty,
+            others.contains(where: { $0.isActive && isSingle($0.call) && !ledger.revoked.contains($0.call.number) })
+        {
+            problems.append("unique task \(call.number) runs beside its duplicate")
+        }
+        return problems
+    }
+
+    func ofEnd(_ servers: MemoryServers) -> [String] {
+        let documents = servers.results { $0.documents }
+        var problems = scenario.calls.compactMap { call in
+            ledger.submissions[call.number].flatMap { problem(of: call, $0, documents[$0.id]) }.map { "task \(call.number) \($0)" }
+        }
+        // Another tool's purge leaves claims that block no worker, and that a producer finds to be dead.
+        let toleratesWaiting = ledger.purges.contains { !$0.isComplete }
+        problems += servers.holds { $0.held(at: servers.now) }.filter { !toleratesWaiting || !$0.hasPrefix("waiting") }
+            .map { "still held: \($0)" }
+        return problems
+    }
+
+    private func isSingle(_ call: Scenario.Call) -> Bool { ledger.submissions[call.number]?.single != nil }
+
+    /// The tasks whose fate it may share, itself included.
+    private func relatives(of call: Scenario.Call, _ submission: Ledger.Submission) -> [Scenario.Call] {
+        guard submission.single != nil else { return submission.workflow.map { scenario.calls[$0] } }
+        let rules = scenario.rules[call.kind]
+        guard rules.unique != nil || rules.debounce != nil else { return [call] }
+        return scenario.calls.filter { $0.kind == call.kind && $0.key == call.key && isSingle($0) }
+    }
+
+    private func problem(of call: Scenario.Call, _ submission: Ledger.Submission, _ document: ResultDocument?) -> String? {
+        let relatives = relatives(of: call, submission)
+        let isCancelled = relatives.contains { ledger.revoked.contains($0.number) || ledger.submissions[$0.number]?.single?.expires != nil }
+        let mayBeLost = redelivers && relatives.contains { scenario.rules[$0.kind].isAtMostOnce }
+        guard let document, document.status.isReady else {
+            if isPurged(submission, relatives) || isLost(submission, relatives) { return nil }
+            // As in Celery, the tasks after a revoked one stay pending.
+            if submission.single == nil, isCancelled { return nil }
+            guard submission.single?.ignoresResult == true else { return "has no result" }
+            return isCancelled || relatives.contains { hasRun($0, for: call, submission) } ? nil : "never ran"
+        }
+        let value = try? JSONParser.parse(document.result)
+        let exception = value.flatMap(ExceptionRecord.init)
+        guard document.status == .success || exception?.type == "ValueError" else {
+            let hasNoResult = relatives.contains { ledger.submissions[$0.number]?.single?.ignoresResult == true }
+            let hasFailedPart = submission.single == nil && relatives.contains(where: \.fails)
+            return isCancelled || mayBeLost || hasNoResult || hasFailedPart ? nil : "ended as \(exception?.pythonRepr ?? "?")"
+        }
+        let number = (exception?.message.first ?? value)?.intValue
+        guard let source = relatives.first(where: { $0.number == number }),
+            submission.single != nil || number == call.number || document.status == .failure
+        else { return "has the result of task \(number ?? -1), which is not its duplicate" }
+        return hasRun(source, for: call, submission) ? nil : "has an outdated result, of task \(source.number)"
+    }
+
+    /// Whether a task has run late enough to stand for another.
+    private func hasRun(_ source: Scenario.Call, for call: Scenario.Call, _ submission: Ledger.Submission) -> Bool {
+        ledger.runs.contains { run in
+            guard run.call.number == source.number else { return false }
+            switch scenario.rules[call.kind].unique {
+            case .period: return true
+            case .running: return run.settled ?? .infinity >= submission.time
+            case .waiting, nil: return run.start >= submission.time
+            }
+        }
+    }
+
+    private func isPurged(_ submission: Ledger.Submission, _ relatives: [Scenario.Call]) -> Bool {
+        // Another tool's purge goes unnoticed by a producer while the queue has messages, and just after a delay.
+        let mayTrustTheDead =
+            submission.single?.claims == true
+            || relatives.contains { $0.retries > 0 || ledger.submissions[$0.number]?.single?.countdown != nil }
+        return ledger.purges.contains { submission.time <= $0.end || !$0.isComplete && mayTrustTheDead }
+    }
+
+    /// Only the caller that waits under the lost task's own id goes without a result.
+    private func isLost(_ submission: Ledger.Submission, _ relatives: [Scenario.Call]) -> Bool {
+        relatives.contains { ledger.lost.contains($0.number) && (submission.single == nil || $0.id == submission.id) }
+    }
+}
