@@ -5,6 +5,7 @@ let package = Package(
     name: "chard",
     products: [
         .library(name: "CeleryWorker", targets: ["CeleryWorker"]),
+        .library(name: "ChardClient", targets: ["ChardClient"]),
         .library(name: "ChardTesting", targets: ["ChardTesting"]),
         .library(name: "Cluster", targets: ["Cluster"]),
         .library(name: "ProcessEngine", targets: ["ProcessEngine"]),
@@ -101,21 +102,52 @@ let package = Package(
             ]
         ),
         .target(
-            name: "CeleryWorker",
+            name: "ChardConfig",
             dependencies: [
-                "CeleryProtocol", "ChardAMQP", "ChardChildProcesses", "ChardCompression", "ChardHTTP", "ChardIO",
-                "ChardRedis", "ChardTelemetry",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
+                "CeleryProtocol", "ChardAMQP", "ChardChildProcesses", "ChardHTTP", "ChardIO", "ChardRedis",
                 .product(name: "Logging", package: "swift-log"),
-                .product(name: "DequeModule", package: "swift-collections"),
                 .product(name: "OrderedCollections", package: "swift-collections"),
-                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-                .product(name: "Tracing", package: "swift-distributed-tracing"),
-                .product(name: "UnixSignals", package: "swift-service-lifecycle"),
                 .product(name: "Yams", package: "Yams"),
             ]
         ),
-        .target(name: "ChardTesting", dependencies: ["CeleryWorker", "ChardAMQP", "ChardCompression", "ChardIO"]),
+        .target(
+            name: "ChardClient",
+            dependencies: [
+                "ChardAMQP", "ChardCompression", "ChardConfig", "ChardHTTP", "ChardIO", "ChardRedis",
+                .product(name: "DequeModule", package: "swift-collections"),
+                .product(name: "Tracing", package: "swift-distributed-tracing"),
+            ]
+        ),
+        .target(
+            name: "ChardEngine",
+            dependencies: [
+                "ChardAMQP", "ChardChildProcesses", "ChardClient", "ChardCompression", "ChardHTTP", "ChardIO", "ChardRedis",
+                .product(name: "DequeModule", package: "swift-collections"),
+                .product(name: "Tracing", package: "swift-distributed-tracing"),
+            ]
+        ),
+        .target(
+            name: "ChardBeat",
+            dependencies: [
+                "ChardClient", "ChardHTTP", "ChardIO", "ChardRedis",
+                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+                .product(name: "Yams", package: "Yams"),
+            ]
+        ),
+        .target(name: "ChardAdmin", dependencies: ["ChardAMQP", "ChardClient", "ChardHTTP", "ChardRedis"]),
+        .target(name: "ChardMemory", dependencies: ["ChardAMQP", "ChardClient", "ChardIO"]),
+        .target(
+            name: "CeleryWorker",
+            dependencies: [
+                "ChardAdmin", "ChardAMQP", "ChardBeat", "ChardChildProcesses", "ChardEngine", "ChardIO", "ChardRedis", "ChardTelemetry",
+                .product(name: "ArgumentParser", package: "swift-argument-parser"),
+                .product(name: "DequeModule", package: "swift-collections"),
+                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+                .product(name: "Tracing", package: "swift-distributed-tracing"),
+                .product(name: "UnixSignals", package: "swift-service-lifecycle"),
+            ]
+        ),
+        .target(name: "ChardTesting", dependencies: ["CeleryWorker", "ChardAMQP", "ChardCompression", "ChardIO", "ChardMemory"]),
         .target(name: "ChardSharding", dependencies: ["CChardOpenSSL"]),
         .target(
             name: "ChardTenantStore",
@@ -203,7 +235,7 @@ let package = Package(
         ),
         .target(name: "ChardTestPorts", path: "Tests/Ports"),
         .testTarget(name: "ChardTestingTests", dependencies: ["ChardTesting", "CeleryWorker"]),
-        .testTarget(name: "SimulationTests", dependencies: ["ChardTesting", "CeleryWorker", "ChardAMQP", "ChardIO", "ChardRedis"]),
+        .testTarget(name: "SimulationTests", dependencies: ["ChardAMQP", "ChardEngine", "ChardIO", "ChardMemory", "ChardRedis"]),
         .testTarget(name: "CeleryProtocolTests", dependencies: ["CeleryProtocol"], resources: [.copy("Fixtures")]),
         .testTarget(
             name: "ConnectionsTests",
@@ -277,13 +309,17 @@ let package = Package(
             name: "CeleryWorkerTests",
             dependencies: [
                 "CeleryProtocol", "CeleryWorker", "ChardAMQP", "ChardChildProcesses", "ChardCompression", "ChardHTTP",
-                "ChardIO", "ChardRedis", "ChardTesting",
+                "ChardIO", "ChardMemory", "ChardRedis",
             ],
             resources: [.copy("Fixtures")]
         ),
     ],
     swiftLanguageModes: [.v6]
 )
+
+let sharingTheCallersExecutor = [
+    "CeleryWorker", "ChardAdmin", "ChardBeat", "ChardClient", "ChardConfig", "ChardEngine", "ChardMemory", "ChardTesting",
+]
 
 for target in package.targets where target.type != .system {
     target.swiftSettings =
@@ -295,7 +331,7 @@ for target in package.targets where target.type != .system {
         ]
     // A task passes a dozen async functions; each that changes the executor costs as much as its own work.
     // https://github.com/swiftlang/swift-evolution/blob/main/proposals/0461-async-function-isolation.md
-    if ["CeleryWorker", "ChardTesting"].contains(target.name) {
+    if sharingTheCallersExecutor.contains(target.name) {
         target.swiftSettings?.append(.enableUpcomingFeature("NonisolatedNonsendingByDefault"))
     }
 }

@@ -1,6 +1,8 @@
 public import CeleryProtocol
 
 extension Celery {
+    var controlCommands: CustomControlCommands { attachments.one(CustomControlCommands.init) }
+
     /// Adds a control command to the workers of this object, or replaces the one of that name; Celery's
     /// `@control_command`.
     ///

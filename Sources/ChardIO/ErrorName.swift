@@ -11,12 +11,17 @@ package enum ErrorName {
     }
 
     private static let releasedModules: [Substring: String] = [
+        "ChardAdmin": "CeleryWorker",
         "ChardAIClients": "Connections",
         "ChardAMQP": "Connections",
+        "ChardBeat": "CeleryWorker",
         "ChardChildProcesses": "Connections",
         "ChardCLI": "App",
+        "ChardClient": "CeleryWorker",
         "ChardCompression": "Connections",
+        "ChardConfig": "CeleryWorker",
         "ChardDurableProcesses": "Processes",
+        "ChardEngine": "CeleryWorker",
         "ChardHTTP": "Connections",
         "ChardInference": "Inference",
         "ChardIO": "Connections",

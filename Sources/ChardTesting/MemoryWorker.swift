@@ -1,6 +1,7 @@
 import CeleryWorker
 import ChardAMQP
 import ChardCompression
+import ChardMemory
 
 /// Picks messages from the memory broker, and has the worker's own pipeline handle them.
 final class MemoryWorker: Sendable {
@@ -17,7 +18,11 @@ final class MemoryWorker: Sendable {
         celery = Celery(configuration: configuration, logger: logger, stores: stores)
     }
 
-    private static func decode(_ message: AMQPMessage, _ accept: AcceptContent, _ limits: DecodingLimits) throws(AMQPError) -> TaskMessage {
+    private static func decode(
+        _ message: AMQPMessage,
+        _ accept: AcceptContent,
+        _ limits: DecodingLimits
+    ) throws(AMQPError) -> TaskMessage {
         let (bytes, body) = (message.properties + message.body, message.properties.count)
         do {
             return try TaskMessage.decode(

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardMemory
 import Synchronization
 
 /// A task that runs in a test. Its time limits go by a clock of its own, which stands still until `advance(by:)`.
@@ -57,6 +58,7 @@ extension Attempt.Ending {
             return
         }
         let value = try JSONParser.parse(state.result)
-        self = state.status == .success ? .succeeded(value) : .failed(ExceptionRecord(value) ?? .runtimeError("\(value)"))
+        self =
+            state.status == .success ? .succeeded(value) : .failed(ExceptionRecord(value) ?? .runtimeError("\(value)"))
     }
 }

@@ -1,4 +1,5 @@
 public import CeleryWorker
+import ChardMemory
 
 /// A task that was sent, as its message says it.
 public struct SentTask: Sendable {

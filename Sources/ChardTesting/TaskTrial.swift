@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardMemory
 import Synchronization
 
 /// One delivery of a message to a worker of its own.

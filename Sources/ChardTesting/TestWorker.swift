@@ -1,4 +1,5 @@
 public import CeleryWorker
+import ChardMemory
 
 /// Runs tasks in a test, or a small script, as a worker would, without RabbitMQ or Redis.
 ///
@@ -81,7 +82,10 @@ public final class TestWorker: Sendable {
 
     private func value(of result: CanvasResult) async throws -> CeleryValue {
         guard let children = result.children else {
-            return try await value(of: result.id, roots: Set(([result] + result.parents).flatMap { [$0.id] + $0.tasks.map(\.id) }))
+            return try await value(
+                of: result.id,
+                roots: Set(([result] + result.parents).flatMap { [$0.id] + $0.tasks.map(\.id) })
+            )
         }
         var values: [CeleryValue] = []
         for child in children { values.append(try await value(of: child)) }
@@ -115,7 +119,8 @@ public final class TestWorker: Sendable {
         // It may have ended earlier, or as a duplicate.
         switch try Attempt.Ending(worker.finalState(of: id)) {
         case .succeeded(let value): return value
-        case .failed(let exception): throw TaskFailure(id: id, state: worker.finalState(of: id)?.status ?? .failure, exception: exception)
+        case .failed(let exception):
+            throw TaskFailure(id: id, state: worker.finalState(of: id)?.status ?? .failure, exception: exception)
         default: throw TaskFailure.neverRun(id)
         }
     }
@@ -174,7 +179,8 @@ extension SendOptions {
 
 extension TaskFailure {
     fileprivate static func neverRun(_ id: String) -> TaskFailure {
-        let text = "no waiting message leads to this task; check that the tasks before it are registered, and that nothing holds it back"
+        let text =
+            "no waiting message leads to this task; check that the tasks before it are registered, and that nothing holds it back"
         return TaskFailure(id: id, state: .pending, exception: .runtimeError(text))
     }
 }

@@ -14,7 +14,9 @@ actor ProcessDriver {
     private var signs: Task<Void, Never>?
     private let messages = Atomic(0)
 
-    init(_ pool: PostgresPool, name: String, celery: Celery) { (self.pool, self.name, self.celery) = (pool, name, celery) }
+    init(_ pool: PostgresPool, name: String, celery: Celery) {
+        (self.pool, self.name, self.celery) = (pool, name, celery)
+    }
 
     /// Its number; registers it first.
     func id() async throws -> Int {

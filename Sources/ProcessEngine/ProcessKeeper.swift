@@ -28,8 +28,7 @@ extension ProcessEngine {
 
     /// An outage of the database passes, but a missing permission does not.
     private func loop(_ what: String, every interval: Duration, _ job: @escaping BackgroundLoop.Job) async {
-        let isDenied: @Sendable (any Error) -> Bool = { ($0 as? PostgresError)?.sqlState == "42501" }
-        await BackgroundLoop(what, every: interval, for: celery, stopsWork: isDenied, job: job).run()
+        await BackgroundLoop(what, every: interval, for: celery, stopsWork: { ErrorKind($0).isMending }, job: job).run()
     }
 
     /// Work on the history, which has time: a small step, then a pause.
@@ -142,4 +141,8 @@ extension ProcessEngine {
             ? .succeeded(call: call, meta.result) : .failed(call: call, await failure(of: id))
         _ = try await submit(process, .command(command), isPatient: false)
     }
+}
+
+extension PostgresError: ErrorWithRemedy {
+    package var remedy: String? { sqlState == "42501" ? "grant this permission to the user in processes.url" : nil }
 }

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardConfig
 
 @Suite struct AutoscaleTests {
     @Test(arguments: [("10,3", 10, 3), ("3,10", 10, 3), ("5", 5, 1), (" 8 , 2 ", 8, 2), ("4,0", 4, 1)])

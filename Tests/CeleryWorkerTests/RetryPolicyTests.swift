@@ -1,6 +1,7 @@
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardConfig
 
 /// Which errors lead to a retry, and how long it waits.
 struct RetryPolicyTests {

@@ -52,6 +52,7 @@ SERVICES = pytest.StashKey[Services]()
 #: mostly wait, for the tests marked `load` keep the processors busy meanwhile. Then such files take turns with busy ones.
 LONGEST = ("test_python_real_apps", "test_python_tasks", "test_python_operations", "test_monitor_alerts",
            "test_processes", "test_partitions", "test_troubles", "test_monitor_access", "test_flow",
+           "test_flow_release",
            "test_beat", "test_delays", "test_consul_leaders", "test_faults", "test_monitor_broker", "test_bad_input",
            "test_monitor_pages_broker", "test_events", "test_monitor_pages_alerts", "test_redis_servers",
            "test_monitor_pages_actions", "test_training", "test_monitor_pages", "test_process_pool", "test_chard_client",

@@ -1,5 +1,5 @@
-import CeleryWorker
-import ChardTesting
+import ChardEngine
+import ChardMemory
 import Synchronization
 
 /// Plays one scenario on the calling thread. The seed decides every choice, so a history can be repeated.
@@ -36,7 +36,9 @@ final class History {
                 break
             }
             let next = events.first.map { VirtualClock.start + Int64($0.time) * 1000 }
-            world.clock.advance(to: [next, world.clock.nextWakeUp, world.servers.broker { $0.nextDue }].compactMap(\.self).min() ?? .max)
+            world.clock.advance(
+                to: [next, world.clock.nextWakeUp, world.servers.broker { $0.nextDue }].compactMap(\.self).min() ?? .max
+            )
         }
         defer { windDown() }
         return world.ledger.current.problems + problems
@@ -131,7 +133,9 @@ final class History {
     }
 
     private func send(_ single: Scenario.Single) {
-        let (ledger, time, call, client) = (world.ledger, world.clock.elapsed, single.call, single.claims ? client : plainClient)
+        let (ledger, time, call, client) = (
+            world.ledger, world.clock.elapsed, single.call, single.claims ? client : plainClient
+        )
         operate {
             var options = SendOptions(queue: single.queue)
             (options.id, options.ignoreResult) = (call.id, single.ignoresResult)
@@ -145,7 +149,9 @@ final class History {
 
     private func send(_ signature: Signature, of calls: [Scenario.Call]) {
         world.ledger.update { [time = world.clock.elapsed] state in
-            for call in calls { state.submissions[call.number] = .init(time: time, id: call.id, workflow: calls.map(\.number)) }
+            for call in calls {
+                state.submissions[call.number] = .init(time: time, id: call.id, workflow: calls.map(\.number))
+            }
         }
         operate { [plainClient] in try await plainClient.send(signature) }
     }

@@ -1,5 +1,5 @@
-import CeleryWorker
-import ChardTesting
+import ChardEngine
+import ChardMemory
 
 /// What must hold in every history.
 struct Invariants {
@@ -55,12 +55,14 @@ struct Invariants {
         if let limit = rules.limit, others.count(where: \.isActive) >= limit {
             problems.append("task \(call.number) exceeds the limit")
         }
-        guard !redelivers else { return problems }
-        if others.contains(where: { $0.call.number == call.number && $0.attempt == run.attempt }) {
+        if !redelivers, others.contains(where: { $0.call.number == call.number && $0.attempt == run.attempt }) {
             problems.append("task \(call.number) runs twice")
         }
         if rules.unique == .running, isSingle(call), ledger.purges.isEmpty,
-            others.contains(where: { $0.isActive && isSingle($0.call) && !ledger.revoked.contains($0.call.number) })
+            others.contains(where: {
+                $0.isActive && isSingle($0.call) && !ledger.revoked.contains($0.call.number)
+                    && (!redelivers || $0.attempt + run.attempt == 0)
+            })
         {
             problems.append("unique task \(call.number) runs beside its duplicate")
         }
@@ -70,7 +72,9 @@ struct Invariants {
     func ofEnd(_ servers: MemoryServers) -> [String] {
         let documents = servers.results { $0.documents }
         var problems = scenario.calls.compactMap { call in
-            ledger.submissions[call.number].flatMap { problem(of: call, $0, documents[$0.id]) }.map { "task \(call.number) \($0)" }
+            ledger.submissions[call.number].flatMap { problem(of: call, $0, documents[$0.id]) }.map {
+                "task \(call.number) \($0)"
+            }
         }
         // Another tool's purge leaves claims that block no worker, and that a producer finds to be dead.
         let toleratesWaiting = ledger.purges.contains { !$0.isComplete }
@@ -89,9 +93,15 @@ struct Invariants {
         return scenario.calls.filter { $0.kind == call.kind && $0.key == call.key && isSingle($0) }
     }
 
-    private func problem(of call: Scenario.Call, _ submission: Ledger.Submission, _ document: ResultDocument?) -> String? {
+    private func problem(
+        of call: Scenario.Call,
+        _ submission: Ledger.Submission,
+        _ document: ResultDocument?
+    ) -> String? {
         let relatives = relatives(of: call, submission)
-        let isCancelled = relatives.contains { ledger.revoked.contains($0.number) || ledger.submissions[$0.number]?.single?.expires != nil }
+        let isCancelled = relatives.contains {
+            ledger.revoked.contains($0.number) || ledger.submissions[$0.number]?.single?.expires != nil
+        }
         let mayBeLost = redelivers && relatives.contains { scenario.rules[$0.kind].isAtMostOnce }
         guard let document, document.status.isReady else {
             if isPurged(submission, relatives) || isLost(submission, relatives) { return nil }
@@ -105,7 +115,8 @@ struct Invariants {
         guard document.status == .success || exception?.type == "ValueError" else {
             let hasNoResult = relatives.contains { ledger.submissions[$0.number]?.single?.ignoresResult == true }
             let hasFailedPart = submission.single == nil && relatives.contains(where: \.fails)
-            return isCancelled || mayBeLost || hasNoResult || hasFailedPart ? nil : "ended as \(exception?.pythonRepr ?? "?")"
+            return isCancelled || mayBeLost || hasNoResult || hasFailedPart
+                ? nil : "ended as \(exception?.pythonRepr ?? "?")"
         }
         let number = (exception?.message.first ?? value)?.intValue
         guard let source = relatives.first(where: { $0.number == number }),

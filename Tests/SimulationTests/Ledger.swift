@@ -1,4 +1,4 @@
-import CeleryWorker
+import ChardEngine
 import Synchronization
 
 /// What has really happened in a history. Times are milliseconds.

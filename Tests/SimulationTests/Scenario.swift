@@ -1,4 +1,4 @@
-import CeleryWorker
+import ChardEngine
 
 /// The settings, tasks and events of one history, all derived from its seed. Times are milliseconds.
 struct Scenario: Sendable {
@@ -135,7 +135,13 @@ struct Scenario: Sendable {
             var task = TaskSettings(name)
             task.flow.concurrency = rules.limit.map { .on(ConcurrencyLimit($0, key: "key")) }
             task.flow.unique = rules.unique.map {
-                .on(Uniqueness(key: ["key"], while: $0, for: $0 == .period ? .milliseconds(Self.period) : .seconds(3600)))
+                .on(
+                    Uniqueness(
+                        key: ["key"],
+                        while: $0,
+                        for: $0 == .period ? .milliseconds(Self.period) : .seconds(3600)
+                    )
+                )
             }
             task.flow.debounce = rules.debounce.map { .on(Debounce(.milliseconds($0), key: "key")) }
             if rules.isRateLimited { task.rateLimit = RateLimit("5/s" as String).map { .on($0) } }

@@ -1,4 +1,4 @@
-import CeleryWorker
+import ChardEngine
 
 protocol SimulatedTask: CeleryTask where Output == Int {
     var call: Scenario.Call { get }

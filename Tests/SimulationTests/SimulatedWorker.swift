@@ -1,10 +1,14 @@
-import CeleryWorker
-import ChardTesting
+import ChardEngine
+import ChardMemory
 import Synchronization
 
 /// The real engine, and the broker's side of its connection.
 final class SimulatedWorker {
-    enum Phase { case running, draining(until: Double), gone }
+    enum Phase {
+        case running
+        case draining(until: Double)
+        case gone
+    }
 
     let engine: Engine
     private(set) var phase = Phase.running
@@ -29,14 +33,22 @@ final class SimulatedWorker {
             guard !life.isOver.load(ordering: .relaxed) else { return -1 }
             let call = task.call
             let index = ledger.update { state in
-                state.runs.append(.init(call: call, attempt: context.retries, worker: number, start: clock.elapsed, context: context))
+                state.runs.append(
+                    .init(call: call, attempt: context.retries, worker: number, start: clock.elapsed, context: context)
+                )
                 state.problems += Invariants(world.scenario, state).ofStart()
                 return state.runs.count - 1
             }
-            defer { ledger.update { ($0.runs[index].end, $0.runs[index].context) = ($0.runs[index].end ?? clock.elapsed, nil) } }
+            defer {
+                ledger.update {
+                    ($0.runs[index].end, $0.runs[index].context) = ($0.runs[index].end ?? clock.elapsed, nil)
+                }
+            }
             if call.work > 0 { try await clock.sleep(for: .milliseconds(call.work)) }
             if context.retries < call.retries { throw context.retry(after: .milliseconds(call.number % 2 * 2500)) }
-            if call.fails { throw ExceptionRecord(module: "builtins", type: "ValueError", message: [.int(call.number)]) }
+            if call.fails {
+                throw ExceptionRecord(module: "builtins", type: "ValueError", message: [.int(call.number)])
+            }
             return call.number
         }
         celery.register(TaskA.self) { try await body($0, $1) }
@@ -49,7 +61,12 @@ final class SimulatedWorker {
                 if let index { state.runs[index].settled = clock.elapsed }
             }
         }
-        let engine = try Engine(celery, queues: celery.configuration.consumedQueues, nodename: "w@\(number)", options: options)
+        let engine = try Engine(
+            celery,
+            queues: celery.configuration.consumedQueues,
+            nodename: "w@\(number)",
+            options: options
+        )
         self.engine = engine
         engine.revoke(ledger.current.revoked.sorted().map { world.scenario.calls[$0].id }, terminate: false)
         keeping = clock.spawn { await engine.keepFlow() }
@@ -99,7 +116,9 @@ final class SimulatedWorker {
     }
 
     func loseConnection() {
-        for (_, delivery) in unacknowledged.sorted(by: { $0.key < $1.key }) { world.servers.broker { $0.requeue(delivery.entry) } }
+        for (_, delivery) in unacknowledged.sorted(by: { $0.key < $1.key }) {
+            world.servers.broker { $0.requeue(delivery.entry) }
+        }
         (unacknowledged, answers) = ([:], [])
         engine.connectionLost()
     }
@@ -117,7 +136,9 @@ final class SimulatedWorker {
             for (index, run) in state.runs.enumerated() where run.worker == number {
                 (state.runs[index].end, state.runs[index].settled) = (run.end ?? now, run.settled ?? now)
                 // Its result may still be on its way to the store.
-                if rules[run.call.kind].isAtMostOnce, run.settled ?? now > now - 1 { state.lost.insert(run.call.number) }
+                if rules[run.call.kind].isAtMostOnce, run.settled ?? now > now - 1 {
+                    state.lost.insert(run.call.number)
+                }
             }
         }
         disconnect()

@@ -1,4 +1,4 @@
-import CeleryWorker
+import ChardEngine
 import Foundation
 import Testing
 
@@ -42,7 +42,9 @@ struct SimulationTests {
             let history = History(seed: seed, logger: logger)
             let scenario = history.world.scenario
             print("\(scenario.workers) workers, \(scenario.slots) slots, \(scenario.rules)")
-            for (time, event) in scenario.events { print(time, "\(event)".replacing("SimulationTests.Scenario.", with: "")) }
+            for (time, event) in scenario.events {
+                print(time, "\(event)".replacing("SimulationTests.Scenario.", with: ""))
+            }
             let problems = try history.play()
             for run in history.world.ledger.current.runs {
                 print("task \(run.call.number) on worker \(run.worker): \(run.start) to \(run.end ?? -1)")
@@ -53,7 +55,8 @@ struct SimulationTests {
     }
 
     /// A history runs Swift tasks itself, so it must not be inside one.
-    private static func onThread<Value: Sendable>(_ body: @escaping @Sendable () throws -> Value) async throws -> Value {
+    private static func onThread<Value: Sendable>(_ body: @escaping @Sendable () throws -> Value) async throws -> Value
+    {
         try await withCheckedThrowingContinuation { continuation in
             Thread { continuation.resume(with: Result(catching: body)) }.start()
         }

@@ -1,4 +1,4 @@
-import CeleryWorker
+import ChardEngine
 import ChardIO
 import Synchronization
 
@@ -50,9 +50,16 @@ final class VirtualClock: EngineClock, TaskExecutor {
         try await withTaskCancellationHandler {
             try await withUnsafeThrowingContinuation { (continuation: UnsafeContinuation<Void, any Error>) in
                 guard !Task.isCancelled else { return continuation.resume(throwing: CancellationError()) }
-                let sleeper = Sleeper(number: number, until: wallTime + duration.nanoseconds / 1000, continuation: continuation)
+                let sleeper = Sleeper(
+                    number: number,
+                    until: wallTime + duration.nanoseconds / 1000,
+                    continuation: continuation
+                )
                 state.withLock { state in
-                    state.sleepers.insert(sleeper, at: state.sleepers.firstIndex { $0.until > sleeper.until } ?? state.sleepers.count)
+                    state.sleepers.insert(
+                        sleeper,
+                        at: state.sleepers.firstIndex { $0.until > sleeper.until } ?? state.sleepers.count
+                    )
                 }
             }
         } onCancel: {
@@ -70,7 +77,8 @@ final class VirtualClock: EngineClock, TaskExecutor {
 
     func advance(to later: Int64) {
         let now = time.max(later, ordering: .relaxed).newValue
-        while let sleeper = state.withLock({ $0.sleepers.first?.until ?? .max <= now ? $0.sleepers.removeFirst() : nil }) {
+        while let sleeper = state.withLock({ $0.sleepers.first?.until ?? .max <= now ? $0.sleepers.removeFirst() : nil }
+        ) {
             sleeper.continuation.resume()
         }
     }

@@ -1,6 +1,6 @@
-import CeleryWorker
+import ChardEngine
+import ChardMemory
 import ChardRedis
-import ChardTesting
 import Synchronization
 
 /// What the processes of one history share.

@@ -77,16 +77,3 @@ struct WorkerControls: Sendable {
     /// Begins a warm shutdown.
     var shutDown: Action<Void>? = { core, _ in core.shutdown.begin() }
 }
-
-/// How a pool that scales itself stands, as `inspect stats` reports it (`celery/worker/autoscale.py`, `info`).
-struct AutoscalerState: Sendable, Hashable {
-    var maximum: Int
-    var minimum: Int
-    var current: Int
-    /// Tasks that run or wait here.
-    var tasks: Int
-
-    var value: CeleryValue {
-        ["max": .int(maximum), "min": .int(minimum), "current": .int(current), "qty": .int(tasks)]
-    }
-}

@@ -98,6 +98,7 @@ extension ConsumerLoop: AMQPSessionDelegate {
         let lanes = parts.pool.lanes.all
         channels = [:]
         turning = []
+        yielding = []
         releases.removeAll()
         trackers = lanes.map { _ in DeliveryTracker() }
         for lane in lanes {
@@ -128,12 +129,31 @@ extension ConsumerLoop: AMQPSessionDelegate {
 
     /// Consumes those of the lane's messages that have waited for their turn.
     private func takeTurns(_ lane: Lane, _ connection: AMQPConnection) throws(AMQPError) {
-        guard lane.takesTurns.load(ordering: .relaxed), channels[lane.index] == true, !turning.contains(lane.index)
+        guard lane.takesTurns.load(ordering: .relaxed), channels[lane.index] == true, !turning.contains(lane.index),
+            !yielding.contains(lane.index)
         else { return }
         let queue = ParkedMessage.turns(of: lane.queue.name)
         try parts.topology.ensure(queue, WaitingRooms.arguments(lane.queue), on: connection)
         try connection.consume(queue, consumerTag: turnTag(lane), channel: lane.channel)
         turning.insert(lane.index)
+    }
+
+    func yieldTurns(_ lane: Lane, _ connection: AMQPConnection) throws(AMQPError) {
+        try connection.cancelConsumer(turnTag(lane), channel: lane.channel)
+        turning.remove(lane.index)
+        yielding.insert(lane.index)
+        giveBackTurns(lane)
+    }
+
+    func giveBackTurns(_ lane: Lane) {
+        for entry in parts.pool.runners.removeTurns(lane: lane.index) where entry.epoch == lane.epoch.load(ordering: .relaxed) {
+            giveBack(entry.batch.deliveries[entry.index].deliveryTag, channel: lane.channel)
+        }
+    }
+
+    func resumeTurns(_ lane: Lane, _ connection: AMQPConnection) throws(AMQPError) {
+        yielding.remove(lane.index)
+        try takeTurns(lane, connection)
     }
 
     /// Opens a lane's channel anew; what it had delivered was given back by the broker.

@@ -13,28 +13,7 @@ import Synchronization
 /// acknowledgements never do. The order of a turn: read deliveries, send results, answer the broker, look after the
 /// runners.
 final class ConsumerLoop: ReactorSource {
-    /// What others ask of the loop.
-    enum Request: Sendable {
-        /// Stop consuming and give back what has not started; called when that is done.
-        case drain(@Sendable () -> Void)
-        /// Give a delivery back to its queue.
-        case giveBack(lane: Int, epoch: Int, tag: UInt64)
-        case consume(Lane)
-        case cancelConsumer(Lane)
-        case changePrefetch(Lane)
-        /// Hand a partition over as soon as what runs of it has ended.
-        case release(Lane)
-        /// A delivery of a partition that is handed over will not start here.
-        case setAside(lane: Int, epoch: Int)
-        /// Consume or not, as the lane's slots allow.
-        case adjust(Lane)
-        /// Store a batch again whose states could not be compared with what was there.
-        case store(UInt64)
-        /// Let the deliveries begin that waited for others to be renewed.
-        case start(RenewedBatch)
-        /// Say that the thread lives.
-        case answer(@Sendable () -> Void)
-    }
+    typealias Request = BrokerSide.Request
 
     private enum Pace {
         /// How long the thread naps at most after a batch, so that the next one is larger.
@@ -75,6 +54,9 @@ final class ConsumerLoop: ReactorSource {
     var channels: [Int: Bool] = [:]
     /// Those on whose channel there is a second consumer, for messages that have waited for their turn.
     var turning: Set<Int> = []
+    /// Those that leave the turn queue to other workers for now.
+    var yielding: Set<Int> = []
+    private var turns = TurnWatch()
     var isDraining = false
     var releases = PartitionReleases()
     var absent = AbsentQueues()
@@ -126,6 +108,7 @@ final class ConsumerLoop: ReactorSource {
         if releases.isBusy { deadline = min(deadline, handOver(now)) }
         parts.broker.isSettled.store(storing.isEmpty && again.isEmpty, ordering: .releasing)
         deadline = min(deadline, watch.turn(now, self), autoscale.turn(now, parts.pool), lookForAbsent(now))
+        deadline = min(deadline, turns.turn(now, self))
         return min(deadline, lookAfterRunners(now, isBusy: hasSent || ready.contains(.read)))
     }
 

@@ -4,15 +4,6 @@ import ChardIO
 import Logging
 import Synchronization
 
-/// Deliveries that waited until the worn ones among them had been renewed.
-struct RenewedBatch: Sendable {
-    var batch: AMQPDeliveryBatch
-    /// Those that are answered, or on their way.
-    var renewed: Set<Int>
-    /// Of each lane when they came.
-    var epochs: [Int]
-}
-
 /// Messages that came back so often that their queue is about to drop them.
 ///
 /// Quorum queues count how often a message was returned, and drop it at a limit: 20 since RabbitMQ 4.0 where no policy says

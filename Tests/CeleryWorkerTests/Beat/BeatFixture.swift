@@ -2,6 +2,7 @@ import CeleryProtocol
 import Foundation
 
 @testable import CeleryWorker
+@testable import ChardClient
 
 /// What real Celery says about random schedules; `Fixtures/beat/generate.py` writes it.
 struct BeatFixture: Decodable {

@@ -3,6 +3,9 @@ import Foundation
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardBeat
+@testable import ChardClient
+@testable import ChardConfig
 
 @Suite("Crontabs")
 struct CrontabTests {

@@ -3,6 +3,8 @@ import Foundation
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardBeat
+@testable import ChardConfig
 
 /// Periodic tasks that are set while beats run.
 @Suite struct LiveEntryTests {

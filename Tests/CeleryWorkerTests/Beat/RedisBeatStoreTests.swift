@@ -3,6 +3,9 @@ import ChardRedis
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardBeat
+@testable import ChardClient
+@testable import ChardConfig
 
 /// Last runs on a real Redis that forgets them.
 @Suite(.disabled(if: ServersUnderTest.redis == nil, ServersUnderTest.noRedis), .timeLimit(.minutes(5)))

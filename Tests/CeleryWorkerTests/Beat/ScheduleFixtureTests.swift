@@ -3,6 +3,8 @@ import Foundation
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
 
 @Suite("Schedules as real Celery computes them")
 struct ScheduleFixtureTests {

@@ -2,6 +2,7 @@ import CeleryProtocol
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardEngine
 
 /// The built-in tasks that need no server.
 struct CanvasBuiltinsTests {

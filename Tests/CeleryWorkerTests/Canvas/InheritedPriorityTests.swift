@@ -2,6 +2,8 @@ import CeleryProtocol
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
 
 struct InheritedPriorityTests {
     private let parent = Result { try TaskMessage.sample { $0.priority = 7 } }

@@ -3,6 +3,9 @@ import Logging
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
+@testable import ChardEngine
 
 /// Where the message of a signature goes, and what is in it.
 struct SignatureMessageTests {

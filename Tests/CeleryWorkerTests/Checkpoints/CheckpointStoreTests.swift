@@ -3,6 +3,9 @@ import ChardRedis
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
+@testable import ChardEngine
 
 /// Whose checkpoint counts, on a real Redis.
 @Suite(.disabled(if: ServersUnderTest.redis == nil, ServersUnderTest.noRedis), .timeLimit(.minutes(5)))

@@ -3,6 +3,9 @@ import Foundation
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardAdmin
+@testable import ChardClient
+@testable import ChardConfig
 
 @Suite("Check: judgement of facts")
 struct ConfigurationCheckTests {

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardConfig
 
 /// The problems of a settings text, as a user would read them; empty when it is accepted.
 func problems(

@@ -6,6 +6,9 @@ import Foundation
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardBeat
+@testable import ChardClient
+@testable import ChardConfig
 
 @Suite("Settings: file, environment and command line")
 struct ConfigurationLayerTests {

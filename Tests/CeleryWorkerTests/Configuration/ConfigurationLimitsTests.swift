@@ -1,6 +1,7 @@
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardConfig
 
 /// Settings of revocation, rate limits, delays and the rpc backend.
 struct ConfigurationLimitsTests {

@@ -1,6 +1,8 @@
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
 
 @Suite("Settings: what is refused, and with which words")
 struct ConfigurationProblemTests {

@@ -3,6 +3,9 @@ import ChardHTTP
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardAdmin
+@testable import ChardClient
+@testable import ChardConfig
 
 @Suite("Topology: what is planned, and what differs")
 struct ConfigurationTopologyTests {

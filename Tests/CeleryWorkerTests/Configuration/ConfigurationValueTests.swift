@@ -1,6 +1,8 @@
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
 
 @Suite("Settings: durations, patterns, rates, suggestions")
 struct ConfigurationValueTests {

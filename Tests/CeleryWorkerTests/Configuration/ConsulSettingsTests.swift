@@ -2,6 +2,7 @@ import ChardHTTP
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardConfig
 
 @Suite("Settings: consul and health")
 struct ConsulSettingsTests {

@@ -3,6 +3,7 @@ import Foundation
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardConfig
 
 /// Settings as editors, Windows, word processors and web pages save or paste them.
 @Suite("Settings: as people save them")

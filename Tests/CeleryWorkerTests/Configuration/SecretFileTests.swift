@@ -5,6 +5,7 @@ import Foundation
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardConfig
 
 @Suite("Settings from files that variables name")
 struct SecretFileTests {

@@ -2,6 +2,9 @@ import CeleryProtocol
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
+@testable import ChardEngine
 
 /// The words of the answers; where Celery has a command, what Celery 5.7 answered to the same request.
 @Suite struct ControlCommandTests {

@@ -4,6 +4,7 @@ import OrderedCollections
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardConfig
 
 @Suite struct ControlCommandsTests {
     private func run(_ method: String, _ arguments: CeleryMap = [:], on core: WorkerCore? = nil) throws -> CeleryValue?

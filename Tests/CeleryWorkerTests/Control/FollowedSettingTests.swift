@@ -2,6 +2,8 @@ import Logging
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardBeat
+@testable import ChardConfig
 
 @Suite("Settings that a running worker follows")
 struct FollowedSettingTests {

@@ -6,6 +6,9 @@ import ChardRedis
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
+@testable import ChardEngine
 
 /// What `inspect` shows, without a broker.
 @Suite struct InspectTests {

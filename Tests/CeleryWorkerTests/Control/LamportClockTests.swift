@@ -1,6 +1,7 @@
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
 
 @Suite struct LamportClockTests {
     @Test func itNeverGoesBack() {

@@ -2,6 +2,7 @@ import ChardIO
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardEngine
 
 struct RosterTests {
     private let roster = Roster()

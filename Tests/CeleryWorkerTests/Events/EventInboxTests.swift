@@ -4,6 +4,7 @@ import OrderedCollections
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
 
 @Suite struct EventInboxTests {
     private let inbox = EventInbox(maxEvents: 10, maxBytes: 1000, waker: Waker())

@@ -5,6 +5,8 @@ import Synchronization
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardEngine
 
 @Suite struct EventSinkTests {
     private func sink(isForced: Bool = true) -> EventSink {

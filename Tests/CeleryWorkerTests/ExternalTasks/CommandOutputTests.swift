@@ -4,6 +4,7 @@ import Foundation
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardEngine
 
 /// What the output of a command means.
 struct CommandOutputTests {

@@ -1,6 +1,9 @@
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
+@testable import ChardEngine
 
 struct DuplicateKeyTests {
     private static func all(_ args: [CeleryValue], _ kwargs: CeleryMap = [:]) -> String {
@@ -9,10 +12,15 @@ struct DuplicateKeyTests {
 
     @Test func differentArgumentsHaveDifferentKeys() {
         let calls: [[CeleryValue]] = [
-            ["a,b", "c"], ["a", "b,c"], ["a", "b", "c"], [.null], ["null"], [1], ["1"], [true], ["true"], [""], [], ["", ""],
+            ["a,b", "c"], ["a", "b,c"], ["a", "b", "c"], [.null], ["null"], [1], ["1"], [true], ["true"], [""], [],
+            ["", ""],
             [[1, 2]], ["[1, 2]"], ["x=1"], ["\"1\""], [["a": 1]], [["a": "1"]],
         ]
-        let keys = calls.map { Self.all($0) } + [Self.all([], ["x": 1]), Self.all([], ["x": "1"]), Self.all([], ["x=1,y": 2]), Self.all([], ["x": 1, "y": 2])]
+        let keys =
+            calls.map { Self.all($0) } + [
+                Self.all([], ["x": 1]), Self.all([], ["x": "1"]), Self.all([], ["x=1,y": 2]),
+                Self.all([], ["x": 1, "y": 2]),
+            ]
         #expect(Set(keys).count == keys.count)
     }
 
@@ -23,8 +31,13 @@ struct DuplicateKeyTests {
     @Test func aTaskWithoutItsKeyIsADuplicateOfNothing() {
         let rule = Uniqueness(key: ["order_id"])
         #expect(rule.claimKey("t", FlowArguments(args: [101], kwargs: [:], parameters: [])) == nil)
-        #expect(rule.claimKey("t", FlowArguments(args: [101], kwargs: [:], parameters: ["order_id"])) == "t\torder_id=101")
-        #expect(rule.claimKey("t", FlowArguments(args: [], kwargs: ["order_id": .null], parameters: [])) == "t\torder_id=null")
+        #expect(
+            rule.claimKey("t", FlowArguments(args: [101], kwargs: [:], parameters: ["order_id"])) == "t\torder_id=101"
+        )
+        #expect(
+            rule.claimKey("t", FlowArguments(args: [], kwargs: ["order_id": .null], parameters: []))
+                == "t\torder_id=null"
+        )
     }
 
     @Test func aPauseUnderstandsPythonsSpelling() {
@@ -33,9 +46,11 @@ struct DuplicateKeyTests {
         #expect(!arguments.has("bulk", value: "False") && !arguments.has("name", value: "True"))
     }
 
-    @Test(arguments: [
-        (["errbacks": [["task": "e"]]], false), (["chain": []], true), (["callbacks": [["task": "c"]]], true),
-    ] as [(CeleryMap, Bool)])
+    @Test(
+        arguments: [
+            (["errbacks": [["task": "e"]]], false), (["chain": []], true), (["callbacks": [["task": "c"]]], true),
+        ] as [(CeleryMap, Bool)]
+    )
     func errbacksAloneMakeNoWorkflow(embed: CeleryMap, continues: Bool) {
         #expect(TaskBody.values(args: [], kwargs: [:], embed: embed).continuesWorkflow == continues)
     }
@@ -43,7 +58,11 @@ struct DuplicateKeyTests {
     @Test(arguments: [("order", true), ("order.customer", true), ("0", true), ("1", false), ("oder", false)])
     func aKeyMustBeAParameter(key: String, isValid: Bool) {
         let registry = TaskRegistry()
-        registry.register(RegisteredTask(name: "t", options: TaskOptions(unique: Uniqueness(key: [key])), parameterNames: ["order"]) { _ in [] })
+        registry.register(
+            RegisteredTask(name: "t", options: TaskOptions(unique: Uniqueness(key: [key])), parameterNames: ["order"]) {
+                _ in []
+            }
+        )
         let result = Result { try FlowKeyCheck.check(registry, .celeryDefault) }
         #expect(((try? result.get()) != nil) == isValid)
         if key == "oder" { #expect("\(result)".contains("did you mean")) }

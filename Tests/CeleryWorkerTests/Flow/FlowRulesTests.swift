@@ -2,6 +2,8 @@ import CeleryProtocol
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
 
 struct FlowRulesTests {
     private static func configuration(_ tasks: String) throws -> WorkerConfiguration {

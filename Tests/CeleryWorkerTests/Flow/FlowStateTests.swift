@@ -1,6 +1,9 @@
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
+@testable import ChardEngine
 
 /// Nothing with a limit begins for seconds when Redis has forgotten a queue, so a new queue must not be taken for one.
 struct FlowStateTests {

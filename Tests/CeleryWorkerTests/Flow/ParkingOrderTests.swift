@@ -1,6 +1,7 @@
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardEngine
 
 @Suite struct ParkingOrderTests {
     @Test func nobodyOvertakesOneWhoWaitsForAnAnswer() {

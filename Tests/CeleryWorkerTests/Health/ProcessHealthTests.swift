@@ -3,6 +3,8 @@ import Synchronization
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardEngine
 
 @Suite("What a process says of itself")
 struct ProcessHealthTests {

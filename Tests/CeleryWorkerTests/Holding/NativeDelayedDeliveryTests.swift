@@ -2,6 +2,7 @@ import ChardAMQP
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardAdmin
 
 /// The names, keys and arguments of kombu's levels (`kombu/transport/native_delayed_delivery.py`): what another worker
 /// declares must be the same to the byte.

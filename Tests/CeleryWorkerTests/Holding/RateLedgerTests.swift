@@ -3,6 +3,7 @@ import ChardIO
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardEngine
 
 /// Slots and starts of a rate-limited task, times in milliseconds.
 struct RateLedgerTests {

@@ -3,6 +3,9 @@ import ChardRedis
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
+@testable import ChardEngine
 
 /// Which limit holds, and who is held.
 struct RateLimitsTests {

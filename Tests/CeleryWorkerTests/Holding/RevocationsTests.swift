@@ -3,6 +3,9 @@ import ChardRedis
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
+@testable import ChardEngine
 
 /// What one worker knows of revoked tasks.
 struct RevocationsTests {

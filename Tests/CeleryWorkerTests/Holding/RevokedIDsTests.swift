@@ -1,6 +1,7 @@
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
 
 /// Celery's LimitedSet: bounded in number and in age, the oldest go first.
 struct RevokedIDsTests {

@@ -2,6 +2,7 @@ import CeleryProtocol
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
 
 /// Which stamps are revoked (`celery/worker/request.py`, revoked).
 struct RevokedStampsTests {

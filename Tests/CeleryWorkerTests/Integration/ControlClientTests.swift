@@ -3,6 +3,9 @@ import ChardAMQP
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
+@testable import ChardEngine
 
 /// Remote control through the Swift API, of a worker in this process.
 @Suite(

@@ -3,6 +3,8 @@ import ChardAMQP
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
 
 /// Many tasks with one call.
 @Suite(

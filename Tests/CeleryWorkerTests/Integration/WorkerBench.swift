@@ -3,6 +3,9 @@ import ChardAMQP
 import Logging
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
+@testable import ChardEngine
 
 /// A worker on the real servers with a queue of its own, which is deleted afterwards.
 struct WorkerBench: Sendable {

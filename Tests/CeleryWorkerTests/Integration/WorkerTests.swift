@@ -5,6 +5,9 @@ import OrderedCollections
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
+@testable import ChardEngine
 
 /// From `send` through broker, worker and Redis back to the sender.
 @Suite(

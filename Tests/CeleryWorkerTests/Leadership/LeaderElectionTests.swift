@@ -3,6 +3,7 @@ import Synchronization
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardBeat
 
 /// A lock that can always be had, for a process that gives it up at once.
 private final class FreeLock: LeaderLock {

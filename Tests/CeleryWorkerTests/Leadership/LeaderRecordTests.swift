@@ -3,6 +3,7 @@ import Foundation
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardBeat
 
 @Suite struct LeaderRecordTests {
     @Test func locksOfConsulTellWhoLeadsSinceWhen() throws {

@@ -2,6 +2,8 @@ import CeleryProtocol
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardConfig
+@testable import ChardEngine
 
 /// What a message carries that was enqueued because of a lease, and how Redis keeps a message.
 struct LeaseHeaderTests {

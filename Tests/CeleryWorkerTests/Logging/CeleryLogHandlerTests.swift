@@ -3,6 +3,7 @@ import Logging
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardConfig
 
 struct CeleryLogHandlerTests {
     private func event(_ text: String, _ metadata: Logger.Metadata? = nil) -> LogEvent {

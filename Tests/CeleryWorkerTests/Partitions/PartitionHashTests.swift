@@ -1,6 +1,7 @@
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardConfig
 
 @Suite("Partitions: which one an agent belongs to")
 struct PartitionHashTests {

@@ -4,6 +4,9 @@ import ChardHTTP
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardAdmin
+@testable import ChardClient
+@testable import ChardConfig
 
 @Suite("Partitions: settings, routes, topology")
 struct PartitionSettingsTests {

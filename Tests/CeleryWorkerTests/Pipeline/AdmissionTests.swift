@@ -2,6 +2,8 @@ import CeleryProtocol
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardConfig
+@testable import ChardEngine
 
 /// What is done with a message before any of its code runs.
 struct AdmissionTests {

@@ -3,6 +3,9 @@ import OrderedCollections
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
+@testable import ChardEngine
 
 /// What each ending of a body means.
 struct ExecutionTests {

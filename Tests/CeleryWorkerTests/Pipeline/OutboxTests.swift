@@ -4,6 +4,8 @@ import ChardRedis
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardEngine
 
 /// What runners put in comes out once and in order, with the commands that store it.
 struct OutboxTests {

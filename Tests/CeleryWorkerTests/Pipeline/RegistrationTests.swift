@@ -2,6 +2,8 @@ import CeleryProtocol
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardEngine
 
 /// What becomes of the values that bodies return.
 struct RegistrationTests {

@@ -2,6 +2,7 @@ import CeleryProtocol
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardEngine
 
 /// Copies of a message that are here at the same time.
 struct RunningTasksTests {

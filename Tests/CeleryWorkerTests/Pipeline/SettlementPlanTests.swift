@@ -2,6 +2,9 @@ import CeleryProtocol
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
+@testable import ChardEngine
 
 /// What follows from each ending: the table of the reliability contract.
 struct SettlementPlanTests {

@@ -1,6 +1,8 @@
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardConfig
+@testable import ChardEngine
 
 /// Defaults of the queue ← task's type ← time limits of the queue ← `tasks:` of queues.yaml.
 struct TaskRulesTests {

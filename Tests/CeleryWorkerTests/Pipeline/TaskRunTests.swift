@@ -2,6 +2,8 @@ import CeleryProtocol
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardEngine
+@testable import ChardConfig
 
 /// The limits of a run: the message's own, or the task's.
 struct TaskRunTests {

@@ -5,6 +5,8 @@ import Foundation
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardConfig
+@testable import ChardEngine
 
 /// A real child, of the example worker, without a broker: jobs, and every way to end one.
 struct PoolChildTests {

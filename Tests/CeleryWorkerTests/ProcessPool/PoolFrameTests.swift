@@ -2,6 +2,9 @@ import CeleryProtocol
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
+@testable import ChardEngine
 
 /// What goes between a worker and its children comes out as it went in, and broken frames are none.
 struct PoolFrameTests {

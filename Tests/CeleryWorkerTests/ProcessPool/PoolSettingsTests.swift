@@ -1,6 +1,8 @@
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardConfig
+@testable import ChardEngine
 
 /// Settings of the process pool and of tasks that are not Swift.
 struct PoolSettingsTests {

@@ -3,6 +3,7 @@ import ChardIO
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardEngine
 
 /// Bodies that outlive their hard time limit.
 struct StuckRunsTests {

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardConfig
 
 struct PythonCommandLineTests {
     private func line(_ text: String) -> PythonCommandLine? {

@@ -2,6 +2,8 @@ import CeleryProtocol
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardConfig
+@testable import ChardEngine
 
 /// Python has stored the state and continued the workflow, so the worker must not do so again.
 struct PythonEndTests {

@@ -3,6 +3,7 @@ import ChardRedis
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
 
 /// The commands that store a state.
 struct RedisResultCommandsTests {

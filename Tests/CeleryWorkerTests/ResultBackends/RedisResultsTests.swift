@@ -4,6 +4,8 @@ import ChardRedis
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
 
 /// Which state stays, on a real Redis.
 @Suite(.disabled(if: ServersUnderTest.redis == nil, ServersUnderTest.noRedis), .timeLimit(.minutes(5)))

@@ -4,6 +4,8 @@ import ChardRedis
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
 
 /// States that Python workers have compressed (`result_compression`).
 struct StoredPayloadTests {

@@ -2,6 +2,7 @@ import ChardAMQP
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardEngine
 
 /// Which queue's delivery starts next.
 struct PriorityDispatchTests {

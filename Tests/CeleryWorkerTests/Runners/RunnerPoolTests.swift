@@ -5,6 +5,7 @@ import Synchronization
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardEngine
 
 /// Who runs what, and on which thread.
 @Suite(.timeLimit(.minutes(5)))

@@ -5,6 +5,7 @@ import Synchronization
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardEngine
 
 /// To whom a shared Swift task belongs.
 @Suite(.timeLimit(.minutes(5)))

@@ -1,11 +1,15 @@
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
 
 struct HoldStoreTests {
     private static let hour = Duration.seconds(3600)
 
-    @Test(arguments: StoreUnderTest.available) func aFreeSlotIsReservedForTheNextInLine(kind: StoreUnderTest) async throws {
+    @Test(arguments: StoreUnderTest.available) func aFreeSlotIsReservedForTheNextInLine(
+        kind: StoreUnderTest
+    ) async throws {
         try await kind.use { (store, _, queue) async throws in
             let line = FlowLine.limit(task: queue, key: "")
             func take(_ token: String, turn: String? = nil) async throws -> SlotTaking {
@@ -48,7 +52,9 @@ struct HoldStoreTests {
             func swap(_ old: Claim?, _ new: Claim) async throws -> ClaimSwap {
                 try await store.swapClaim(key, from: old, to: new, lifetime: Self.hour, listedFor: Self.hour)
             }
-            let (first, second) = (Claim(id: "a", token: "1", state: .running), Claim.waiting("b", in: "q", delay: .seconds(5)))
+            let (first, second) = (
+                Claim(id: "a", token: "1", state: .running), Claim.waiting("b", in: "q", delay: .seconds(5))
+            )
             #expect(try await swap(first, first) == .found(nil))
             #expect(try await swap(nil, first) == .swapped)
             #expect(try await swap(nil, second) != .swapped)
@@ -79,7 +85,12 @@ struct HoldStoreTests {
     /// A worker asks for several tasks at once, and the request for the last may be the first to arrive.
     @Test(arguments: StoreUnderTest.available) func theLastOfABurstRuns(kind: StoreUnderTest) async throws {
         try await kind.use { (store, _, key) async throws in
-            func ask(_ name: String, _ place: UInt64 = 0, from channel: String = "one", wait: Duration = Self.hour) async throws -> BurstTurn {
+            func ask(
+                _ name: String,
+                _ place: UInt64 = 0,
+                from channel: String = "one",
+                wait: Duration = Self.hour
+            ) async throws -> BurstTurn {
                 let member = BurstMember(name: name, round: place == 0 ? 1 : 0, channel: channel, place: place)
                 return try await store.burst(key, member, Debounce(wait))
             }
@@ -87,16 +98,25 @@ struct HoldStoreTests {
             #expect(try await ask("first", 1, wait: .zero).waits, "it came earlier, so it does not end the burst")
             #expect(try await ask("tenth", 10).waits)
             #expect(try await ask("first") == .after("second"))
-            #expect(try await ask("elsewhere", 3, from: "another", wait: .zero) == .run, "places of two channels tell nothing")
+            #expect(
+                try await ask("elsewhere", 3, from: "another", wait: .zero) == .run,
+                "places of two channels tell nothing"
+            )
             #expect(try await ask("tenth") == .after("elsewhere"))
             #expect(try await ask("late", 2, from: "another").waits, "that burst is over")
         }
     }
 
-    @Test(arguments: StoreUnderTest.available) func theSpareTakesThePlaceOfARevokedLastTask(kind: StoreUnderTest) async throws {
+    @Test(arguments: StoreUnderTest.available) func theSpareTakesThePlaceOfARevokedLastTask(
+        kind: StoreUnderTest
+    ) async throws {
         try await kind.use { (store, _, key) async throws in
-            for (place, name) in ["a", "b", "c"].enumerated() {
-                _ = try await store.burst(key, BurstMember(name: name, round: 0, channel: "", place: UInt64(place)), Debounce(Self.hour))
+            for (place, name) in [(1, "a"), (3, "c"), (2, "b")] {
+                _ = try await store.burst(
+                    key,
+                    BurstMember(name: name, round: 0, channel: "", place: UInt64(place)),
+                    Debounce(Self.hour)
+                )
             }
             #expect(try await store.leaveBurst(key, member: "c") == "b")
             #expect(try await store.leaveBurst(key, member: "a") == "b")
@@ -105,7 +125,8 @@ struct HoldStoreTests {
     }
 
     /// Two workers that answer at once must not remove a follower that came in between.
-    @Test(arguments: StoreUnderTest.available) func followersWaitUntilTheyAreAnswered(kind: StoreUnderTest) async throws {
+    @Test(arguments: StoreUnderTest.available) func followersWaitUntilTheyAreAnswered(kind: StoreUnderTest) async throws
+    {
         try await kind.use { (store, _, id) async throws in
             func follow(_ name: String, after other: String = "") async throws -> Following {
                 try await store.follow(id + other, Follower(id: id + name), for: Self.hour)
@@ -128,8 +149,11 @@ struct HoldStoreTests {
         // Replies are comparable only while no lease has expired, so a stalled attempt is repeated.
         for _ in 0..<5 {
             let start = ContinuousClock.now
-            let memory = try await StoreUnderTest.memory.use { store, _, name in try await Self.replies(store, name, seed) }
-            let redis = try await StoreUnderTest.redis.use { store, _, name in try await Self.replies(store, name, seed) }
+            let memory = try await StoreUnderTest.memory.use { store, _, name in
+                try await Self.replies(store, name, seed)
+            }
+            let redis = try await StoreUnderTest.redis.use { store, _, name in try await Self.replies(store, name, seed)
+            }
             guard start.duration(to: .now) < HoldLimits.lease else { continue }
             #expect(memory == redis)
             return
@@ -156,13 +180,29 @@ struct HoldStoreTests {
             case 2: reply = try await store.parked(in: room, line, of: queue)
             case 3: reply = try await store.left(room, line, of: queue, token: who)
             case 4:
-                reply = try await store.swapClaim(name, from: pick(nil, claim()), to: claim(), lifetime: hour, listedFor: .zero) == .swapped
+                reply =
+                    try await store.swapClaim(
+                        name,
+                        from: pick(nil, claim()),
+                        to: claim(),
+                        lifetime: hour,
+                        listedFor: .zero
+                    ) == .swapped
             case 5:
-                let member = BurstMember(name: who, round: pick(0, 0, 1, 2), channel: pick("1", "2"), place: UInt64(step + pick(0, 9)))
+                let member = BurstMember(
+                    name: who,
+                    round: pick(0, 0, 1, 2),
+                    channel: pick("1", "2"),
+                    place: UInt64(step + pick(0, 9))
+                )
                 let turn = try await store.burst(name, member, Debounce(pick(hour, hour, .zero)))
                 reply = turn.waits ? "waits" : "\(turn)"
             case 6: reply = try await store.leaveBurst(name, member: who) ?? "none"
-            case 7: reply = (try await store.follow(who, Follower(id: other), for: hour).summary, try await store.followers(of: who))
+            case 7:
+                reply = (
+                    try await store.follow(who, Follower(id: other), for: hour).summary,
+                    try await store.followers(of: who)
+                )
             case 8: reply = try await store.close(who, succeeded: pick(true, false), for: hour)
             default: reply = try await store.lock(name + "lock", for: who, hour)
             }

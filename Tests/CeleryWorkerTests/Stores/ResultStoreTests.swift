@@ -1,6 +1,8 @@
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
 
 struct ResultStoreTests {
     private static func document(_ id: String, _ status: TaskState, began: Int64? = nil) -> ResultDocument {
@@ -42,7 +44,13 @@ struct ResultStoreTests {
     @Test(arguments: StoreUnderTest.available) func aChordCountsEachPartOnce(kind: StoreUnderTest) async throws {
         try await kind.use { (_, store, group) async throws in
             func count(_ index: Int, _ token: String, isFirst: Bool = true) async throws -> ChordCount {
-                let part = ChordPart(group: group, task: "t\(index)", index: index, json: Array("\(index)".utf8), isFirst: isFirst)
+                let part = ChordPart(
+                    group: group,
+                    task: "t\(index)",
+                    index: index,
+                    json: Array("\(index)".utf8),
+                    isFirst: isFirst
+                )
                 return try await store.count(part, token: token)
             }
             try await store.prepare(groups: [], chords: [(group, 1)])

@@ -1,16 +1,22 @@
-import ChardTesting
+import ChardMemory
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
 
 /// The conformance suites run against both, so that the memory stores cannot drift from Redis.
 enum StoreUnderTest: Sendable, CaseIterable {
     case memory, redis
 
-    static let available = allCases.filter { $0 == .memory || ServersUnderTest.redis != nil && ServersUnderTest.broker != nil }
+    static let available = allCases.filter {
+        $0 == .memory || ServersUnderTest.redis != nil && ServersUnderTest.broker != nil
+    }
 
     /// - Parameter body: Gets a name that no other test uses.
-    func use<Value>(_ body: (any HoldStore, any ResultStore, _ name: String) async throws -> Value) async throws -> Value {
+    func use<Value>(
+        _ body: (any HoldStore, any ResultStore, _ name: String) async throws -> Value
+    ) async throws -> Value {
         let name = TaskID.make()
         let celery =
             switch self {

@@ -4,6 +4,7 @@ import Foundation
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardConfig
 
 /// The servers that the test run was given.
 enum ServersUnderTest {

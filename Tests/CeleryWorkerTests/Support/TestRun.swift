@@ -3,6 +3,9 @@ import ChardAMQP
 import Logging
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
+@testable import ChardEngine
 
 /// What a runner would have made of a message, without a broker.
 enum TestRun {

@@ -3,6 +3,9 @@ import ChardAMQP
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardAdmin
+@testable import ChardConfig
+@testable import ChardEngine
 
 /// Tasks that each worker runs.
 struct BroadcastQueueTests {

@@ -2,6 +2,8 @@ import ChardHTTP
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardAdmin
+@testable import ChardConfig
 
 /// What plain clients get from RabbitMQ when they declare a queue.
 struct DefaultQueueTypeTests {

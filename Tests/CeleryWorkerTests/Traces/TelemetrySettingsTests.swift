@@ -1,6 +1,7 @@
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardConfig
 
 @Suite("Settings: telemetry")
 struct TelemetrySettingsTests {

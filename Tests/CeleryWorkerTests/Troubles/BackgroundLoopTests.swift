@@ -2,12 +2,15 @@ import ChardRedis
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
+@testable import ChardConfig
 
 struct BackgroundLoopTests {
     @Test(arguments: [true, false]) func aFailingJobIsReportedOnceAndRepeated(stopsWork: Bool) async throws {
         let (lines, rounds) = (Tally<String>(), Tally<Int>())
         let celery = Celery(configuration: WorkerConfiguration(), logger: .telling(lines))
-        let loop = BackgroundLoop("pruning", every: .milliseconds(1), for: celery, stopsWork: { _ in stopsWork }) { round in
+        let loop = BackgroundLoop("pruning", every: .milliseconds(1), for: celery, stopsWork: { _ in stopsWork }) {
+            round in
             rounds.add(round)
             throw RedisError.authenticationRefused(endpoint: "redis", message: "wrong password")
         }

@@ -2,6 +2,7 @@ import ChardAMQP
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
 
 struct ErrorKindTests {
     private func kind(_ code: AMQPError.Code, _ reason: String = "") -> ErrorKind {

@@ -2,6 +2,8 @@ import CeleryProtocol
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardConfig
+@testable import ChardEngine
 
 @Suite struct ChildIDsTests {
     private func first(_ ids: ChildIDs) -> String {

@@ -3,6 +3,7 @@ import OrderedCollections
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardEngine
 
 @Suite struct FailedChainTests {
     private func task(_ name: String) -> Signature { Signature(name, options: ["task_id": .string("id-\(name)")]) }

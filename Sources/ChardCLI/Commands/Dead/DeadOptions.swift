@@ -39,7 +39,7 @@ struct DeadOptions: ParsableArguments {
         }
         var filter = DeadFilter()
         filter.ids = ids
-        filter.task = task.map(GlobPattern.init)
+        filter.task = task.map { GlobPattern($0) }
         filter.reason = reason
         filter.exception = exception
         let now = WallClock.seconds

@@ -18,7 +18,11 @@ struct FlowRelease: AsyncParsableCommand {
         let celery = Celery(configuration: try settings.load().quiet)
         defer { celery.close() }
         let flow = try FlowControl(celery)
-        let count: Int = try await celery.audited("flow-release", task, outcome: { (count: Int) in "\(count) released" }) {
+        let count: Int = try await celery.audited(
+            "flow-release",
+            task,
+            outcome: { (count: Int) in "\(count) released" }
+        ) {
             var count = 0
             for claim in try await flow.claims(limit: .max) where claim.id == task || claim.task == task {
                 if try await flow.release(claim) { count += 1 }

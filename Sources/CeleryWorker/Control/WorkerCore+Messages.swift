@@ -1,0 +1,46 @@
+import CeleryProtocol
+import ChardIO
+import OrderedCollections
+
+/// What waits here, as `inspect` shows it.
+extension WorkerCore {
+    var infos: TaskInfo { TaskInfo(site: site) }
+
+    /// How many waiting messages a reply lists at most; a prefetch without limit may have fetched millions.
+    private static let mostListed = 10_000
+
+    /// The messages that are here and have not begun, apart from those whose time has not come and to which nobody has
+    /// come yet. Those that can't be decoded are left out.
+    var waitingMessages: (reserved: [TaskMessage], early: [TaskMessage]) {
+        let now = Timestamp(microsecondsSince1970: WallClock.microseconds)
+        let limited = postponement.held.all().compactMap { entry -> TaskMessage? in
+            if entry.eta == nil, case .held(let message) = entry.content { message } else { nil }
+        }
+        let all = allWaitingMessages + limited
+        return (all.filter { $0.eta.map { $0 <= now } ?? true }, all.filter { $0.eta.map { $0 > now } ?? false })
+    }
+
+    private var allWaitingMessages: [TaskMessage] {
+        pool.runners.waitingEntries(limit: Self.mostListed).compactMap { entry, lane in
+            try? site.decode(Delivery(entry, lane: pool.lanes[lane]))
+        }
+    }
+
+    /// Whether the worker can run a task of that name.
+    func knows(task name: String) -> Bool { celery.registry.all.contains { $0.name == name } }
+
+    /// All tasks whose time has not come, the earliest first.
+    func scheduledTasks(early: [TaskMessage]) -> [(id: String, eta: Timestamp, info: CeleryValue)] {
+        let waiting = zip(early, infos.all(early.map { ($0, nil) })).compactMap { message, info in
+            message.eta.map { (message.id, $0, info) }
+        }
+        let held = postponement.held.all().compactMap { entry -> (id: String, eta: Timestamp, info: CeleryValue)? in
+            guard let eta = entry.eta else { return nil }
+            switch entry.content {
+            case .held(let message): return (entry.id, eta, infos.one(message))
+            case .putOff(let info, _): return (entry.id, eta, info)
+            }
+        }
+        return (waiting + held).sorted { $0.1 < $1.1 }
+    }
+}

@@ -1,0 +1,67 @@
+import CeleryProtocol
+import ChardAMQP
+import Logging
+import Synchronization
+
+/// The queues in which versions before kept what waits for its time: `chard.delay.<n>` lose what expires while its target is
+/// not up, and `chard.delay.quorum.<n>` stand still behind a target that is missing.
+///
+/// What waits there is sent on to where it belongs; a worker that gets it before its time puts it off again. The queues stay,
+/// for a worker of such a version may still run.
+package enum FormerDelays {
+    /// An exchange that is there once they were emptied.
+    package static let mark = "chard.delay.level"
+    private static let batch = 100
+    private static let batchBytes = 8 << 20
+
+    package static var queues: [String] {
+        DelayQueue.levels.flatMap {
+            ["chard.delay.\(DelayQueue.suffix($0))", "chard.delay.quorum.\(DelayQueue.suffix($0))"]
+        }
+    }
+
+    /// Sends on what a queue holds, some of it; returns how much that was.
+    ///
+    /// - Parameter channel: Is closed by the caller; what was not acknowledged then goes back.
+    package static func move(_ queue: String, _ connection: AMQPConnection, channel: UInt16) throws(AMQPError) -> Int {
+        _ = try connection.declareQueue(queue, passive: true, channel: channel)
+        var messages: [AMQPMessage] = []
+        var gates: Set<String> = []
+        var tag: UInt64 = 0
+        var size = 0
+        while messages.count < batch, size < batchBytes, let (taken, _) = try connection.get(queue, channel: channel),
+            let delivery = taken.deliveries.first
+        {
+            let target = String(decoding: taken.bytes[delivery.routingKey], as: UTF8.self)
+            messages.append(
+                AMQPMessage(
+                    exchange: "",
+                    routingKey: DelayGate(target: target).name,
+                    properties: properties(taken.bytes[delivery.properties]),
+                    body: Array(taken.bytes[delivery.body])
+                )
+            )
+            if gates.insert(target).inserted { try gate(to: target, connection, channel: channel + 1) }
+            (tag, size) = (delivery.deliveryTag, size + delivery.body.count)
+        }
+        guard !messages.isEmpty else { return 0 }
+        try connection.selectConfirms(channel: channel)
+        let returned = try connection.publish(messages, after: 0, timeout: .seconds(20), channel: channel)
+        if let message = returned.first {
+            throw AMQPError(.unroutable, attempt: "moving \(queue)", reason: "no queue \(message.routingKey)")
+        }
+        connection.acknowledge(tag, multiple: true, channel: channel)
+        try connection.flushAcknowledgements()
+        return messages.count
+    }
+
+    private static func gate(to target: String, _ connection: AMQPConnection, channel: UInt16) throws(AMQPError) {
+        try connection.openChannel(channel)
+        defer { connection.closeChannel(channel) }
+        try connection.ensure(DelayGate(target: target), channel: channel)
+    }
+
+    private static func properties(_ bytes: ArraySlice<UInt8>) -> [UInt8] {
+        (try? BasicProperties(decoding: Array(bytes)).forTheSameQueue.encoded()) ?? Array(bytes)
+    }
+}

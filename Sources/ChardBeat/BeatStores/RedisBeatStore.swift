@@ -1,0 +1,215 @@
+import CeleryProtocol
+import ChardRedis
+
+/// Remembers in Redis: texts, hashes and lists under the prefix.
+///
+/// `leader` holds `<fence> <token>` of the lease that may write; `last` by entry the microseconds since 1970 of its
+/// last run and its fingerprint; `begun` those of the last run that really was one, or nothing for an entry that never ran;
+/// `pending` by entry those of a run that may not have been sent; `paused` by entry until when and why; `runs:NAME` the times of
+/// its last runs, the newest first; `entries` what `LiveEntries` keeps. Each script compares
+/// the leader and writes in one step. What it knows it also remembers itself, for a Redis that forgets.
+struct RedisBeatStore: BeatStore {
+    let client: RedisClient
+    private let leaderKey: String
+    private let lastKey: String
+    private let pendingKey: String
+    private let begunKey: String
+    private let pausedKey: String
+    private let runsPrefix: String
+    let live: LiveEntries
+    private let own = MemoryBeatStore()
+
+    init(client: RedisClient, prefix: String) {
+        self.client = client
+        let prefix = client.url.together(prefix)
+        leaderKey = prefix + "leader"
+        lastKey = prefix + "last"
+        pendingKey = prefix + "pending"
+        begunKey = prefix + "begun"
+        pausedKey = prefix + "paused"
+        runsPrefix = prefix + "runs:"
+        live = LiveEntries(client: client, prefix: prefix)
+    }
+
+    /// Of each entry.
+    private static let keptRuns = 20
+
+    private static let beginScript = RedisScript(
+        """
+        local leader = redis.call('GET', KEYS[1])
+        if leader and tonumber(string.match(leader, '^%d+')) > tonumber(ARGV[1]) then return -1 end
+        redis.call('SET', KEYS[1], ARGV[1] .. ' ' .. ARGV[2])
+        return 1
+        """
+    )
+
+    private static let claimScript = RedisScript(
+        """
+        if redis.call('GET', KEYS[1]) ~= ARGV[1] then return -1 end
+        local last = redis.call('HGET', KEYS[2], ARGV[2])
+        if last and tonumber(string.match(last, '^-?%d+')) >= tonumber(ARGV[3]) then return 0 end
+        redis.call('HSET', KEYS[2], ARGV[2], ARGV[3] .. ' ' .. ARGV[4])
+        redis.call('HSET', KEYS[3], ARGV[2], ARGV[3])
+        redis.call('HSET', KEYS[4], ARGV[2], ARGV[3])
+        redis.call('LPUSH', KEYS[5], ARGV[3])
+        redis.call('LTRIM', KEYS[5], 0, \(keptRuns - 1))
+        return 1
+        """
+    )
+
+    private static let resetScript = RedisScript(
+        """
+        if redis.call('GET', KEYS[1]) ~= ARGV[1] then return -1 end
+        local last = redis.call('HGET', KEYS[2], ARGV[2])
+        redis.call('HSETNX', KEYS[4], ARGV[2], last and string.match(last, '^-?%d+') or '')
+        redis.call('HSET', KEYS[2], ARGV[2], ARGV[3] .. ' ' .. ARGV[4])
+        return 1
+        """
+    )
+
+    private static let forgetScript = RedisScript(
+        """
+        if redis.call('GET', KEYS[1]) ~= ARGV[1] then return -1 end
+        redis.call('HDEL', KEYS[2], ARGV[2])
+        redis.call('HDEL', KEYS[3], ARGV[2])
+        redis.call('HDEL', KEYS[4], ARGV[2])
+        return 1
+        """
+    )
+
+    private static let confirmScript = RedisScript(
+        """
+        if redis.call('HGET', KEYS[1], ARGV[1]) ~= ARGV[2] then return 0 end
+        return redis.call('HDEL', KEYS[1], ARGV[1])
+        """
+    )
+
+    func begin(_ lease: LeaderLease) async throws -> BeatMemory {
+        let reply = try await client.evaluate(
+            Self.beginScript,
+            keys: [leaderKey],
+            arguments: [lease.fence, lease.token]
+        )
+        guard reply.integer == 1 else { throw BeatError.fenced }
+        var memory = try await memory()
+        let known = own.memory()
+        let forgotten = known.last.filter { memory.last[$0.key] == nil }
+        for (entry, run) in forgotten {
+            if known.begun[entry] == .some(run.time) {
+                _ = try await claim(entry, at: run.time, fingerprint: run.fingerprint, lease: lease)
+                if known.pending[entry] == nil { try await confirm(entry, at: run.time) }
+            } else {
+                try await reset(entry, to: run.time, fingerprint: run.fingerprint, lease: lease)
+            }
+        }
+        if !forgotten.isEmpty { memory = try await self.memory() }
+        own.adopt(memory)
+        return memory
+    }
+
+    func claim(_ entry: String, at time: Timestamp, fingerprint: String, lease: LeaderLease) async throws -> Bool {
+        guard try await write(Self.claimScript, entry, Self.text(time), fingerprint, lease) == 1 else { return false }
+        _ = own.claim(entry, at: time, fingerprint: fingerprint, lease: lease)
+        return true
+    }
+
+    func reset(_ entry: String, to time: Timestamp, fingerprint: String, lease: LeaderLease) async throws {
+        _ = try await write(Self.resetScript, entry, Self.text(time), fingerprint, lease)
+        own.reset(entry, to: time, fingerprint: fingerprint, lease: lease)
+    }
+
+    func forget(_ entry: String, lease: LeaderLease) async throws {
+        _ = try await write(Self.forgetScript, entry, "", "", lease)
+        own.forget(entry, lease: lease)
+    }
+
+    /// Needs no lease: the message is in the broker, whoever sent it.
+    func confirm(_ entry: String, at time: Timestamp) async throws {
+        own.confirm(entry, at: time)
+        _ = try await client.evaluate(
+            Self.confirmScript,
+            keys: [pendingKey],
+            arguments: [entry, Self.text(time)]
+        )
+    }
+
+    func pauses() async throws -> [String: BeatPause] {
+        let reply = try await client.send(RedisCommand("HGETALL", key: pausedKey))
+        return Dictionary(reply.pairs.compactMap { name, text in BeatPause(text: text).map { (name, $0) } }) { $1 }
+    }
+
+    /// - Parameter pause: Nil: it goes on.
+    /// - Returns: Whether it was paused before.
+    @discardableResult
+    func set(_ pause: BeatPause?, of entry: String) async throws -> Bool {
+        let command = pause.map { RedisCommand("HSET", key: pausedKey, entry, $0.text) }
+        let reply = try await client.send(command ?? RedisCommand("HDEL", key: pausedKey, entry))
+        return pause == nil ? reply.integer == 1 : reply.integer == 0
+    }
+
+    func liveEntries() async throws -> [String: String] { try await live.texts() }
+
+    /// The times of its last runs, the newest first.
+    func runs(of entry: String) async throws -> [Timestamp] {
+        let reply = try await client.send(RedisCommand("LRANGE", key: runsPrefix + entry, "0", "-1"))
+        return (reply.array ?? []).compactMap { $0.text.flatMap(Self.time) }
+    }
+
+    /// Remembers runs that nobody has claimed: they were sent out of turn.
+    func note(_ runs: [Timestamp], of entry: String) async throws {
+        guard !runs.isEmpty else { return }
+        let times = runs.suffix(Self.keptRuns).map(Self.text)
+        _ = try await client.pipeline([
+            RedisCommand("LPUSH", key: runsPrefix + entry, arguments: times),
+            RedisCommand("LTRIM", key: runsPrefix + entry, "0", "\(Self.keptRuns - 1)"),
+        ])
+    }
+
+    /// Forgets what is known of the runs of an entry that is no more.
+    func forgetRuns(of entry: String) async throws {
+        let commands = [lastKey, pendingKey, begunKey, pausedKey].map { RedisCommand("HDEL", key: $0, entry) }
+        _ = try await client.pipeline(commands + [RedisCommand("DEL", key: runsPrefix + entry)])
+    }
+
+    func memory() async throws -> BeatMemory { try await memory(timeout: nil) }
+
+    /// - Parameter timeout: Nil: the client's own.
+    func memory(timeout: Duration?) async throws -> BeatMemory {
+        let replies = try await client.pipeline(
+            [lastKey, pendingKey, begunKey].map { RedisCommand("HGETALL", key: $0) },
+            timeout: timeout
+        )
+        if let error = replies.lazy.compactMap(\.firstError).first { throw error }
+        var memory = BeatMemory()
+        for (entry, text) in replies[0].pairs {
+            let parts = text.split(separator: " ", maxSplits: 1)
+            guard let time = parts.first.flatMap({ Self.time(String($0)) }) else { continue }
+            memory.last[entry] = BeatMemory.Run(time: time, fingerprint: parts.count > 1 ? String(parts[1]) : "")
+        }
+        for (entry, text) in replies[1].pairs { memory.pending[entry] = Self.time(text) }
+        for (entry, text) in replies[2].pairs { memory.begun[entry] = .some(Self.time(text)) }
+        return memory
+    }
+
+    private func write(
+        _ script: RedisScript,
+        _ entry: String,
+        _ time: String,
+        _ fingerprint: String,
+        _ lease: LeaderLease
+    ) async throws -> Int {
+        let reply = try await client.evaluate(
+            script,
+            keys: [leaderKey, lastKey, pendingKey, begunKey, runsPrefix + entry],
+            arguments: ["\(lease.fence) \(lease.token)", entry, time, fingerprint]
+        )
+        guard let number = reply.integer, number >= 0 else { throw BeatError.fenced }
+        return number
+    }
+
+    private static func text(_ time: Timestamp) -> String { "\(time.microsecondsSince1970)" }
+
+    private static func time(_ text: String) -> Timestamp? {
+        Int64(text).map { Timestamp(microsecondsSince1970: $0) }
+    }
+}

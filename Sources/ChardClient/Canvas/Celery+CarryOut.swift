@@ -1,0 +1,99 @@
+import CeleryProtocol
+import ChardAMQP
+import ChardRedis
+import OrderedCollections
+
+extension Celery {
+    /// Does what a plan says; returns when Redis has the chords' sizes and the broker has confirmed the messages.
+    ///
+    /// - Parameter mayRepeat: Whether the same may have been done before, so that a worker that gets a message looks
+    ///   whether its task has run.
+    /// - Parameter builtinsQueue: Where Celery's own tasks (`celery.accumulate`, …) go that no route names: a worker
+    ///   sends them to the queue that it consumes, since nobody may consume the default one.
+    /// - Parameter parentPriority: That of messages without one of their own.
+    /// - Parameter headers: Added to each message.
+    /// - Throws: `UnsendableSignature` before anything was sent, or what Redis or the broker said.
+    package func carryOut(
+        _ plan: CanvasPlan,
+        mayRepeat: Bool = false,
+        builtinsQueue: String? = nil,
+        parentPriority: UInt8? = nil,
+        headers: CeleryMap = [:]
+    ) async throws {
+        let signatures = await directTasks.handOver(plan.messages)
+        let (groups, chords) = plan.records
+        let results = groups.isEmpty && chords.isEmpty ? nil : resultStore
+        if signatures.isEmpty, results == nil { return }
+        let settings = configuration.resultBackend
+        if settings.isRPC, plan.hasChord { try RPCResults(self, settings).ensureChordsAllowed() }
+        let now = Timestamp(microsecondsSince1970: now)
+        let chain = middleware.chain
+        try await SendSpans.during { spans in
+            var outgoing: [OutgoingTask] = []
+            let messages = try signatures.map { signature in
+                do {
+                    return try SignatureMessage(
+                        signature,
+                        celery: self,
+                        now: now,
+                        mayRepeat: mayRepeat,
+                        builtinsQueue: builtinsQueue,
+                        parentPriority: parentPriority,
+                        spans: spans
+                    ) { draft, queue in
+                        for (name, value) in headers { draft.headers[name] = value }
+                        if let chain { outgoing.append(try chain.prepare(&draft, queue: queue)) }
+                    }
+                } catch {
+                    throw UnsendableSignature(error)
+                }
+            }
+            @Sendable func publishAll() async throws {
+                try await results?.prepare(groups: groups, chords: chords)
+                try await publish(messages.filter { $0.delay == .zero }.map { AMQPMessage($0.publication) })
+                for message in messages where message.delay > .zero {
+                    try await publish(message.publication, delay: message.delay)
+                }
+            }
+            guard let chain else { return try await publishAll() }
+            try await chain.send(outgoing, publishAll)
+        }
+    }
+}
+
+extension CanvasPlan {
+    /// What the result store must know before the messages are published.
+    fileprivate var records: (groups: [ResultTuple], chords: [(group: String, size: Int)]) {
+        var (groups, chords) = ([ResultTuple](), [(group: String, size: Int)]())
+        for step in steps {
+            switch step {
+            case .publish: break
+            case .saveGroup(let group): groups.append(group)
+            case .chordSize(let group, let size): chords.append((group, size))
+            }
+        }
+        return (groups, chords)
+    }
+}
+
+extension RedisResults {
+    /// `GroupResult.save` (`celery/backends/base.py` `save_group`).
+    func saveCommand(_ group: ResultTuple) -> RedisCommand {
+        setCommand(chords.key(group.id), JSONWriter.bytes(["result": group.celeryValue]))
+    }
+
+    /// Sets a key that lasts as long as results do.
+    func setCommand(_ key: String, _ value: [UInt8]) -> RedisCommand {
+        guard let expiry = commands.expiry else { return RedisCommand("SET", key: key, value) }
+        return RedisCommand("SET", key: key, value, "EX", String(expiry))
+    }
+}
+
+extension CanvasPlan {
+    /// Whether parts are to be counted.
+    package var hasChord: Bool {
+        steps.contains { step in
+            if case .chordSize = step { true } else { false }
+        }
+    }
+}

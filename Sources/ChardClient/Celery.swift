@@ -1,0 +1,303 @@
+public import CeleryProtocol
+import ChardAMQP
+import ChardIO
+import ChardRedis
+import Foundation
+public import Logging
+import OrderedCollections
+import Synchronization
+
+/// An application's way to Celery: the tasks it knows, and the broker and result backend it uses.
+///
+/// One object serves a whole process: it sends tasks, reads results, and runs a worker. Connections are made when they
+/// are first needed.
+public final class Celery: Sendable {
+    public let configuration: WorkerConfiguration
+    public let logger: Logger
+    /// The level of `logger`, unless the program brought a logger of its own.
+    package let logLevel: LogLevelSwitch
+    package let directory = TaskDirectory()
+    let directTasks = DirectTasks()
+    package let attachments = Attachments()
+    package let processID = ProcessInfo.processInfo.processIdentifier
+    /// The result backend; nil when none is configured.
+    package let results: RedisResults?
+    /// Replace the configured servers, if set.
+    package let stores: Stores?
+    /// What keeps this process from working, for its health and its log.
+    package let troubles: Troubles
+    package let middleware = MiddlewareList()
+    private let publisherBox = Mutex<AMQPPublisher?>(nil)
+    private let mailboxBox = Mutex<ControlMailbox?>(nil)
+    /// Queues whose ``DelayGate`` is there, and until when that is believed.
+    let gates = Mutex<[String: MonotonicTime]>([:])
+    let origin: String
+    let hasDeclaredEvents = Atomic<Bool>(false)
+    package let replyTo = TaskID.make()
+
+    /// - Throws: `ConfigurationError` with every problem of `queues.yaml` and the environment.
+    public convenience init(logger: Logger? = nil) throws {
+        self.init(configuration: try WorkerConfiguration.load(), logger: logger)
+    }
+
+    public convenience init(configuration: WorkerConfiguration, logger: Logger? = nil) {
+        self.init(configuration: configuration, logger: logger, stores: nil)
+    }
+
+    package init(configuration: WorkerConfiguration, logger: Logger?, stores: Stores?) {
+        self.stores = stores
+        self.configuration = configuration
+        logLevel = LogLevelSwitch(configuration.worker.logLevel)
+        self.logger = logger ?? CeleryLogHandler.logger(logLevel, configuration.worker.logFormat)
+        troubles = Troubles(logger: self.logger)
+        let url = stores == nil ? configuration.resultBackend.url : nil
+        results = url.map { RedisResults(configuration.resultBackend, url: $0) }
+        origin = "gen\(processID)@\(Hostname.full)"
+    }
+
+    // MARK: Sending
+
+    /// Microseconds since 1970. In tests the time stands still, so that a countdown can be told from its message.
+    var now: Int64 { clock.wallTime }
+
+    /// Sends a task; returns when the broker has confirmed it.
+    ///
+    /// - Throws: `AMQPError` when the message was not accepted: unroutable, blocked, timed out, refused.
+    @discardableResult
+    public func send<T: CeleryTask>(
+        _ task: T,
+        _ options: SendOptions = SendOptions()
+    ) async throws
+        -> AsyncResult<T.Output>
+    {
+        try await send([task], options)[0]
+    }
+
+    /// Sends several tasks; returns when the broker has confirmed all of them.
+    @discardableResult
+    public func send<T: CeleryTask>(
+        _ tasks: [T],
+        _ options: SendOptions = SendOptions()
+    ) async throws
+        -> [AsyncResult<T.Output>]
+    {
+        var options = options
+        if options.agentID == nil { options.queue = options.queue ?? T.options.queue }
+        options.ignoreResult = options.ignoreResult ?? T.options.ignoreResult ?? false
+        let encoder = CeleryEncoder()
+        let drafts = try tasks.map { task in
+            guard case .map(let kwargs) = try encoder.encode(task) else {
+                throw CeleryError.unencodable("task \(T.name) does not encode as keyword arguments")
+            }
+            return draft(T.name, args: [], kwargs: kwargs, options)
+        }
+        return try await send(drafts, task: T.name, options).map { AsyncResult(id: $0, results: resultStore) }
+    }
+
+    /// Sends a task by its name, as Celery's `send_task` does.
+    @discardableResult
+    public func send(
+        _ name: String,
+        args: [CeleryValue] = [],
+        kwargs: CeleryMap = [:],
+        _ options: SendOptions = SendOptions()
+    ) async throws -> AsyncResult<CeleryValue> {
+        let id = try await send([draft(name, args: args, kwargs: kwargs, options)], task: name, options)[0]
+        return AsyncResult(id: id, results: resultStore)
+    }
+
+    /// The result of a task that was sent earlier or elsewhere.
+    public func result(_ id: String) -> AsyncResult<CeleryValue> { AsyncResult(id: id, results: resultStore) }
+
+    /// The bytes that are stored as the result of a task; 0 for nothing.
+    package func resultSize(_ id: String) async throws -> Int { try await results?.size(of: id) ?? 0 }
+
+    /// Waits for the end of a task, as `AsyncResult.ended` does.
+    ///
+    /// - Throws: `ResultTooLarge` when what it stored has more bytes; then it is not parsed.
+    package func ended(_ id: String, timeout: Duration, maxBytes: Int) async throws -> ResultMeta {
+        guard let results else { throw CeleryError.noResultBackend(id) }
+        return try await results.ended(id, timeout: timeout, maxBytes: maxBytes)
+    }
+
+    /// Closes the connections. What is still being sent fails.
+    public func close() {
+        publisherBox.withLock { box in
+            box?.stop()
+            box = nil
+        }
+        mailboxBox.withLock { box in
+            box?.stop()
+            box = nil
+        }
+        results?.close()
+    }
+
+    func draft(
+        _ name: String,
+        args: [CeleryValue],
+        kwargs: CeleryMap,
+        _ options: SendOptions
+    ) -> TaskMessage.Draft {
+        let now = now
+        let id = options.id ?? TaskID.make()
+        var draft = TaskMessage.Draft(id: id, task: name, args: args, kwargs: kwargs, origin: origin)
+        draft.eta = options.eta ?? options.countdown.map { Timestamp(microsecondsSince1970: now).advanced(by: $0) }
+        draft.expires = options.expires.map { Timestamp(microsecondsSince1970: now).advanced(by: $0) }
+        draft.softTimeLimit = options.softTimeLimit?.secondsValue
+        draft.hardTimeLimit = options.hardTimeLimit?.secondsValue
+        draft.rootID = options.rootID
+        draft.parentID = options.parentID
+        draft.ignoreResult = options.ignoreResult
+        draft.headers = options.headers
+        if let agent = options.agentID, let partitions = configuration.catalogue.partitions {
+            draft.headers[partitions.agentKey] = .string(agent)
+        }
+        draft.contentType = options.serializer
+        draft.shadow = options.shadow
+        draft.priority = options.priority
+        draft.replyTo = replyTo
+        return draft
+    }
+
+    private func send(_ drafts: [TaskMessage.Draft], task: String, _ options: SendOptions) async throws -> [String] {
+        let queues = try drafts.map { try queue(for: $0, task: task, options) }
+        return try await send(drafts, to: queues, timeout: options.confirmTimeout)
+    }
+
+    func send(_ drafts: [TaskMessage.Draft], to queues: [String], timeout: Duration?) async throws -> [String] {
+        guard let chain = middleware.chain else { return try await sendPrepared(drafts, to: queues, timeout: timeout) }
+        return try await chain.send(drafts, to: queues) { try await self.sendPrepared($0, to: queues, timeout: timeout) }
+    }
+
+    private func sendPrepared(_ drafts: [TaskMessage.Draft], to queues: [String], timeout: Duration?) async throws -> [String] {
+        guard hasUniqueTasks else {
+            try await sendAll(drafts, to: queues, timeout: timeout)
+            return drafts.map(\.id)
+        }
+        return try await sendUnique(drafts, to: queues) { try await sendAll($0, to: $1, timeout: timeout) }
+    }
+
+    private func sendAll(_ drafts: [TaskMessage.Draft], to queues: [String], timeout: Duration?) async throws {
+        try await SendSpans.during { spans in
+            func message(_ index: Int) throws -> AMQPMessage {
+                let now = Timestamp(microsecondsSince1970: now)
+                // Nothing is added to it then, so that it need not be copied.
+                guard let spans else {
+                    return AMQPMessage(try drafts[index].publication(routingKey: queues[index], now: now))
+                }
+                var draft = drafts[index]
+                spans.begin(&draft, routingKey: queues[index])
+                return AMQPMessage(try draft.publication(routingKey: queues[index], now: now))
+            }
+            // When one is wrong none is to be sent.
+            let together = drafts.allSatisfy(\.isSound) ? Publishing.part : max(1, drafts.count)
+            try await taskPublisher.publish(parts: (drafts.count + together - 1) / together, timeout: timeout) { part in
+                try (part * together..<min((part + 1) * together, drafts.count)).map(message)
+            }
+        }
+        await announce(drafts, queues: queues)
+    }
+
+    func queue(
+        for draft: TaskMessage.Draft,
+        task: String,
+        _ options: SendOptions
+    ) throws(CeleryError) -> String {
+        try configuration.catalogue.destination(
+            ofTask: task,
+            queue: options.queue,
+            agent: options.agentID,
+            headers: draft.headers,
+            kwargs: draft.arguments.keywords
+        )
+    }
+
+    // MARK: Publishing
+
+    /// Publishes through the default exchange; a queue that is not there is declared as Celery would, once.
+    package func publish(_ messages: [AMQPMessage], timeout: Duration? = nil) async throws(AMQPError) {
+        try await taskPublisher.publish(messages, timeout: timeout)
+    }
+
+    /// Makes a queue as its settings say, unless it is there.
+    package func declare(_ name: String) async throws(AMQPError) {
+        let queue = configuration.catalogue.queue(named: name)
+        let isDead = name.hasSuffix(".dead")
+        try await publisher.perform { (connection, channel) throws(AMQPError) in
+            if isDead {
+                try connection.ensureQueue(name, channel: channel)
+            } else {
+                try connection.declare(queue, channel: channel)
+            }
+        }
+    }
+
+    // MARK: Health
+
+    /// Asks the broker for an answer and measures how long it takes.
+    package func checkBroker() async throws -> Duration {
+        let clock = ContinuousClock()
+        return try await clock.measure {
+            try await publisher.perform(timeout: .seconds(5)) { (connection, channel) throws(AMQPError) in
+                try connection.declareExchange("amq.direct", passive: true, channel: channel)
+            }
+        }
+    }
+
+    /// Asks the result backend for an answer and measures how long it takes; nil when none is configured.
+    package func checkResultBackend() async throws -> Duration? {
+        guard let results else { return nil }
+        let clock = ContinuousClock()
+        return try await clock.measure { _ = try await results.client.send(RedisCommand("PING"), timeout: .seconds(5)) }
+    }
+
+    /// The result backend's connection, for those who look at its Redis; nil when none is configured.
+    package var resultClient: RedisClient? { results?.client }
+
+    var mailbox: ControlMailbox {
+        mailboxBox.withLock { box in
+            if let box { return box }
+            let new = ControlMailbox(configuration, logger: logger)
+            box = new
+            return new
+        }
+    }
+
+    package var publisher: AMQPPublisher {
+        publisherBox.withLock { box in
+            if let box { return box }
+            let options = configuration.amqpOptions(name: "chard publisher")
+            let new = AMQPPublisher(urls: configuration.broker.urls, options: options, logger: logger) {
+                TaskMessage.markedAsRepeat($0)
+            }
+            box = new
+            return new
+        }
+    }
+}
+
+extension TaskMessage {
+    /// The properties of a message that was sent before and may have arrived: its worker looks whether the task has run.
+    fileprivate static func markedAsRepeat(_ bytes: [UInt8]) -> [UInt8] {
+        guard var properties = try? BasicProperties(decoding: bytes) else { return bytes }
+        properties.headers = (properties.headers ?? [:]).merging([againHeader: true]) { $1 }
+        return (try? properties.encoded()) ?? bytes
+    }
+}
+
+extension AMQPMessage {
+    package init(_ publication: TaskPublication) {
+        self.init(
+            exchange: publication.exchange,
+            routingKey: publication.routingKey,
+            properties: publication.properties,
+            body: publication.body
+        )
+    }
+}
+
+extension Celery {
+    /// How the worker of this application is called, e.g. `celery@host`.
+    package var nodename: String { Hostname.nodename(configuration.worker.hostname) }
+}

@@ -1,0 +1,96 @@
+import CeleryProtocol
+import OrderedCollections
+
+/// Unique tasks at their producer, which saves sending a duplicate. In doubt it sends, and the worker decides.
+extension Celery {
+    /// - Returns: For each task its own id, or that of the duplicate that is already waiting or running.
+    func sendUnique(
+        _ drafts: [TaskMessage.Draft],
+        to queues: [String],
+        _ send: ([TaskMessage.Draft], [String]) async throws -> Void
+    ) async throws -> [String] {
+        var (drafts, ids) = (drafts, drafts.map(\.id))
+        var claims: [String: String] = [:]
+        var new: [Int] = []
+        let store = holdStore
+        for index in drafts.indices {
+            if let store, let (key, rule) = claim(of: drafts[index]) {
+                let draft = drafts[index]
+                var holder = claims[key]
+                if holder == nil { holder = try? await self.holder(of: key, rule, draft, queues[index], store) }
+                if let holder {
+                    ids[index] = holder
+                    continue
+                }
+                claims[key] = draft.id
+                drafts[index].headers[Claim.header] = .string(key)
+            }
+            new.append(index)
+        }
+        do {
+            if !new.isEmpty { try await send(new.map { drafts[$0] }, new.map { queues[$0] }) }
+        } catch {
+            // A claim that stays is found to be dead when its queue is empty.
+            for (key, id) in claims { try? await store?.releaseWaitingClaim(key, of: id) }
+            throw error
+        }
+        return ids
+    }
+
+    /// Whether any task is unique, so that the producers of others make no requests.
+    var hasUniqueTasks: Bool { configuration.catalogue.hasUniqueTasks || directory.hasUniqueTasks }
+
+    /// Takes the claim, or returns the id of its holder.
+    private func holder(
+        of key: String,
+        _ rule: Uniqueness,
+        _ draft: TaskMessage.Draft,
+        _ queue: String,
+        _ store: any HoldStore
+    ) async throws -> String? {
+        func until(_ time: Timestamp) -> Duration { .microseconds(max(0, time.microsecondsSince1970 - now)) }
+        let delay = draft.eta.map(until) ?? .zero
+        // A message with a countdown is in its queue too, until a worker delays it.
+        var own = Claim.waiting(draft.id, in: queue)
+        own.ignoresResult = draft.ignoreResult ?? false
+        let time = min(rule.time + delay, draft.expires.map(until) ?? rule.time + delay)
+        var expected: Claim?
+        while case .found(let found) = try await store.swapClaim(
+            key,
+            from: expected,
+            to: own,
+            lifetime: time,
+            listedFor: time
+        ) {
+            if let found, try await isHeld(found, under: rule) {
+                // Only a worker can give a caller the result of a task that stores none.
+                return found.ignoresResult && !own.ignoresResult ? nil : found.id
+            }
+            // The worker that gets this message tells it that the result of the period is gone.
+            if let found, found.standing(under: rule) == .heldIfStored { return nil }
+            expected = found
+        }
+        return nil
+    }
+
+    private func isHeld(_ claim: Claim, under rule: Uniqueness) async throws -> Bool {
+        func hasEnded() async throws -> Bool { try await resultStore?.meta(of: claim.id)?.status.isReady == true }
+        switch claim.standing(under: rule) {
+        case .free: return false
+        case .held: return true
+        case .heldIfStored: return claim.ignoresResult ? true : try await hasEnded()
+        case .heldIfUnfinished: return try await !hasEnded()
+        case .heldIfQueued: return try await hasEnded() ? false : try await taskPublisher.depth(of: claim.queue) > 0
+        }
+    }
+
+    private func claim(of draft: TaskMessage.Draft) -> (key: String, rule: Uniqueness)? {
+        let task = directory[draft.task]
+        let settings = configuration.catalogue.settings(forTask: draft.task)?.flow
+        guard let rule = FlowRules(task?.options ?? TaskOptions(), settings).unique, draft.retries == 0,
+            case .values(let args, let kwargs) = draft.arguments
+        else { return nil }
+        let arguments = FlowArguments(args: args, kwargs: kwargs, parameters: task?.parameterNames ?? [])
+        return rule.claimKey(draft.task, arguments).map { ($0, rule) }
+    }
+}

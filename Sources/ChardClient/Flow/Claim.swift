@@ -1,0 +1,152 @@
+/// The record of the task that counts among duplicates, and the decisions that follow from it. They are pure.
+///
+/// A duplicate is dropped only if the holder is known to be alive or its result exists. In every doubtful case it runs.
+package struct Claim: Sendable, Hashable {
+    package enum State: String, Sendable {
+        /// The message is in the broker.
+        case waiting
+        /// A worker has the message, and renews the claim as a lease.
+        case running
+        case succeeded
+        case failed
+        /// The task ended without running. The record stays briefly, so that a late renewal cannot revive it.
+        case released
+        /// Stored in format 2, which has only the id.
+        case legacy
+    }
+
+    /// Has the key of the claim that a producer took for the message.
+    package static let header = "x-chard-claim"
+
+    package var id: String
+    /// Identifies the delivery while it is running; otherwise any text.
+    package var token: String
+    package var state: State
+    package var queue = ""
+    /// How long a waiting message is in a delay queue, where it cannot be purged.
+    package var delay = Duration.zero
+    package var ignoresResult = false
+    /// Set by the store: the time since the token was first written, and since the last write.
+    package var age = Duration.zero
+    package var idle = Duration.zero
+
+    package init(id: String, token: String, state: State) {
+        self.id = id
+        self.token = token
+        self.state = state
+    }
+
+    /// The claim of a message in the broker. Its token is its id, so that any worker can release it.
+    package static func waiting(_ id: String, in queue: String, delay: Duration = .zero) -> Claim {
+        var claim = Claim(id: id, token: id, state: .waiting)
+        (claim.queue, claim.delay) = (queue, delay)
+        return claim
+    }
+
+    private var isAlive: Bool { state == .running && idle < HoldLimits.lease }
+    private var isDelayed: Bool { delay > .zero && idle < delay + HoldLimits.lease }
+
+    // MARK: At a worker
+
+    /// A message that finds this claim.
+    package struct Candidate: Sendable {
+        package var id: String
+        /// How long it is known to have been due.
+        package var waited = Duration.zero
+        /// Whether it is a redelivery, and whether it is a retry.
+        package var isRepeat = false
+        var isRetry = false
+
+        package init(id: String, waited: Duration = Duration.zero, isRepeat: Bool = false, isRetry: Bool = false) {
+            self.id = id
+            self.waited = waited
+            self.isRepeat = isRepeat
+            self.isRetry = isRetry
+        }
+    }
+
+    package enum Decision: Sendable, Hashable {
+        case take
+        /// Drop it. It gets the holder's result when there is one.
+        case follow
+        /// The same, unless the holder was revoked or has ended.
+        case followIfUnfinished
+        /// Drop it with the stored result.
+        case copy(succeeded: Bool)
+        /// The holder has the same id, and may be an earlier delivery of this very message.
+        case wait
+    }
+
+    package func decide(_ candidate: Candidate, _ rule: Uniqueness) -> Decision {
+        let isSameID = candidate.id == id
+        // A retry may overtake the release of the attempt before it. A redelivery waits for a run that is still alive.
+        if isSameID, candidate.isRepeat ? !isAlive : candidate.isRetry { return .take }
+        switch state {
+        case .released: return .take
+        case .legacy: return isSameID ? .take : .followIfUnfinished
+        case .waiting: return isDelayed && !isSameID ? .followIfUnfinished : .take
+        case .running:
+            guard isAlive, rule.stage == .running || covers(candidate, rule) else { return .take }
+            return isSameID ? .wait : .follow
+        case .succeeded: return covers(candidate, rule) ? .copy(succeeded: true) : .take
+        case .failed:
+            return rule.stage == .period && age < rule.time && !isSameID ? .copy(succeeded: false) : .take
+        }
+    }
+
+    /// Whether the message was already there during the time in which the holder's run stands for its duplicates.
+    private func covers(_ candidate: Candidate, _ rule: Uniqueness) -> Bool {
+        switch rule.stage {
+        case .waiting: candidate.waited > age
+        case .running: candidate.waited > idle
+        case .period: age < rule.time
+        }
+    }
+
+    // MARK: At a producer
+
+    enum Standing: Sendable, Hashable {
+        case free
+        case held
+        /// Held, unless the holder has a final state.
+        case heldIfUnfinished
+        /// Held, unless the holder has a final state or its queue is empty.
+        case heldIfQueued
+        /// Held if the holder's result still exists.
+        case heldIfStored
+    }
+
+    /// A producer may still be publishing the message of a claim that is this young.
+    private static let publishing = Duration.milliseconds(250)
+
+    func standing(under rule: Uniqueness) -> Standing {
+        switch state {
+        case .released: .free
+        case .legacy: rule.stage == .period ? .held : .heldIfUnfinished
+        case .waiting: isDelayed || idle < Self.publishing ? .heldIfUnfinished : .heldIfQueued
+        case .running:
+            isAlive && (rule.stage == .running || rule.stage == .period && age < rule.time) ? .held : .free
+        case .succeeded, .failed: rule.stage == .period && age < rule.time ? .heldIfStored : .free
+        }
+    }
+}
+
+extension HoldStore {
+    /// Frees the claim of a message that is, or was, in the broker.
+    ///
+    /// - Parameter hasEnded: Whether the task is over. An earlier attempt may then still have the claim, and would leave it waiting.
+    package func releaseWaitingClaim(_ key: String, of id: String, hasEnded: Bool = false) async throws {
+        var expected = Claim.waiting(id, in: "")
+        while case .found(let claim?) = try await release(key, expected), claim.id == id,
+            claim.state == .legacy || claim.state == .waiting || hasEnded && claim.state == .running
+        {
+            expected = claim
+        }
+    }
+
+    @discardableResult
+    package func release(_ key: String, _ claim: Claim) async throws -> ClaimSwap {
+        let released = Claim(id: claim.id, token: claim.token, state: .released)
+        return try await swapClaim(key, from: claim, to: released, lifetime: HoldLimits.lease * 3, listedFor: .zero)
+    }
+}

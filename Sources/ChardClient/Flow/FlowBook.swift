@@ -1,0 +1,96 @@
+import CeleryProtocol
+
+/// What was said about the flow of tasks while workers run: pauses, and rules that go before those of queues.yaml.
+package struct FlowBook: Sendable {
+    struct Rule: Sendable {
+        var pattern: GlobPattern
+        /// As it was written.
+        var definition: String
+        var settings: FlowSettings
+    }
+
+    package private(set) var pauses: [Pause] = []
+    private(set) var rules: [Rule] = []
+    /// Of the pauses, in their order.
+    private var patterns: [GlobPattern?] = []
+
+    package init() {}
+
+    /// - Parameter texts: By `pause ID` and `task PATTERN`. What can't be read is left out.
+    package init(_ texts: [String: String]) {
+        for (name, text) in texts.sorted(by: { $0.key < $1.key }) {
+            if let id = name.after(Self.pausePrefix) {
+                guard let value = try? JSONParser.parse(Array(text.utf8)), let pause = Pause(id: id, value) else {
+                    continue
+                }
+                pauses.append(pause)
+            } else if let task = name.after(Self.taskPrefix), let settings = try? Self.settings(text, of: task) {
+                rules.append(Rule(pattern: GlobPattern(task), definition: text, settings: settings))
+            }
+        }
+        // A name goes before a pattern.
+        rules.sort { $0.pattern.isExact && !$1.pattern.isExact }
+        pauses.sort { $0.since < $1.since }
+        patterns = pauses.map { pause in pause.task.map { GlobPattern($0) } }
+    }
+
+    static let pausePrefix = "pause "
+    static let taskPrefix = "task "
+
+    /// - Parameter definition: YAML, as below `tasks.NAME` of queues.yaml.
+    /// - Throws: `ConfigurationError` with everything that is wrong.
+    static func settings(_ definition: String, of task: String) throws -> FlowSettings {
+        let context = SettingsContext(file: "the rules of \(task)", environment: [:], overrides: [:])
+        let node = YAMLDocument.compose(definition, context: context)
+        let reader = SettingsReader(node, path: "", line: nil, known: ConfigKeys.Task.flow, context: context)
+        let settings = FlowSettings(reading: reader)
+        try context.throwProblems()
+        return settings
+    }
+
+    /// For the log.
+    package var summary: String {
+        let (paused, set) = (pauses.map(\.subject), rules.map(\.pattern.text))
+        func list(_ names: [String]) -> String {
+            names.isEmpty
+                ? "nothing"
+                : names.prefix(5).joined(separator: ", ") + (names.count > 5 ? " and \(names.count - 5) more" : "")
+        }
+        return "paused: \(list(paused)); rules set for: \(list(set))"
+    }
+
+    package var isEmpty: Bool { pauses.isEmpty && rules.isEmpty }
+
+    /// The rules of a task, those of queues.yaml included.
+    package func rules(of task: String, _ configured: FlowRules?) -> FlowRules {
+        var all = configured ?? FlowRules(TaskOptions(), nil)
+        if let live = rules.first(where: { $0.pattern.matches(task) }) { all.apply(live.settings) }
+        return all
+    }
+
+    /// Why a task is not to begin now.
+    package func pause(of task: String, in queue: String, at now: Int64, _ arguments: () -> FlowArguments) -> Pause? {
+        for (index, pause) in pauses.enumerated() where !pause.isOfWholeQueue && !pause.isOver(at: now) {
+            if let only = pause.queue, only != queue { continue }
+            if let pattern = patterns[index], !pattern.matches(task) { continue }
+            let given = pause.arguments.isEmpty ? nil : arguments()
+            if pause.arguments.allSatisfy({ name, value in given?.has(name, value: value) == true }) {
+                return pause
+            }
+        }
+        return nil
+    }
+
+    package func isPaused(queue: String, at now: Int64) -> Bool {
+        pauses.contains { $0.isOf(queue: queue) && !$0.isOver(at: now) }
+    }
+
+    /// Whether what was put aside for a pause is to stay there.
+    package func holds(pause id: String, at now: Int64) -> Bool {
+        pauses.contains { $0.id == id && !$0.isOver(at: now) }
+    }
+}
+
+extension String {
+    fileprivate func after(_ prefix: String) -> String? { hasPrefix(prefix) ? String(dropFirst(prefix.count)) : nil }
+}

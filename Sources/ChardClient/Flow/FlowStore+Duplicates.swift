@@ -1,0 +1,113 @@
+import ChardRedis
+
+/// Claims, bursts and followers in Redis. `DuplicateScripts` describes the keys.
+extension FlowStore {
+    private func claimKeys(_ key: String) -> [any RedisArgument] {
+        ["\(prefix)unique:\(key)", "\(prefix)claim:\(key)"]
+    }
+    private var claimIndex: String { "\(prefix)claims" }
+    private func followers(_ id: String) -> String { "\(prefix)same:\(id)" }
+    private func ended(_ id: String) -> String { "\(prefix)ended:\(id)" }
+    private func watched(_ queue: String) -> String { "\(prefix)watched:\(queue)" }
+
+    func claim(_ key: String) async throws -> Claim? {
+        Self.claim(try await client.evaluate(DuplicateScripts.readClaim, keys: claimKeys(key)))
+    }
+
+    func swapClaim(
+        _ key: String,
+        from expected: Claim?,
+        to new: Claim,
+        lifetime: Duration,
+        listedFor: Duration
+    ) async throws -> ClaimSwap {
+        let reply = try await client.evaluate(
+            DuplicateScripts.swapClaim,
+            keys: claimKeys(key) + [claimIndex, ended(new.id)],
+            arguments: [
+                expected.map { $0.token + $0.state.rawValue } ?? "", new.id, new.token, new.state.rawValue, new.queue,
+                new.delay.milliseconds, new.ignoresResult ? 1 : 0, max(1, lifetime.milliseconds),
+                listedFor.milliseconds, key,
+            ]
+        )
+        return reply.integer == 1 ? .swapped : .found(Self.claim(reply))
+    }
+
+    private static func claim(_ reply: RedisValue) -> Claim? {
+        let fields = (reply.array ?? []).compactMap(\.text)
+        guard fields.count == 8, let state = Claim.State(rawValue: fields[2]) else { return nil }
+        var claim = Claim(id: fields[0], token: fields[1], state: state)
+        (claim.queue, claim.delay, claim.ignoresResult) = (fields[3], duration(fields[4]), fields[5] == "1")
+        (claim.age, claim.idle) = (duration(fields[6]), duration(fields[7]))
+        return claim
+    }
+
+    private static func duration(_ milliseconds: String) -> Duration { .milliseconds(Double(milliseconds) ?? 0) }
+
+    func claimKeys(from offset: Int, count: Int) async throws -> [String] {
+        let reply = try await client.evaluate(DuplicateScripts.listed, keys: [claimIndex], arguments: [offset, count])
+        return (reply.array ?? []).compactMap(\.text)
+    }
+
+    func burst(_ key: String, _ member: BurstMember, _ rule: Debounce) async throws -> BurstTurn {
+        let reply = try await client.evaluate(
+            DuplicateScripts.burst,
+            keys: ["\(prefix)burst:\(key)", ended(BurstMember.taskID(of: member.name))],
+            arguments: [
+                member.name, rule.wait.milliseconds, rule.atMost?.milliseconds ?? 0, member.round, member.channel,
+                Int(member.place),
+            ]
+        )
+        let words = (reply.array ?? []).compactMap(\.text)
+        switch (words.first, words.count) {
+        case ("wait", 3): return .wait(Self.duration(words[1]), round: Int(words[2]) ?? 1)
+        case ("after", 2): return .after(words[1])
+        default: return .run
+        }
+    }
+
+    func leaveBurst(_ key: String, member: String) async throws -> String? {
+        try await client.evaluate(DuplicateScripts.leaveBurst, keys: ["\(prefix)burst:\(key)"], arguments: [member])
+            .text
+    }
+
+    func follow(_ id: String, _ follower: Follower, for time: Duration) async throws -> Following {
+        let reply = try await client.evaluate(
+            DuplicateScripts.follow,
+            keys: [followers(id), ended(id), ended(follower.id)],
+            arguments: [follower.text, Duration.seconds(7 * 86_400).milliseconds, id, time.milliseconds]
+        )
+        let words = (reply.array ?? []).compactMap(\.text)
+        guard words.count == 2 else { return .added }
+        if words[0] == ">" { return .forwarded(to: words[1]) }
+        return .ended(FollowedEnd(succeeded: words[0] == "1", age: Self.duration(words[1])))
+    }
+
+    func close(_ id: String, succeeded: Bool, for time: Duration) async throws {
+        let arguments: [any RedisArgument] = [succeeded ? 1 : 0, time.milliseconds]
+        _ = try await client.evaluate(DuplicateScripts.close, keys: [ended(id)], arguments: arguments)
+    }
+
+    func followers(of id: String) async throws -> [String] {
+        let reply = try await client.send(RedisCommand("LRANGE", key: followers(id), 0, 999))
+        return (reply.array ?? []).compactMap(\.text)
+    }
+
+    func answered(_ followers: [String], of id: String) async throws -> Bool {
+        let key = self.followers(id)
+        return try await client.evaluate(DuplicateScripts.answered, keys: [key], arguments: followers).integer ?? 0 > 0
+    }
+
+    func watch(_ run: String, in queue: String) async throws {
+        let arguments: [any RedisArgument] = [run, HoldLimits.lease.milliseconds]
+        _ = try await client.evaluate(DuplicateScripts.watch, keys: [watched(queue)], arguments: arguments)
+    }
+
+    func unwatch(_ run: String, in queue: String) async throws {
+        _ = try await client.send(RedisCommand("ZREM", key: watched(queue), run))
+    }
+
+    func lapsedRuns(in queue: String) async throws -> [String] {
+        (try await client.evaluate(DuplicateScripts.lapsed, keys: [watched(queue)]).array ?? []).compactMap(\.text)
+    }
+}

@@ -1,0 +1,179 @@
+import CeleryProtocol
+import ChardAMQP
+import ChardIO
+import ChardRedis
+
+/// Slots, waiting rooms and claims in Redis, under `chard-flow-`.
+struct FlowStore: HoldStore {
+    let client: RedisClient
+    let prefix: String
+    /// What was said while workers run.
+    private let live: LiveEntries
+
+    /// - Parameter place: Of the queues, for Redis may serve several brokers.
+    fileprivate init(_ results: RedisResults, place: String) {
+        client = results.client
+        prefix = client.url.together("\(results.commands.globalPrefix)chard-flow-\(place)")
+        live = LiveEntries(client: client, prefix: prefix)
+    }
+
+    private func slots(_ line: FlowLine) -> String { "\(prefix)slots:\(line.text)" }
+    private func rooms(_ queue: String) -> String { "\(prefix)rooms:\(queue)" }
+    private func free(_ queue: String) -> String { "\(prefix)free:\(queue)" }
+    private func made(_ queue: String) -> String { "\(prefix)made:\(queue)" }
+    private func came(_ queue: String) -> String { "\(prefix)came:\(queue)" }
+    private var queuesKey: String { "\(prefix)parking" }
+    private var quiet: String { "\(prefix)quiet" }
+    private func queues(_ line: FlowLine) -> String { "\(prefix)queues:\(line.text)" }
+
+    func entries() async throws -> [String: String] { try await live.texts() }
+
+    func setEntry(_ text: String?, named name: String) async throws {
+        try await live.set(text, of: name, change: TaskID.make())
+    }
+
+    // MARK: Slots
+
+    func take(_ token: String, _ line: FlowLine, of queue: String, limit: Int, turn: String?) async throws -> SlotTaking
+    {
+        let reply = try await client.evaluate(
+            FlowScripts.take,
+            keys: [slots(line), rooms(queue), made(queue), quiet],
+            arguments: [line.text, token, limit, HoldLimits.lease.milliseconds, turn ?? ""]
+        )
+        switch reply.integer {
+        case 1: return .taken
+        case -1: return .unknown
+        case -2: return .notNow
+        default: return .full
+        }
+    }
+
+    /// Keeps a slot that is in use, also where Redis has forgotten it.
+    func keep(_ token: String, _ line: FlowLine) async throws {
+        let arguments: [any RedisArgument] = [token, HoldLimits.lease.milliseconds]
+        _ = try await client.evaluate(FlowScripts.keep, keys: [slots(line)], arguments: arguments)
+    }
+
+    func free(_ token: String, _ line: FlowLine, of queue: String, limit: Int, next: String) async throws -> NextInLine
+    {
+        let reply = try await client.evaluate(
+            FlowScripts.free,
+            keys: [slots(line), rooms(queue), queues(line)],
+            arguments: [line.text, token, limit, HoldLimits.turn.milliseconds, next, queue]
+        )
+        if let other = reply.array?.first?.text { return .queue(other) }
+        return reply.text.flatMap(Int.init).map(NextInLine.room) ?? .none
+    }
+
+    func skip(_ queue: String, in line: FlowLine) async throws {
+        _ = try await client.send(RedisCommand("ZREM", key: queues(line), queue))
+    }
+
+    /// Nobody takes the slot.
+    func drop(_ token: String, _ line: FlowLine) async throws {
+        _ = try await client.send(RedisCommand("ZREM", key: slots(line), token))
+    }
+
+    /// How many slots of a line are taken.
+    func taken(_ line: FlowLine) async throws -> Int {
+        try await client.send(RedisCommand("ZCARD", key: slots(line))).integer ?? 0
+    }
+
+    // MARK: Rooms
+
+    func room(of line: FlowLine, in queue: String) async throws -> Int {
+        let reply = try await client.evaluate(
+            FlowScripts.room,
+            keys: [rooms(queue), free(queue), made(queue), came(queue), queuesKey],
+            arguments: [line.text, HoldLimits.rooms, queue]
+        )
+        guard let room = reply.text.flatMap(Int.init) else {
+            throw RedisError.protocolError(endpoint: "\(client.url)", reason: "no number for a waiting room")
+        }
+        return room
+    }
+
+    func parked(in room: Int, _ line: FlowLine, of queue: String) async throws {
+        _ = try await client.evaluate(
+            FlowScripts.parked,
+            keys: [rooms(queue), free(queue)],
+            arguments: [line.text, room]
+        )
+    }
+
+    /// Nobody was in a line's room.
+    ///
+    /// - Returns: Whether the room is closed now.
+    func left(_ room: Int, _ line: FlowLine, of queue: String, token: String) async throws -> Bool {
+        let reply = try await client.evaluate(
+            FlowScripts.left,
+            keys: [rooms(queue), free(queue), slots(line), came(queue)],
+            arguments: [line.text, room, token]
+        )
+        return reply.integer == 1
+    }
+
+    func queuesWithRooms() async throws -> [String] {
+        (try await client.send(RedisCommand("ZRANGE", key: queuesKey, 0, -1)).array ?? []).compactMap(\.text)
+    }
+
+    /// How many rooms the queues have; nil for those of which Redis knows nothing.
+    func madeRooms(of queues: [String]) async throws -> [Int?] {
+        guard !queues.isEmpty else { return [] }
+        let reply = try await client.send(RedisCommand("MGET", keys: queues.map(made)))
+        return (reply.array ?? []).map { $0.text.flatMap(Int.init) }
+    }
+
+    /// Writes down how many rooms a queue has, and those in which something lies.
+    ///
+    /// - Parameter hasForgotten: Whether Redis has known it before: then others may hold slots of which it knows nothing.
+    func open(_ queue: String, rooms count: Int, filled: [Int], hasForgotten: Bool) async throws {
+        var commands: [RedisCommand] = []
+        if hasForgotten { commands.append(RedisCommand("SET", key: quiet, "1", "PX", 4000)) }
+        commands += filled.map { RedisCommand("HSETNX", key: rooms(queue), FlowLine.stray($0).text, $0) }
+        commands.append(RedisCommand("SET", key: made(queue), count, "NX"))
+        if let error = try await client.pipeline(commands).lazy.compactMap(\.firstError).first { throw error }
+    }
+
+    /// Some of the lines that wait at a queue, with their rooms.
+    ///
+    /// - Parameter cursor: Where to go on; 0 at first, and again after the last.
+    func lines(of queue: String, from cursor: inout Int, count: Int) async throws -> [(line: FlowLine, room: Int)] {
+        let reply = try await client.send(RedisCommand("HSCAN", key: rooms(queue), cursor, "COUNT", count)).array ?? []
+        cursor = reply.first?.text.flatMap(Int.init) ?? 0
+        guard let pairs = reply.last else { return [] }
+        return pairs.pairs.compactMap { text, room in
+            guard let line = FlowLine(text), let room = Int(room) else { return nil }
+            return (line, room)
+        }
+    }
+
+    // MARK: Locks
+
+    func lock(_ name: String, for owner: String, _ time: Duration) async throws -> Bool {
+        let arguments: [any RedisArgument] = [owner, max(1, time.milliseconds)]
+        return try await client.evaluate(FlowScripts.lock, keys: [lock(name)], arguments: arguments).text == owner
+    }
+
+    func unlock(_ name: String, of owner: String) async throws {
+        _ = try await client.evaluate(FlowScripts.unlock, keys: [lock(name)], arguments: [owner])
+    }
+
+    private func lock(_ name: String) -> String { "\(prefix)claim:\(name)" }
+}
+
+extension Celery {
+    /// Nil without Redis.
+    var flowStore: FlowStore? { results.map { FlowStore($0, place: place) } }
+
+    /// Tells the keys of one virtual host from those of another; nothing for the usual one.
+    var place: String {
+        let host = configuration.broker.urls.first?.virtualHost ?? "/"
+        return host == "/" ? "" : "\(host):"
+    }
+}
+
+extension Duration {
+    package var milliseconds: Int { Int(nanoseconds / 1_000_000) }
+}

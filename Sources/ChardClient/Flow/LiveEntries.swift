@@ -1,0 +1,58 @@
+import ChardRedis
+import Synchronization
+
+/// What was set while beats run, in Redis, and as this process knows it: read anew when it was changed, and written back when Redis
+/// has forgotten it.
+package final class LiveEntries: Sendable {
+    private struct Known {
+        /// Another one after each change; nil: nobody has ever set anything.
+        var change: String?
+        var texts: [String: String] = [:]
+    }
+
+    private let client: RedisClient
+    private let entriesKey: String
+    private let changeKey: String
+    private let known = Mutex(Known())
+
+    /// - Parameter prefix: Of all of beat's keys.
+    package init(client: RedisClient, prefix: String) {
+        self.client = client
+        entriesKey = prefix + "entries"
+        changeKey = prefix + "entries-change"
+    }
+
+    /// By name, as `LiveEntry` writes them.
+    package func texts() async throws -> [String: String] {
+        let change = try await client.send(RedisCommand("GET", key: changeKey)).text
+        let known = known.withLock { $0 }
+        if change == known.change { return known.texts }
+        guard let change else {
+            try await restore(known)
+            return known.texts
+        }
+        let texts = try await client.send(RedisCommand("HGETALL", key: entriesKey)).pairs
+        return self.known.withLock { known in
+            known = Known(change: change, texts: Dictionary(texts) { $1 })
+            return known.texts
+        }
+    }
+
+    private func restore(_ known: Known) async throws {
+        let commands = known.texts.map { RedisCommand("HSETNX", key: entriesKey, $0.key, $0.value) }
+        try await send(commands + [RedisCommand("SET", key: changeKey, known.change ?? "")])
+    }
+
+    /// - Parameters:
+    ///   - text: Nil: it is deleted.
+    ///   - change: Unlike any other.
+    package func set(_ text: String?, of name: String, change: String) async throws {
+        let command =
+            text.map { RedisCommand("HSET", key: entriesKey, name, $0) } ?? RedisCommand("HDEL", key: entriesKey, name)
+        try await send([command, RedisCommand("SET", key: changeKey, change)])
+    }
+
+    private func send(_ commands: [RedisCommand]) async throws {
+        if let error = try await client.pipeline(commands).lazy.compactMap(\.firstError).first { throw error }
+    }
+}

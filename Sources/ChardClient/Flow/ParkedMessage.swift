@@ -1,0 +1,67 @@
+import CeleryProtocol
+import ChardAMQP
+import OrderedCollections
+
+/// A message from a holding queue or a turn queue.
+package struct ParkedMessage {
+    /// A slot that is reserved for a message.
+    package struct Turn: Sendable, Hashable {
+        package var token: String
+        package var line: FlowLine
+
+        package init?(token: CeleryValue?, line: CeleryValue?) {
+            guard let token = token?.stringValue, let line = line?.stringValue.flatMap(FlowLine.init) else {
+                return nil
+            }
+            (self.token, self.line) = (token, line)
+        }
+    }
+
+    /// The line that a message waits in, so that lines can share a holding queue.
+    package static let lineHeader = "x-chard-line"
+    package static let turnHeader = "x-chard-turn"
+    package static let roomPrefix = "chard.waiting."
+
+    private let bytes: [UInt8]
+    private let properties: BasicProperties?
+    private let body: [UInt8]
+    private let isRedelivered: Bool
+
+    package init(properties: [UInt8], body: [UInt8], isRedelivered: Bool) {
+        bytes = properties
+        self.properties = try? BasicProperties(decoding: properties)
+        self.body = body
+        self.isRedelivered = isRedelivered
+    }
+
+    package static func room(_ number: Int, of queue: String) -> String {
+        QueueNames.fitting(roomPrefix, "\(queue).\(number)")
+    }
+
+    package static func turns(of queue: String) -> String { QueueNames.fitting("chard.turn.", queue) }
+
+    package func belongs(to line: FlowLine) -> Bool {
+        properties?.headers?[Self.lineHeader]?.stringValue.map { $0 == line.text } ?? true
+    }
+
+    package var turn: Turn? {
+        Turn(token: properties?.headers?[Self.turnHeader], line: properties?.headers?[Self.lineHeader])
+    }
+
+    /// The copy that goes back to its queue.
+    package func returned(to queue: String) -> AMQPMessage { copy(to: queue, token: nil, line: nil) }
+
+    /// The copy that goes to the turn queue with a reserved slot.
+    package func called(_ line: FlowLine, of queue: String, token: String) -> AMQPMessage {
+        copy(to: Self.turns(of: queue), token: token, line: line)
+    }
+
+    private func copy(to queue: String, token: String?, line: FlowLine?) -> AMQPMessage {
+        var properties = properties
+        properties?.headers?[Self.turnHeader] = token.map { .string($0) }
+        properties?.headers?[Self.lineHeader] = line.map { .string($0.text) }
+        if isRedelivered { properties?.headers?[TaskMessage.againHeader] = true }
+        let encoded = try? properties?.forTheSameQueue.encoded()
+        return AMQPMessage(exchange: "", routingKey: queue, properties: encoded ?? bytes, body: body)
+    }
+}

@@ -1,0 +1,167 @@
+import CeleryProtocol
+import ChardRedis
+
+/// How a task's state is stored in Redis: keys, expiry, and the guard that a SUCCESS is never overwritten, and no other end
+/// by what the task was before: a RETRY that waited for Redis may come when the last try has failed.
+///
+/// Celery reads the key first and drops the write when a SUCCESS is there (`celery/backends/base.py`, `_store_result`);
+/// that has a gap between reading and writing. Here it is one atomic command: a script, or, for the first state of a
+/// task and a SUCCESS, `SET … NX`, which costs Redis half as much. Where `NX` finds something, the script decides.
+///
+/// No script can read what a Python worker has compressed: they all answer null then, and `StoredPayload` helps.
+package struct RedisResultCommands: Sendable {
+    static let taskPrefix = "celery-task-meta-"
+
+    /// What stands before every key.
+    package let prefix: String
+    /// The key is also the channel on which waiting clients listen.
+    private let keyPrefix: [UInt8]
+    /// Seconds; nil for ever.
+    package let expiry: Int?
+    let isCluster: Bool
+
+    /// What stands before the key of a first state, and between it and the key that is published to.
+    private let firstHead: [UInt8]
+    private let firstEnd: [UInt8]
+
+    /// - Parameters:
+    ///   - expires: How long a state is kept; nil for ever.
+    ///   - isCluster: Whether keys that are used together must be in one slot.
+    package init(keyPrefix: String, expires: Duration?, isCluster: Bool = false) {
+        self.isCluster = isCluster
+        // `global_keyprefix` gets a `_` unless it ends in a separator (celery/backends/base.py, _add_global_keyprefix).
+        let separated = keyPrefix.isEmpty || ":_-.".contains(keyPrefix.suffix(1))
+        prefix = separated ? keyPrefix : keyPrefix + "_"
+        self.keyPrefix = Array((prefix + Self.taskPrefix).utf8)
+        expiry = expires.map { max(1, Int($0.components.seconds)) }
+        let end = ["NX"] + (expiry.map { ["EX", String($0)] } ?? [])
+        firstHead = RESPWriter.begun(3 + end.count, "SET")
+        firstEnd = end.flatMap(RESPWriter.encoded) + RESPWriter.begun(3, "PUBLISH")
+    }
+
+    package func key(of id: String) -> String { String(decoding: keyPrefix, as: UTF8.self) + id }
+
+    /// Writes the commands that store a document and tell those who wait.
+    ///
+    /// - Parameter runBegan: See ``ResultDocument/runBegan``.
+    /// - Returns: How many replies they get.
+    package func store(
+        _ document: [UInt8],
+        id: String,
+        isFirst: Bool,
+        runBegan: Int64? = nil,
+        into commands: inout [UInt8]
+    ) -> Int {
+        guard isFirst else {
+            commands += storeCommand(document[...], key: Array(key(of: id).utf8)[...], runBegan: runBegan).bytes
+            return 1
+        }
+        commands.append(contentsOf: firstHead)
+        RESPWriter.append(prefix: keyPrefix, id, into: &commands)
+        RESPWriter.append(document, into: &commands)
+        commands.append(contentsOf: firstEnd)
+        RESPWriter.append(prefix: keyPrefix, id, into: &commands)
+        RESPWriter.append(document, into: &commands)
+        return 2
+    }
+
+    /// The same states again, this time all by the script; nil if they already are.
+    package func guarded(_ commands: [UInt8]) -> (commands: [UInt8], replies: Int)? {
+        var result: [UInt8] = []
+        var replies = 0
+        var hasFirst = false
+        for command in RESPReader.commands(in: commands) {
+            if command[0].elementsEqual("PUBLISH".utf8) {
+                result += storeCommand(command[2], key: command[1]).bytes
+                replies += 1
+            } else if command[0].elementsEqual("SET".utf8) {
+                hasFirst = true
+            } else {
+                RESPWriter.begin(command.count, into: &result)
+                for argument in command { RESPWriter.append(argument, into: &result) }
+                replies += 1
+            }
+        }
+        return hasFirst ? (result, replies) : nil
+    }
+
+    /// One atomic command that stores a state unless that is late, and publishes what then is stored.
+    func storeCommand(
+        _ document: ArraySlice<UInt8>,
+        key: ArraySlice<UInt8>,
+        runBegan: Int64? = nil
+    ) -> RedisCommand {
+        RedisCommand(
+            evaluate: Self.storeScript,
+            keys: [Array(key)],
+            arguments: arguments(Array(document), runBegan: runBegan)
+        )
+    }
+
+    /// Those of `storeScript`.
+    func arguments(_ document: [UInt8], runBegan: Int64?) -> [any RedisArgument] {
+        var arguments: [any RedisArgument] = [document, expiry ?? 0]
+        if let runBegan { arguments.append(Self.time(runBegan)) }
+        return arguments
+    }
+
+    /// As `date_done` has it, without the zone.
+    package static func time(_ microseconds: Int64) -> [UInt8] {
+        var text: [UInt8] = []
+        var stamp = DateStamp()
+        stamp.append(microsecondsSince1970: microseconds, to: &text)
+        return text.dropLast("+00:00".utf8.count)
+    }
+
+    /// Keys: result. Arguments: document, seconds that it is kept (0: for ever), and of a state that is no end the time when
+    /// its run began: a FAILURE or REVOKED that came after that stays. A run that begins later, under the same id, replaces
+    /// it.
+    package static let storeScript = RedisScript(
+        """
+        local stored = redis.call('GET', KEYS[1])
+        \(StoredPayload.scriptGuard)
+        local state = stored and string.match(stored, '^{"status": "(%u+)"')
+        local late = state == 'SUCCESS'
+        if (state == 'FAILURE' or state == 'REVOKED') and (ARGV[3] or '') ~= '' then
+          local done = string.match(stored, '"date_done": "([^"+]+)%+00:00"')
+          late = done and done > ARGV[3]
+        end
+        if late then
+          redis.call('PUBLISH', KEYS[1], stored)
+          return 0
+        end
+        if tonumber(ARGV[2]) > 0 then
+          redis.call('SETEX', KEYS[1], ARGV[2], ARGV[1])
+        else
+          redis.call('SET', KEYS[1], ARGV[1])
+        end
+        redis.call('PUBLISH', KEYS[1], ARGV[1])
+        return 1
+        """
+    )
+
+    /// Answers whether a message that was delivered before may be run: the number of this start, counted from 2;
+    /// 0 when the task has succeeded, and -1 when its next try was sent. Both say nothing where another call may have had
+    /// the same id, and are not asked for then.
+    ///
+    /// Keys: result, starts, retried. Arguments: seconds that starts are kept, whether the id is this task's alone (1).
+    static let startScript = RedisScript(
+        """
+        if ARGV[2] == '1' then
+          local stored = redis.call('GET', KEYS[1])
+          \(StoredPayload.scriptGuard)
+          if stored and string.sub(stored, 1, 20) == '{"status": "SUCCESS"' then return 0 end
+          if redis.call('EXISTS', KEYS[3]) == 1 then return -1 end
+        end
+        local starts = redis.call('INCR', KEYS[2])
+        redis.call('EXPIRE', KEYS[2], ARGV[1])
+        return starts + 1
+        """
+    )
+
+    func startsKey(id: String, retries: Int) -> String { "chard-starts-\(name(of: id)).\(retries)" }
+    package func retriedKey(id: String, retries: Int) -> String { "chard-retried-\(name(of: id)).\(retries)" }
+
+    /// What a task is called in keys that are used together with that of its result.
+    private func name(of id: String) -> String { isCluster ? RedisSlot.tagged(key(of: id)) : id }
+}

@@ -1,0 +1,90 @@
+import CeleryProtocol
+import ChardRedis
+
+extension RedisResults: ResultStore {
+    package func isAborted(_ id: String) async throws -> Bool { try await meta(of: id)?.status == .aborted }
+
+    package func uncountStart(id: String, retries: Int) async throws {
+        _ = try await client.evaluate(Self.uncountScript, keys: [commands.startsKey(id: id, retries: retries)])
+    }
+
+    /// The first start is not counted, so the lowest value is -1.
+    private static let uncountScript = RedisScript(
+        """
+        local starts = tonumber(redis.call('GET', KEYS[1]) or '0')
+        return redis.call('SETEX', KEYS[1], 86400, math.max(-1, starts - 1))
+        """
+    )
+
+    package func checkpoints(_ settings: WorkerSettings) -> any CheckpointLedger {
+        CheckpointStore(
+            client: client,
+            results: commands,
+            expires: settings.checkpointExpires,
+            limit: settings.checkpointLimit
+        )
+    }
+
+    package var onceLedger: any OnceLedger { OnceStore(client: client, results: commands) }
+
+    // MARK: Groups and chords
+
+    package func prepare(groups: [ResultTuple], chords sizes: [(group: String, size: Int)]) async throws {
+        var commands = groups.map(saveCommand)
+        for (group, size) in sizes {
+            commands.append(RedisCommand("DEL", key: chords.key(group, ".c")))
+            commands.append(setCommand(chords.key(group, ".s"), Array(String(size).utf8)))
+        }
+        if let error = try await client.pipeline(commands).lazy.compactMap(\.firstError).first {
+            throw RedisError.server(error)
+        }
+    }
+
+    package func groupDocument(_ id: String) async throws -> [UInt8]? {
+        try await client.send(RedisCommand("GET", key: chords.key(id))).bytes
+    }
+
+    package func deleteGroup(_ id: String) async throws {
+        _ = try await client.send(RedisCommand("DEL", key: chords.key(id)))
+    }
+
+    package func growChord(_ group: String) async throws {
+        _ = try await client.send(RedisCommand("INCRBY", key: chords.key(group, ".t"), "1"))
+    }
+
+    package func count(_ part: ChordPart, token: String) async throws -> ChordCount {
+        let reply = try await call(
+            chords.countPart(
+                of: part.group,
+                task: part.task,
+                index: part.index,
+                part: part.json,
+                token: token,
+                isFirst: part.isFirst,
+                size: part.size
+            )
+        )
+        let numbers = (reply.array ?? []).map { $0.integer ?? $0.text.flatMap(Int.init) }
+        guard numbers.count == 4, let count = numbers[0], let added = numbers[1] else { return .incomplete }
+        if count == -1 { return .done }
+        if numbers[3] == 1 { return .ours }
+        if let size = numbers[2], count >= size + added { return .others }
+        return .incomplete
+    }
+
+    package func chordParts(_ group: String) async throws -> [[UInt8]?] {
+        (try await client.send(chords.parts(of: group)).array ?? []).map(\.bytes)
+    }
+
+    package func extendChordLease(_ group: String, token: String) async throws -> Bool {
+        try await call(chords.extendLease(of: group, token: token)).integer == 1
+    }
+
+    package func finishChord(_ group: String, token: String) async throws {
+        _ = try await call(chords.finish(group, token: token))
+    }
+
+    package func abandonChord(_ group: String) async throws {
+        _ = try await client.send(RedisCommand("DEL", key: chords.key(group, ".s")))
+    }
+}

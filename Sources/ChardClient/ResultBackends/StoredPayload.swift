@@ -1,0 +1,82 @@
+import CeleryProtocol
+import ChardCompression
+import ChardIO
+import ChardRedis
+
+/// What Celery's Redis backend keeps under a key: text, or the same compressed by a Python worker with `result_compression`
+/// (`celery/backends/base.py`, `decompress_payload`).
+enum StoredPayload {
+    /// Before the compression's type, a zero byte and the compressed text. No serializer's output begins with a zero byte.
+    private static let mark = Array("\0celery-compressed\0".utf8)
+
+    /// In a script, after `local stored = redis.call('GET', …)`: answers null where no script can read what is stored.
+    static let scriptGuard = "if stored and string.byte(stored) == 0 then return false end"
+
+    static func isCompressed(_ bytes: [UInt8]) -> Bool { bytes.starts(with: mark) }
+
+    /// The text.
+    ///
+    /// - Throws: `ResultTooLarge` when it has more bytes than `maxBytes`; `CompressionError` when it can't be unpacked.
+    static func text(_ bytes: [UInt8], maxBytes: Int = DecodingLimits().maxBodyBytes) throws -> [UInt8] {
+        guard isCompressed(bytes) else { return bytes }
+        let rest = bytes[mark.count...]
+        let end = rest.firstIndex(of: 0) ?? rest.endIndex
+        let format = try Compression.Format(named: String(decoding: rest[..<end], as: UTF8.self))
+        do throws(CompressionError) {
+            return try Compression.decompress(format, rest[end...].dropFirst(), maxBytes: maxBytes)
+        } catch {
+            if case .tooLarge = error { throw ResultTooLarge(bytes: maxBytes + 1) }
+            throw error
+        }
+    }
+}
+
+extension RedisClient {
+    /// Runs a script that looks at the state under its first key. One that a Python worker has compressed is stored as text first.
+    package func evaluateState(
+        _ script: RedisScript,
+        keys: [String],
+        arguments: [any RedisArgument] = []
+    ) async throws -> RedisValue {
+        let reply = try await evaluate(script, keys: keys, arguments: arguments)
+        guard reply.isNull, let key = keys.first else { return reply }
+        try await storeAsText(key)
+        return try await evaluate(script, keys: keys, arguments: arguments)
+    }
+
+    /// Puts text in the place of a compressed state, where it is still there. One that can't be unpacked is dropped: whoever asks
+    /// is about to store another.
+    func storeAsText(_ key: String) async throws {
+        let stored = try await send(RedisCommand("GET", key: key))
+        guard let bytes = stored.bytes, StoredPayload.isCompressed(bytes) else { return }
+        let text = (try? StoredPayload.text(bytes, maxBytes: 500 << 20)) ?? []
+        _ = try await evaluate(Self.replaceScript, keys: [key], arguments: [Digest.hex(Digest.sha1(bytes)), text])
+    }
+
+    /// Keys: state. Arguments: the hash of what is there, the text.
+    private static let replaceScript = RedisScript(
+        """
+        local stored = redis.call('GET', KEYS[1])
+        if not stored or redis.sha1hex(stored) ~= ARGV[1] then return 0 end
+        local rest = redis.call('PTTL', KEYS[1])
+        if ARGV[2] == '' then
+          redis.call('DEL', KEYS[1])
+        elseif rest > 0 then
+          redis.call('SET', KEYS[1], ARGV[2], 'PX', rest)
+        else
+          redis.call('SET', KEYS[1], ARGV[2])
+        end
+        return 1
+        """
+    )
+}
+
+extension RedisResults {
+    /// Stores those states as text that the scripts among `commands` could not read.
+    package func storeAsText(before commands: [UInt8]) async {
+        for command in RESPReader.commands(in: commands) where command.count > 3 {
+            // EVALSHA, script, number of keys, key
+            try? await client.storeAsText(String(decoding: command[3], as: UTF8.self))
+        }
+    }
+}

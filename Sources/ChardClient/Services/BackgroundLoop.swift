@@ -1,0 +1,62 @@
+import ChardIO
+
+/// Repeats a job until it is cancelled. After a failure it backs off, and health and the log report the failure.
+package struct BackgroundLoop: Sendable {
+    /// Returns the time until the next round, or nil for the usual interval.
+    package typealias Job = @Sendable (_ round: Int) async throws -> Duration?
+
+    /// Shorter than the time after which `Troubles` takes a failure to be over.
+    private static let longestBackoff = Duration.seconds(5)
+
+    private let what: String
+    private let interval: Duration
+    private let troubles: Troubles
+    private let clock: any EngineClock
+    private let stopsWork: @Sendable (any Error) -> Bool
+    private let job: Job
+
+    /// - Parameters:
+    ///   - what: The job, as in "renewing leases".
+    ///   - stopsWork: Whether an error makes the process unready. Otherwise it is impaired.
+    package init(
+        _ what: String,
+        every interval: Duration,
+        for celery: Celery,
+        stopsWork: @escaping @Sendable (any Error) -> Bool = { _ in false },
+        job: @escaping Job
+    ) {
+        self.what = what
+        self.interval = interval
+        self.stopsWork = stopsWork
+        self.job = job
+        (troubles, clock) = (celery.troubles, celery.clock)
+    }
+
+    /// Runs several side by side.
+    package static func run(_ loops: [BackgroundLoop]) async {
+        await withDiscardingTaskGroup { group in
+            for loop in loops { group.addTask { await loop.run() } }
+        }
+    }
+
+    package func run() async {
+        var (round, backoff) = (
+            0, Backoff(from: min(interval / 4, .milliseconds(250)), to: min(interval * 2, Self.longestBackoff))
+        )
+        while !Task.isCancelled {
+            var pause: Duration
+            do {
+                pause = try await job(round) ?? interval
+                backoff.reset()
+            } catch {
+                if Task.isCancelled { return }
+                troubles.note(what, error, isBypassed: !stopsWork(error))
+                pause = backoff.pause
+                backoff.grow()
+            }
+            troubles.review()
+            round += 1
+            try? await clock.sleep(for: pause)
+        }
+    }
+}

@@ -1,0 +1,20 @@
+/// The last checkpoint of each task. A later start fences off the earlier ones.
+package protocol CheckpointLedger: Sendable {
+    /// - Throws: `CheckpointError`, or the store's error.
+    func write(_ bytes: [UInt8], of id: String, by writer: CheckpointWriter) async throws
+    /// From now on, writes of earlier starts are rejected.
+    func read(of id: String, by writer: CheckpointWriter) async throws -> [UInt8]?
+    func drop(_ id: String) async throws
+}
+
+package struct CheckpointWriter: Sendable, Hashable {
+    /// The number of the start, or the fence of the lease.
+    package var fence: Int
+    /// Nil for a run without a lease.
+    var leaseKey: String?
+
+    package init(fence: Int, leaseKey: String? = nil) {
+        self.fence = fence
+        self.leaseKey = leaseKey
+    }
+}

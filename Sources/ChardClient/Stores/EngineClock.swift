@@ -1,0 +1,38 @@
+import ChardIO
+
+/// Time and background work. A simulation replaces both to make a history repeatable.
+package protocol EngineClock: Sendable {
+    /// Microseconds since 1970.
+    var wallTime: Int64 { get }
+    var now: MonotonicTime { get }
+    /// Where background work runs; nil for Swift's shared threads.
+    var executor: (any TaskExecutor)? { get }
+
+    /// - Throws: `CancellationError`.
+    func sleep(for duration: Duration) async throws
+}
+
+extension EngineClock {
+    @discardableResult
+    package func spawn(_ body: @escaping @Sendable () async -> Void) -> Task<Void, Never> {
+        Task(executorPreference: executor) { await body() }
+    }
+}
+
+extension Backoff {
+    /// Without jitter, so that a simulation is repeatable. Returns at once if the task is cancelled.
+    package mutating func sleep(_ clock: any EngineClock) async {
+        try? await clock.sleep(for: pause)
+        grow()
+    }
+}
+
+package struct SystemClock: EngineClock {
+    package init() {}
+
+    package var wallTime: Int64 { WallClock.microseconds }
+    package var now: MonotonicTime { .now }
+    package var executor: (any TaskExecutor)? { nil }
+
+    package func sleep(for duration: Duration) async throws { try await Task.sleep(for: duration) }
+}

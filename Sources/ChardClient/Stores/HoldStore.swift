@@ -1,0 +1,183 @@
+/// What all workers agree on for flow control: slots, holding queues, claims, bursts and pauses.
+///
+/// Each method is one atomic step. Everything that a worker holds here expires unless the worker renews it (G9).
+package protocol HoldStore: Sendable {
+    // MARK: Pauses and rules set at run time
+
+    func entries() async throws -> [String: String]
+    /// - Parameter text: Nil deletes the entry.
+    func setEntry(_ text: String?, named name: String) async throws
+
+    // MARK: Concurrency slots
+
+    /// - Parameter turn: The token of the slot that was reserved for this message. It is exchanged for `token`.
+    func take(_ token: String, _ line: FlowLine, of queue: String, limit: Int, turn: String?) async throws -> SlotTaking
+    /// Renews a slot, even if the store has lost it.
+    func keep(_ token: String, _ line: FlowLine) async throws
+    /// Frees a slot, and reserves one under the token `next` if a message of this queue is next in the line.
+    func free(_ token: String, _ line: FlowLine, of queue: String, limit: Int, next: String) async throws -> NextInLine
+    /// Frees a slot and reserves none.
+    func drop(_ token: String, _ line: FlowLine) async throws
+    /// The queue gets no turns until one of its own workers asks for one.
+    func skip(_ queue: String, in line: FlowLine) async throws
+    func taken(_ line: FlowLine) async throws -> Int
+
+    // MARK: Holding queues
+
+    /// The number of the holding queue for a line, which is assigned if the line has none.
+    func room(of line: FlowLine, in queue: String) async throws -> Int
+    /// A message has arrived there. Assigns it again if it was closed meanwhile.
+    func parked(in room: Int, _ line: FlowLine, of queue: String) async throws
+    /// The holding queue was empty. Frees the slot `token`, and returns whether the holding queue is now closed.
+    func left(_ room: Int, _ line: FlowLine, of queue: String, token: String) async throws -> Bool
+    /// The queues that have had parked messages.
+    func queuesWithRooms() async throws -> [String]
+    /// How many holding queues each queue has; nil if the store does not know the queue.
+    func madeRooms(of queues: [String]) async throws -> [Int?]
+    /// Records the holding queues that exist in the broker.
+    ///
+    /// - Parameter hasForgotten: Whether the store has lost its data, so that slots may be in use without its knowledge.
+    func open(_ queue: String, rooms: Int, filled: [Int], hasForgotten: Bool) async throws
+    /// - Parameter cursor: 0 at the start, and again after the last page.
+    func lines(of queue: String, from cursor: inout Int, count: Int) async throws -> [(line: FlowLine, room: Int)]
+
+    /// Takes or renews a lock. Returns whether the owner has it.
+    func lock(_ name: String, for owner: String, _ time: Duration) async throws -> Bool
+    func unlock(_ name: String, of owner: String) async throws
+
+    // MARK: Unique tasks
+
+    func claim(_ key: String) async throws -> Claim?
+    /// Writes a claim if the stored one has the token and state of `expected`.
+    ///
+    /// - Parameters:
+    ///   - lifetime: How long it is stored.
+    ///   - listedFor: How long `claimKeys` lists it.
+    func swapClaim(
+        _ key: String,
+        from expected: Claim?,
+        to new: Claim,
+        lifetime: Duration,
+        listedFor: Duration
+    ) async throws -> ClaimSwap
+    func claimKeys(from offset: Int, count: Int) async throws -> [String]
+
+    // MARK: Debouncing
+
+    func burst(_ key: String, _ member: BurstMember, _ rule: Debounce) async throws -> BurstTurn
+    /// A member ends without running. Returns the member that takes its place.
+    func leaveBurst(_ key: String, member: String) async throws -> String?
+
+    // MARK: Dropped duplicates that wait for a result
+
+    /// Adds a follower, unless the task has ended or follows another one itself.
+    ///
+    /// - Parameter time: How long it is remembered whom the follower follows.
+    func follow(_ id: String, _ follower: Follower, for time: Duration) async throws -> Following
+    /// Records for a while that the task has ended, so that no more followers are added.
+    func close(_ id: String, succeeded: Bool, for time: Duration) async throws
+    /// The first thousand.
+    func followers(of id: String) async throws -> [String]
+    /// Removes followers. Returns whether more are waiting.
+    func answered(_ followers: [String], of id: String) async throws -> Bool
+
+    /// Takes or renews a lease for a run that the broker would not deliver again.
+    func watch(_ run: String, in queue: String) async throws
+    func unwatch(_ run: String, in queue: String) async throws
+    /// Up to a hundred runs whose lease has expired.
+    func lapsedRuns(in queue: String) async throws -> [String]
+}
+
+package enum HoldLimits {
+    /// How long a hold outlives a worker that has stopped renewing it.
+    package static let lease = Duration.seconds(10)
+    /// How long a slot stays reserved for a message on its way to a worker.
+    package static let turn = Duration.seconds(60)
+    /// Holding queues per queue. Further lines share them.
+    package static let rooms = 1000
+}
+
+package enum SlotTaking: Sendable, Hashable {
+    case taken
+    case full
+    /// The store does not know the queue.
+    case unknown
+    /// The store has lost its data, and running tasks have not registered again yet.
+    case notNow
+}
+
+package enum NextInLine: Sendable, Hashable {
+    /// No slot is free, or no message waits.
+    case none
+    /// A slot is reserved for the first message of this holding queue.
+    case room(Int)
+    /// Another queue has waited longer.
+    case queue(String)
+}
+
+package enum ClaimSwap: Sendable, Hashable {
+    case swapped
+    case found(Claim?)
+}
+
+package struct BurstMember: Sendable {
+    /// The task's id, and after a tab a suffix if other messages may have the same id.
+    package var name: String
+    /// The burst that it joined: 0 for a new arrival, 1 if that is unknown.
+    package var round: Int
+    /// The channel that delivered it, and its place there. A worker asks for several messages at once, in no order.
+    package var channel: String
+    package var place: UInt64
+
+    package init(name: String, round: Int, channel: String, place: UInt64) {
+        self.name = name
+        self.round = round
+        self.channel = channel
+        self.place = place
+    }
+
+    package static func taskID(of name: String) -> String { String(name.prefix { $0 != "\t" }) }
+}
+
+package enum BurstTurn: Sendable, Hashable {
+    case run
+    case wait(Duration, round: Int)
+    /// It is dropped, and gets the result of this member.
+    case after(String)
+}
+
+/// A dropped duplicate. It is listed even if it wants no result, because others may follow it.
+package struct Follower: Sendable, Hashable {
+    package var id: String
+    package var wantsResult = true
+
+    package init(id: String, wantsResult: Bool = true) {
+        self.id = id
+        self.wantsResult = wantsResult
+    }
+
+    /// As it is stored.
+    package var text: String { wantsResult ? id : "\t\(id)" }
+}
+
+extension Follower {
+    package init(text: String) { self.init(id: String(text.trimmingPrefix("\t")), wantsResult: !text.hasPrefix("\t")) }
+}
+
+package enum Following: Sendable, Hashable {
+    case added
+    case ended(FollowedEnd)
+    /// The task was dropped for this one.
+    case forwarded(to: String)
+}
+
+/// The end of a task that a duplicate wanted to follow.
+package struct FollowedEnd: Sendable, Hashable {
+    package var succeeded: Bool
+    package var age: Duration
+
+    package init(succeeded: Bool, age: Duration) {
+        self.succeeded = succeeded
+        self.age = age
+    }
+}

@@ -1,0 +1,76 @@
+package import CeleryProtocol
+
+/// Task states, and the counters that make a redelivery count once (G4).
+package protocol ResultStore: ResultBackend, ResultReader {
+    /// Stores a state, unless the task has succeeded, or has ended since the run of this state began.
+    func store(_ document: ResultDocument) async throws
+    func forget(_ id: String) async throws
+    func isAborted(_ id: String) async throws -> Bool
+
+    /// Counts a start of a redelivered message.
+    ///
+    /// - Returns: The number of this start; 0 if the task has succeeded, -1 if this attempt has sent its retry.
+    func countStart(id: String, retries: Int) async throws -> Int
+    /// Takes back a start that the worker itself interrupted.
+    func uncountStart(id: String, retries: Int) async throws
+    func forgetStarts(id: String, retries: Int) async throws
+    func markRetried(id: String, retries: Int) async throws
+
+    /// Saves groups and sets the sizes of chords, before their tasks are published.
+    func prepare(groups: [ResultTuple], chords: [(group: String, size: Int)]) async throws
+    /// The stored JSON of a saved group.
+    func groupDocument(_ id: String) async throws -> [UInt8]?
+    func deleteGroup(_ id: String) async throws
+    /// The chord waits for one more part.
+    func growChord(_ group: String) async throws
+    /// Counts a part once. The caller that completes the count gets a lease on publishing the body.
+    func count(_ part: ChordPart, token: String) async throws -> ChordCount
+    /// The counted parts in order, as stored.
+    func chordParts(_ group: String) async throws -> [[UInt8]?]
+    /// - Returns: Whether the lease is still the caller's.
+    func extendChordLease(_ group: String, token: String) async throws -> Bool
+    func finishChord(_ group: String, token: String) async throws
+    /// The body will never run.
+    func abandonChord(_ group: String) async throws
+
+    func checkpoints(_ settings: WorkerSettings) -> any CheckpointLedger
+    var onceLedger: any OnceLedger { get }
+}
+
+extension ResultStore {
+    package func store(_ document: ResultDocument, for message: TaskMessage?) async throws { try await store(document) }
+    package func ensureChordsAllowed() {}
+}
+
+/// A finished task of a chord's header.
+package struct ChordPart: Sendable {
+    package var group: String
+    package var task: String
+    package var index: Int?
+    /// `[1, id, state, result]`, as Celery stores it.
+    package var json: [UInt8]
+    /// Whether its message was never delivered before.
+    package var isFirst: Bool
+    /// The size that senders before Celery 5.1 put into the body.
+    package var size: Int?
+
+    package init(group: String, task: String, index: Int? = nil, json: [UInt8], isFirst: Bool, size: Int? = nil) {
+        self.group = group
+        self.task = task
+        self.index = index
+        self.json = json
+        self.isFirst = isFirst
+        self.size = size
+    }
+}
+
+package enum ChordCount: Sendable, Hashable {
+    /// Parts are missing, or the chord has failed.
+    case incomplete
+    /// The body was published earlier.
+    case done
+    /// The caller publishes the body.
+    case ours
+    /// Another worker is publishing the body.
+    case others
+}

@@ -1,0 +1,95 @@
+import ChardAMQP
+
+/// A queue in which messages wait: they expire after 2ⁿ seconds and go on to the ``DelayGate`` that their routing key names.
+/// The fanout exchange of the same name keeps that key.
+package struct DelayQueue: Sendable, Hashable {
+    /// Of 2²⁰ s, twelve days, down to a 32nd of a second.
+    package static let levels = -5...20
+
+    /// The power of two of seconds.
+    package let level: Int
+
+    package init(level: Int) {
+        self.level = level
+    }
+
+    /// How long messages stay in a queue of a level.
+    static func milliseconds(_ level: Int) -> Int32 { level < 0 ? 1000 >> Int32(-level) : 1000 << Int32(level) }
+
+    package var name: String { "chard.delay.level.\(Self.suffix(level))" }
+
+    package static func suffix(_ level: Int) -> String { level < 0 ? "\(milliseconds(level))ms" : "\(level)" }
+
+    package func arguments(_ version: RabbitMQVersion?) -> [String: AMQPArgument] {
+        Self.arguments(expiry: Self.milliseconds(level), version)
+    }
+
+    /// Whatever leaves such a queue is kept until the next one has it.
+    ///
+    /// Classic queues dead-letter without confirms, and lose what expires while its target is not up yet, as when a broker
+    /// starts. Before 3.10 there was no other way.
+    fileprivate static func arguments(expiry: Int32, _ version: RabbitMQVersion?) -> [String: AMQPArgument] {
+        var arguments: [String: AMQPArgument] = [
+            "x-message-ttl": .integer(expiry), "x-dead-letter-exchange": .string(""),
+        ]
+        guard version?.hasSafeDeadLettering ?? false else { return arguments }
+        arguments["x-queue-type"] = .string("quorum")
+        // At least once asks for reject-publish, which does nothing to a queue without a length limit.
+        arguments["x-dead-letter-strategy"] = .string("at-least-once")
+        arguments["x-overflow"] = .string("reject-publish")
+        return arguments
+    }
+}
+
+/// Through which messages come to a queue when their time has come: they stay only while that queue does not take them.
+///
+/// RabbitMQ holds what it can't deliver, a few dozen messages, and then nothing behind them leaves the same queue. Were there
+/// no gate for each target, one that is deleted, full or out of reach would hold up the delays of all others.
+package struct DelayGate: Sendable, Hashable {
+    package let target: String
+
+    package init(target: String) {
+        self.target = target
+    }
+
+    package var name: String { QueueNames.fitting("chard.delay.to.", target) }
+
+    package func arguments(_ version: RabbitMQVersion?) -> [String: AMQPArgument] {
+        DelayQueue.arguments(expiry: 0, version).merging(["x-dead-letter-routing-key": .string(target)]) { $1 }
+    }
+}
+
+/// What must be there before a node fails: all levels, and the gates of replicated queues.
+///
+/// A quorum queue that is declared while a node is away loses its dead letters' way as soon as that node leads it, until
+/// the node starts again. RabbitMQ before 3.12.11 starts such a member without the format of its events
+/// (`recover` in `rabbit_quorum_queue.erl`), and nothing leaves the queue any more.
+package struct DelaysAhead: Sendable, Hashable {
+    package var levels: [DelayQueue] = []
+    package var gates: [DelayGate] = []
+
+    package init(of queues: [QueueSettings], _ version: RabbitMQVersion?) {
+        let replicated = queues.filter {
+            !$0.isForEveryWorker && ($0.kind == .quorum || $0.replication == .mirrored)
+        }
+        guard !replicated.isEmpty, version?.hasSafeDeadLettering ?? false else { return }
+        levels = DelayQueue.levels.map { DelayQueue(level: $0) }
+        gates = replicated.map { DelayGate(target: $0.name) }
+    }
+}
+
+extension AMQPConnection {
+    /// Makes sure that the queue with its exchange is there. Returns whether it was made.
+    @discardableResult
+    package func ensure(_ delay: DelayQueue, channel: UInt16) throws(AMQPError) -> Bool {
+        try ensureExchange(delay.name, type: "fanout", channel: channel)
+        let arguments = delay.arguments(RabbitMQVersion(brokerVersion))
+        let isNew = try ensureQueue(delay.name, arguments: arguments, channel: channel)
+        try bindQueue(delay.name, exchange: delay.name, routingKey: "", channel: channel)
+        return isNew
+    }
+
+    package func ensure(_ gate: DelayGate, channel: UInt16) throws(AMQPError) {
+        try ensureQueue(gate.name, arguments: gate.arguments(RabbitMQVersion(brokerVersion)), channel: channel)
+    }
+}

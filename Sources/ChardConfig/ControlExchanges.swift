@@ -1,0 +1,27 @@
+import CeleryProtocol
+
+/// Where an application's workers, clients and monitors meet at a broker, apart from those of others on the same virtual host.
+package struct ControlExchanges: Sendable, Hashable {
+    /// The fanout exchange that all workers listen to; not durable.
+    package let requests: String
+    /// The direct exchange of the answers; not durable.
+    package let replies: String
+    /// The topic exchange of the events.
+    package let events: String
+
+    init(_ settings: BrokerSettings) {
+        requests = "\(settings.controlExchange).pidbox"
+        replies = "reply.\(requests)"
+        events = settings.eventExchange
+    }
+
+    /// The queue of one worker.
+    package func mailbox(of nodename: String) -> String { "\(nodename).\(requests)" }
+
+    /// The queue in which one client gets its answers.
+    package func replyQueue(of oid: String) -> String { "\(oid).\(replies)" }
+}
+
+extension WorkerConfiguration {
+    package var exchanges: ControlExchanges { ControlExchanges(broker) }
+}

@@ -1,0 +1,4 @@
+// Programs need the protocol's values, exceptions and states, loggers, and the literals of `CeleryMap`.
+@_exported public import CeleryProtocol
+@_exported public import Logging
+@_exported public import OrderedCollections

@@ -1,0 +1,66 @@
+import Yams
+
+/// What one layer says of how tasks of a kind are held back: `concurrency`, `unique` and `debounce`; nil where it is silent.
+public struct FlowSettings: Sendable, Hashable {
+    public var concurrency: OptionalSetting<ConcurrencyLimit>?
+    public var unique: OptionalSetting<Uniqueness>?
+    public var debounce: OptionalSetting<Debounce>?
+
+    public init() {}
+
+    package init(reading reader: SettingsReader) {
+        let keys = ConfigKeys.Task.self
+        concurrency = Self.setting(reader, keys.concurrency) { ConcurrencyLimit(reading: reader, below: $0) }
+        unique = Self.setting(reader, keys.unique) { Uniqueness(reading: reader, below: $0) }
+        debounce = Self.setting(reader, keys.debounce) { Debounce(reading: reader, below: $0) }
+    }
+
+    /// `none` and `false` take away what another layer says.
+    private static func setting<Value>(
+        _ reader: SettingsReader,
+        _ key: ConfigKey,
+        _ read: (ConfigKey) -> Value?
+    ) -> OptionalSetting<Value>? {
+        if !reader.isMap(key), let value = reader.value(key), value.isNone || value.text == "false" { return .off }
+        return read(key).map { .on($0) }
+    }
+
+    package var isEmpty: Bool { self == FlowSettings() }
+}
+
+/// What holds for a task after all layers have spoken.
+package struct FlowRules: Sendable, Hashable {
+    package var concurrency: ConcurrencyLimit?
+    package var unique: Uniqueness?
+    package var debounce: Debounce?
+
+    package init(_ task: TaskOptions, _ settings: FlowSettings?) {
+        (concurrency, unique, debounce) = (task.concurrency, task.unique, task.debounce)
+        if let settings { apply(settings) }
+    }
+
+    package mutating func apply(_ settings: FlowSettings) {
+        if let concurrency = settings.concurrency { self.concurrency = concurrency.value }
+        if let unique = settings.unique { self.unique = unique.value }
+        if let debounce = settings.debounce { self.debounce = debounce.value }
+    }
+
+    package var isEmpty: Bool { concurrency == nil && unique == nil && debounce == nil }
+}
+
+extension SettingsReader {
+    enum SectionOrValue {
+        case section(SettingsReader)
+        case value
+    }
+
+    /// What may be written short, as one value, or as a map; nil where it is not written.
+    func sectionOrValue(_ key: ConfigKey, known: [ConfigKey]) -> SectionOrValue? {
+        if value(ofLayersAbove: key) != nil { return .value }
+        if let node = node(key)?.node, !node.isNull, node.mapping == nil { return .value }
+        let section = section(key, known: known)
+        return node(key) == nil || section.names.isEmpty ? nil : .section(section)
+    }
+
+    func isMap(_ key: ConfigKey) -> Bool { value(ofLayersAbove: key) == nil && node(key)?.node.mapping != nil }
+}

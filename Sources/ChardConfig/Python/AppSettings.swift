@@ -1,0 +1,136 @@
+import CeleryProtocol
+import ChardAMQP
+import ChardChildProcesses
+import ChardRedis
+import Foundation
+import OrderedCollections
+import Yams
+
+/// The settings of a Python app, as the layer below queues.yaml.
+package struct AppSettings: Sendable {
+    /// How errors name this layer.
+    private static let source = "the Celery app"
+
+    package let app: PythonApp
+    package let tasks: [PythonTask]
+    /// Whether Chard and the app store results in the same Redis, in the same format.
+    package private(set) var sharesBackend = false
+    private let broker: BrokerSettings
+    private let backend: ResultBackendSettings
+    private let fileText: String?
+
+    init(_ app: PythonApp, fileText: String?) throws(ConfigurationError) {
+        self.app = app
+        self.fileText = fileText
+        let (own, tasks) = try Self.read(app.manifest)
+        self.tasks = tasks
+        (broker, backend) = (own.broker, own.resultBackend)
+    }
+
+    /// The app's settings alone, so that their mistakes are not blamed on the file.
+    @discardableResult
+    package static func read(
+        _ manifest: PythonManifest
+    ) throws(ConfigurationError) -> (WorkerConfiguration, [PythonTask]) {
+        let context = SettingsContext(file: source, environment: [:], overrides: [:])
+        let node = node(.map(manifest.settings))
+        let own = WorkerConfiguration(
+            reading: SettingsReader(node, path: "", line: nil, known: ConfigKeys.Root.allowed, context: context),
+            file: nil
+        )
+        let tasks = PythonTask.all(in: manifest, context: context)
+        try context.throwProblems()
+        return (own, tasks)
+    }
+
+    /// Whether queues.yaml, a secret's file or the program itself has changed since startup.
+    package func haveFilesChanged(_ file: String?) -> Bool {
+        let path = file ?? "\(app.manifest.workingDirectory ?? ".")/queues.yaml"
+        return (try? SettingsFile.contents(of: path)) != fileText || SecretFiles.changed != nil
+            || ProcessImage.isReplaced
+    }
+
+    /// The environment without Celery's own variables, which the app has read already. They may name what only Python
+    /// can use, such as `django-db`.
+    static func environment(_ environment: [String: String]) -> [String: String] {
+        environment.filter { !$0.key.hasPrefix("CELERY_BROKER_URL") && !$0.key.hasPrefix("CELERY_RESULT_BACKEND") }
+    }
+
+    /// The file's settings on top of the app's.
+    func layered(below file: Node?) -> Node {
+        var base = app.manifest.settings
+        var file = file
+        for section in app.manifest.givenURLs where base[section]?["url"] != nil && file?[section]?.mapping != nil {
+            file?[section]?.mapping?["url"] = nil
+            file?[section]?.mapping?["urls"] = nil
+        }
+        func remove(_ key: String, from section: String) {
+            guard var map = base[section]?.mapValue else { return }
+            map[key] = nil
+            base[section] = .map(map)
+        }
+        // These would clash with the file's setting, or outrank it.
+        if file?["broker"]?["urls"] != nil || file?["broker"]?["url"] != nil {
+            for key in ["url", "urls"] { remove(key, from: "broker") }
+        }
+        if file?["defaults"]?["prefetch"] != nil { remove("prefetch_multiplier", from: "worker") }
+        // The worker consumes the file's queues and partitions too.
+        var added = file?["queues"]?.mapping?.keys.compactMap(\.string) ?? []
+        if let partitions = file?["partitions"], !partitions.isNull {
+            let exchange = partitions["exchange"]?.string ?? PartitionSettings().exchange
+            remove(exchange, from: "queues")
+            added.append(exchange)
+        }
+        if var worker = base["worker"]?.mapValue, let queues = worker["queues"]?.arrayValue {
+            worker["queues"] = .array(queues + added.map(CeleryValue.string))
+            base["worker"] = .map(worker)
+        }
+        return Self.merged(Self.node(.map(base)), file)
+    }
+
+    /// Checks the final settings against the app's, which its children go on using.
+    mutating func check(_ final: WorkerConfiguration, _ context: SettingsContext) {
+        let (ours, theirs) = (final.broker.urls.map(Self.place), broker.urls.map(Self.place))
+        if Set(ours).isDisjoint(with: theirs) {
+            context.problem(
+                "names another broker (\(ours[0])) than the app (\(theirs[0])), so tasks that the app sends would not "
+                    + "arrive; remove it, or set CELERY_BROKER_URL for both",
+                key: "broker.url",
+                line: nil
+            )
+        }
+        let (backend, appBackend) = (final.resultBackend, self.backend)
+        sharesBackend =
+            app.manifest.sharesBackend && backend.url?.endpoint == appBackend.url?.endpoint
+            && backend.url?.database == appBackend.url?.database && backend.keyPrefix == appBackend.keyPrefix
+        guard backend.url == nil else { return }
+        for task in tasks where task.options.leased || !FlowRules(task.options, nil).isEmpty {
+            context.problem(
+                "concurrency, unique, debounce and leased need Redis; set result_backend.url in queues.yaml (the app "
+                    + "keeps its own backend)",
+                key: "tasks.\(task.name)",
+                line: nil,
+                source: Self.source
+            )
+        }
+    }
+
+    private static func place(_ url: BrokerURL) -> String { "\(url.host):\(url.port)/\(url.virtualHost)" }
+
+    private static func merged(_ base: Node, _ top: Node?) -> Node {
+        guard let top, !top.isNull || base.mapping == nil else { return base }
+        guard let lower = base.mapping, let upper = top.mapping else { return top }
+        let kept = lower.filter { top[$0.key.string ?? ""] == nil }.map { ($0.key, $0.value) }
+        let overlaid = upper.map { key, value in (key, base[key.string ?? ""].map { merged($0, value) } ?? value) }
+        return .mapping(Node.Mapping(kept + overlaid, upper.tag, upper.style, upper.mark))
+    }
+
+    static func node(_ value: CeleryValue) -> Node {
+        switch value {
+        case .map(let map): .mapping(Node.Mapping(map.map { (node(.string($0)), node($1)) }))
+        case .array(let items): .sequence(Node.Sequence(items.map(node)))
+        case .string(let text): .scalar(Node.Scalar(text, Tag(.str), text == "none" ? .plain : .doubleQuoted))
+        default: .scalar(Node.Scalar(String(decoding: JSONWriter.bytes(value), as: UTF8.self), .implicit, .plain))
+        }
+    }
+}

@@ -1,0 +1,92 @@
+package import CeleryProtocol
+import ChardChildProcesses
+import Foundation
+import Synchronization
+
+/// The Celery app that `-A` names.
+package final class PythonApp: Sendable {
+    private static let loaded = Mutex<PythonApp?>(nil)
+
+    /// The app of this process's command line. `WorkerConfiguration.load` takes its settings as the base layer.
+    static var current: PythonApp? { loaded.withLock { $0 } }
+
+    package let program: PythonProgram
+    /// The first loader. A reload starts another with an equal manifest.
+    package let loader: PythonLoader
+    /// Whether the app's tasks replace Swift tasks of the same name.
+    package let overridesSwiftTasks: Bool
+
+    package var manifest: PythonManifest { loader.manifest }
+
+    private init(program: PythonProgram, loader: PythonLoader, overridesSwiftTasks: Bool) {
+        self.program = program
+        self.loader = loader
+        self.overridesSwiftTasks = overridesSwiftTasks
+    }
+
+    /// Loads the app if the command line names one, and returns the arguments that are left for Chard's parser.
+    ///
+    /// - Parameter isWorkerProgram: Whether the program is a worker without subcommands. Its own tasks then take
+    ///   precedence, so that a task can be ported to Swift while its Python definition stays for senders.
+    package static func resolve(_ arguments: [String], isWorkerProgram: Bool = false) throws -> [String] {
+        guard let line = PythonCommandLine(arguments) else { return arguments }
+        if line.asksForHelp { return line.withoutApp }
+        // Blocks on purpose. The main thread exits when `main` first suspends, and would then keep the old user.
+        let result = Mutex<Result<[String], any Error>>(.success([]))
+        let isDone = DispatchSemaphore(value: 0)
+        Task.detached {
+            do {
+                let rest = try await load(line, isWorkerProgram: isWorkerProgram)
+                result.withLock { $0 = .success(rest) }
+            } catch {
+                result.withLock { $0 = .failure(error) }
+            }
+            isDone.signal()
+        }
+        isDone.wait()
+        return try result.withLock { $0 }.get()
+    }
+
+    private static func load(_ line: PythonCommandLine, isWorkerProgram: Bool) async throws -> [String] {
+        let program = PythonProgram(
+            interpreter: line.interpreter,
+            arguments: isWorkerProgram ? line.asWorker : line.arguments
+        )
+        // A child of the process pool needs only the settings.
+        let isChild = PoolMembership.current != nil
+        // An import may take long, and the worker's own signal handlers come later.
+        if !isChild, program.arguments.contains("worker") { OwnProcess.exitOnTermination() }
+        let loader = try await PythonLoader.start(program, isChild ? .describe : .run)
+        if !isChild { try await prepareProcess(loader) }
+        loaded.withLock { $0 = PythonApp(program: program, loader: loader, overridesSwiftTasks: !isWorkerProgram) }
+        return Array(loader.manifest.arguments.dropFirst(isWorkerProgram ? 1 : 0))
+    }
+
+    /// The app's settings for a queues.yaml, and what could not be carried over.
+    package static func export(_ app: String, python: String?) async throws -> (settings: CeleryMap, notes: [String]) {
+        let manifest = try await PythonLoader.start(
+            PythonProgram(interpreter: python, arguments: ["-A", app]),
+            .export
+        )
+        .manifest
+        return (manifest.settings, manifest.notes)
+    }
+
+    /// Applies Celery's daemon options to this process.
+    private static func prepareProcess(_ loader: PythonLoader) async throws {
+        let manifest = loader.manifest
+        if !manifest.replacement.isEmpty {
+            for note in manifest.notes { StandardError.write("note: \(note)") }
+            await loader.exit.wait()
+            throw OwnProcess.replace(with: manifest.replacement)
+        }
+        if let (user, group, groups) = manifest.user { try OwnProcess.become(user: user, group: group, groups: groups) }
+        if let path = manifest.pidFile { try PIDFile.create(path) }
+        guard let path = manifest.logFile else { return }
+        try OwnProcess.redirectErrors(to: path)
+        // Follows logrotate, as Python's handler does.
+        Task {
+            while (try? await Task.sleep(for: .seconds(1))) != nil { try? OwnProcess.redirectErrors(to: path) }
+        }
+    }
+}

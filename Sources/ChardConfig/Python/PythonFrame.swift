@@ -1,0 +1,75 @@
+import CeleryProtocol
+import ChardAMQP
+
+/// The frames between the worker and a Python child (`python/chard_worker/channel.py`).
+///
+/// An order is its length, its kind, the job's number, a byte of flags, the length of a JSON text, that text, and a
+/// body. A report is its length, its kind, the job's number, and the fields of that kind.
+package enum PythonFrame {
+    package enum Order: UInt8 {
+        /// Run a task. The JSON is the message's `MessageJSON`.
+        case run = 1
+        /// Interrupt a task. The flags are an ``Interruption``.
+        case interrupt = 2
+        /// The reply to a `call`.
+        case reply = 3
+        /// Work for the helper. The JSON is `[name, arguments, message]`.
+        case request = 4
+    }
+
+    package enum Report: UInt8 {
+        case ready = 1
+        /// A ``PythonEnd``.
+        case end = 2
+        /// A running task asks for one of Chard's features, in JSON.
+        case call = 3
+    }
+
+    package enum Interruption: UInt8 {
+        /// Raise `SoftTimeLimitExceeded`.
+        case softLimit = 1
+        /// Raise an exception that the task is not expected to handle.
+        case stop = 2
+    }
+
+    package struct Flags: OptionSet {
+        package let rawValue: UInt8
+
+        package init(rawValue: UInt8) { self.rawValue = rawValue }
+
+        /// The child may leave storing a plain success to the worker.
+        package static let mayHandOver = Flags(rawValue: 1)
+        package static let isAcknowledgedLate = Flags(rawValue: 2)
+        /// Monitors want the result's text and the task's log lines.
+        package static let hasEvents = Flags(rawValue: 4)
+        package static let ignoresResult = Flags(rawValue: 8)
+    }
+
+    /// Where the job's number is in an order.
+    private static let numberOffset = 5
+
+    package static func order(
+        _ kind: Order,
+        job: UInt32,
+        flags: UInt8 = 0,
+        body: ArraySlice<UInt8> = [],
+        json: (inout [UInt8]) -> Void = { _ in }
+    ) -> [UInt8] {
+        let header = 14
+        var frame: [UInt8] = []
+        frame.reserveCapacity(body.count + 1024)
+        frame.append(contentsOf: repeatElement(0, count: header))
+        json(&frame)
+        set(frame.count - header, at: 10, in: &frame)
+        frame.append(contentsOf: body)
+        set(frame.count - 4, at: 0, in: &frame)
+        frame[4] = kind.rawValue
+        set(Int(job), at: numberOffset, in: &frame)
+        frame[9] = flags
+        return frame
+    }
+
+    private static func set(_ number: Int, at offset: Int, in frame: inout [UInt8]) {
+        for index in 0..<4 { frame[offset + index] = UInt8(truncatingIfNeeded: number >> (24 - 8 * index)) }
+    }
+}

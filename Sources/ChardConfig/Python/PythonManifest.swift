@@ -1,0 +1,69 @@
+import CeleryProtocol
+import OrderedCollections
+
+/// What the loader reports about an app (`python/chard_worker/manifest.py`).
+package struct PythonManifest: Sendable, Equatable {
+    /// Celery's `--pool`.
+    package enum Pool: String, Sendable {
+        case prefork
+        case solo
+        case threads
+        case gevent
+
+        /// The other pools run tasks in the process that imported the app, as Celery does.
+        package var forks: Bool { self == .prefork }
+        package var runsOneTaskPerChild: Bool { self == .prefork || self == .solo }
+    }
+
+    /// Must match `PROTOCOL` in the Python package.
+    private static let version = 1
+
+    private let value: CeleryMap
+
+    init(_ value: CeleryValue) throws(CeleryError) {
+        if let error = value["error"]?.stringValue { throw .notRunning(error) }
+        guard let map = value.mapValue, map["protocol"]?.intValue == Self.version else {
+            throw .notRunning("the chard_worker Python package does not match this program; install the same version")
+        }
+        self.value = map
+    }
+
+    /// The command line for Chard's own parser.
+    var arguments: [String] { strings("arguments") }
+    /// A command that must run instead of Chard; empty for none.
+    var replacement: [String] { strings("replacement") }
+    /// The app's settings, in the shape of queues.yaml.
+    var settings: CeleryMap { value["settings"]?.mapValue ?? [:] }
+    var tasks: CeleryMap { value["tasks"]?.mapValue ?? [:] }
+    /// Settings and options that are not honoured, each with its reason.
+    var notes: [String] { strings("notes") }
+    /// For the first line of the log.
+    package var summary: String { value["summary"]?.stringValue ?? "" }
+    /// Nil unless the command is `worker`.
+    package var pool: Pool? { value["pool"]?.stringValue.flatMap(Pool.init) }
+    /// The MIME types of the app's `accept_content`.
+    package var contentTypes: Set<String> { Set(strings("content_types")) }
+    /// Whether the app's backend is a Redis that Chard can write results to.
+    var sharesBackend: Bool { value["shares_backend"]?.boolValue ?? false }
+    /// The signals of Celery's main process that have receivers.
+    package var signals: Set<String> { Set(strings("signals")) }
+    /// The names of the app's own control commands.
+    package var commands: Set<String> { Set(strings("commands")) }
+    /// The sections whose URL the app has from the command line or the environment, which outrank queues.yaml.
+    var givenURLs: [String] { strings("given_urls") }
+    package var asyncConcurrency: Int { value["async_concurrency"]?.intValue ?? 1 }
+    package var disablesPrefetch: Bool { value["disable_prefetch"]?.boolValue ?? false }
+    var workingDirectory: String? { value["workdir"]?.stringValue }
+    var logFile: String? { value["logfile"]?.stringValue }
+    var pidFile: String? { value["pidfile"]?.stringValue }
+
+    /// The user that `--uid` and `--gid` name.
+    var user: (user: UInt32, group: UInt32, groups: [UInt32])? {
+        guard let ids = value["user"]?.arrayValue?.compactMap({ $0.intValue.flatMap(UInt32.init(exactly:)) }),
+            ids.count >= 2
+        else { return nil }
+        return (ids[0], ids[1], Array(ids[2...]))
+    }
+
+    private func strings(_ key: String) -> [String] { value[key]?.arrayValue?.compactMap(\.stringValue) ?? [] }
+}

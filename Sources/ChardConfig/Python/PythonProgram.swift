@@ -1,0 +1,60 @@
+import ChardChildProcesses
+import Foundation
+
+/// How to run the `chard_worker` package in the user's Python.
+package struct PythonProgram: Sendable {
+    /// Names the interpreter. The wheel's `chard` command sets it to the Python that it was installed in.
+    static let variable = "CHARD_PYTHON"
+
+    let interpreter: String
+    /// Chard's command line, which the package parses with Celery's own parser.
+    let arguments: [String]
+
+    /// - Parameter interpreter: The value of `--python`, if it was given.
+    package init(interpreter: String?, arguments: [String]) {
+        let environment = ProcessInfo.processInfo.environment.filter { !$0.value.isEmpty }
+        self.interpreter =
+            interpreter ?? environment[Self.variable] ?? environment["VIRTUAL_ENV"].map { "\($0)/bin/python" }
+            ?? "python3"
+        self.arguments = arguments
+    }
+
+    package enum Mode: String {
+        /// Report the app, and stay to fork children if the command is `worker`.
+        case run
+        /// Only report the app.
+        case describe
+        /// Report the app as settings for a file.
+        case export
+    }
+
+    func request(_ mode: Mode) -> SpawnRequest {
+        let start = Self.script.map { [$0] } ?? ["-m", "chard_worker"]
+        var environment = ProcessInfo.processInfo.environment
+        // Only the worker may report to systemd.
+        environment["NOTIFY_SOCKET"] = nil
+        return SpawnRequest(
+            program: interpreter,
+            arguments: [interpreter] + start + [mode.rawValue] + arguments,
+            environment: environment
+        )
+    }
+
+    /// The entry point of the package that came with this executable: in a wheel, a Debian package or a checkout.
+    /// Without one, the interpreter must have the wheel installed.
+    private static let script: String? = {
+        guard let program = ProcessImage.path else { return nil }
+        let folder = URL(fileURLWithPath: program).deletingLastPathComponent().path
+        let parents = (0...5).map { String(repeating: "../", count: $0) + "python/chard_worker" }
+        return (["../../chard_worker", "../share/chard/python/chard_worker"] + parents)
+            .map { URL(fileURLWithPath: "\(folder)/\($0)/__main__.py").standardized.path }
+            .first { FileManager.default.fileExists(atPath: $0) }
+    }()
+
+    /// How to fix a failed start.
+    var advice: String {
+        Self.script == nil
+            ? "install the chard-worker wheel in \(interpreter), or name another Python with --python"
+            : "activate the app's virtualenv, or name its Python with --python"
+    }
+}

@@ -1,0 +1,44 @@
+import ChardAMQP
+import ChardIO
+import Logging
+import Synchronization
+
+/// The files that `…_FILE` variables named when this process read its settings.
+///
+/// A password is changed by writing the new one there. Who is refused a login then starts anew.
+package enum SecretFiles {
+    private static let hashes = Mutex<[String: [UInt8]]>([:])
+
+    static func read(_ path: String, _ text: String) {
+        hashes.withLock { $0[path] = Digest.sha256(Array(text.utf8)) }
+    }
+
+    static var areUsed: Bool { hashes.withLock { !$0.isEmpty } }
+
+    /// Waits until somebody has changed one while a broker refuses a login or this process can't do its work, and says so.
+    /// False, at once, without such files, and when the task is cancelled.
+    ///
+    /// - Parameter trouble: What it can't do, for the log.
+    package static func haveChanged(
+        _ trouble: String,
+        logger: Logger,
+        while isTroubled: @Sendable () async -> Bool
+    ) async -> Bool {
+        while areUsed, (try? await Task.sleep(for: .seconds(5))) != nil {
+            guard let path = changed else { continue }
+            if !RefusedLogins.areRecent, await !isTroubled() { continue }
+            logger.warning("\(trouble), and \(path) has changed: starting anew with what it says now")
+            return true
+        }
+        return false
+    }
+
+    /// The first that holds something else now. One that can't be read, or is empty, is being written.
+    static var changed: String? {
+        let known = hashes.withLock { $0 }
+        return known.keys.sorted().first { path in
+            guard let text = try? SettingsFile.contents(of: path), !text.isEmpty else { return false }
+            return Digest.sha256(Array(text.utf8)) != known[path]
+        }
+    }
+}

@@ -1,0 +1,209 @@
+import Foundation
+import Yams
+
+/// All settings of a worker or a client, from queues.yaml, the environment and the command line, checked.
+///
+/// Layers: built-in defaults ← file ← environment (``ConfigKeys``) ← command line (``ConfigurationOverrides``).
+public struct WorkerConfiguration: Sendable {
+    /// The file that was read; nil when there was none.
+    public var file: String?
+    public var broker = BrokerSettings()
+    public var resultBackend = ResultBackendSettings()
+    public var management = ManagementSettings()
+    public var worker = WorkerSettings()
+    public var catalogue = QueueCatalogue.celeryDefault
+    public var beat = BeatSettings()
+    public var consul = ConsulSettings()
+    public var health = HealthSettings()
+    public var telemetry = TelemetrySettings()
+    /// What ``SettingsSection``s read, by their keys.
+    var sections: [String: any SettingsSection] = [:]
+    /// The queues this worker consumes, after `-Q` and `-X`.
+    public var consumedQueues: [QueueSettings] = QueueCatalogue.celeryDefault.queues
+    /// Whether this worker takes its share of ``QueueCatalogue/partitions``, after `-Q` and `-X`.
+    public var consumesPartitions = false
+    /// The Python app that `-A` names.
+    package var python: AppSettings?
+    /// Whether a Python app is all that the worker is to run: there is no queues.yaml.
+    package var isOnlyPythonApp: Bool { python != nil && file == nil }
+    /// What is odd but not wrong, one line each, to be logged at start.
+    public var warnings: [String] = []
+
+    /// Celery's defaults: `amqp://guest:guest@localhost:5672//`, queue `celery`, no results.
+    public init() {}
+
+    /// The settings of a machine that Chard is installed on.
+    private static let installed = "/etc/chard/queues.yaml"
+
+    /// Reads the settings of this process.
+    ///
+    /// The file is `overrides.file`, else `CHARD_CONFIG`, else `queues.yaml` in `directory` if there is one, else the
+    /// machine's, else none.
+    /// `environment` nil: this process's. Throws `ConfigurationError` with every problem at once.
+    public static func load(
+        overrides: ConfigurationOverrides = ConfigurationOverrides(),
+        environment: [String: String]? = nil,
+        directory: String = "."
+    ) throws(ConfigurationError) -> WorkerConfiguration {
+        let environment = environment ?? ProcessInfo.processInfo.environment
+        let named = overrides.file ?? environment[ConfigKeys.fileVariable].flatMap { $0.isEmpty ? nil : $0 }
+        let app = PythonApp.current
+        let folder = app?.manifest.workingDirectory ?? directory
+        let own = folder == "." ? "queues.yaml" : "\(folder)/queues.yaml"
+        let files = FileManager.default
+        // The machine's file describes the packaged worker, not the user's app.
+        let mayTakeInstalled = directory == "." && app == nil
+        let takesInstalled = mayTakeInstalled && !files.fileExists(atPath: own) && files.isReadableFile(atPath: installed)
+        let path = named ?? (takesInstalled ? installed : own)
+        guard named != nil || FileManager.default.fileExists(atPath: path) else {
+            var settings = try parse(nil, file: "queues.yaml", app: app, overrides: overrides, environment: environment)
+            let other = String(path.dropLast("yaml".count)) + "yml"
+            if FileManager.default.fileExists(atPath: other) {
+                settings.warnings.append("\(other) is not read: call it queues.yaml, or name it with --config")
+            }
+            if mayTakeInstalled, files.fileExists(atPath: installed) {
+                settings.warnings.append("\(installed) is not read: only root and the group chard may read it")
+            }
+            return settings
+        }
+        let text: String
+        let option = overrides.file != nil ? "--config" : named != nil ? ConfigKeys.fileVariable : path
+        do {
+            text = try SettingsFile.contents(of: path)
+        } catch {
+            throw ConfigurationError(problems: [
+                ConfigurationProblem(source: option, key: "", message: "\(path) can't be read: \(error)")
+            ])
+        }
+        guard !text.isEmpty else {
+            throw ConfigurationError(problems: [
+                ConfigurationProblem(source: option, key: "", message: "\(path) is empty; write the settings into it")
+            ])
+        }
+        return try parse(text, file: path, app: app, overrides: overrides, environment: environment)
+    }
+
+    /// Reads settings from the text of a queues.yaml; nil stands for no file.
+    public static func parse(
+        _ yaml: String?,
+        file: String = "queues.yaml",
+        overrides: ConfigurationOverrides = ConfigurationOverrides(),
+        environment: [String: String] = [:]
+    ) throws(ConfigurationError) -> WorkerConfiguration {
+        try parse(yaml, file: file, app: nil, overrides: overrides, environment: environment)
+    }
+
+    private static func parse(
+        _ yaml: String?,
+        file: String,
+        app: PythonApp?,
+        overrides: ConfigurationOverrides,
+        environment: [String: String]
+    ) throws(ConfigurationError) -> WorkerConfiguration {
+        var python: AppSettings?
+        if let app { python = try AppSettings(app, fileText: yaml) }
+        let environment = app == nil ? environment : AppSettings.environment(environment)
+        let context = SettingsContext(file: file, environment: environment, overrides: overrides.values)
+        var node = yaml.flatMap { YAMLDocument.compose($0, context: context) }
+        if let python { node = python.layered(below: node) }
+        var configuration = WorkerConfiguration(
+            reading: SettingsReader(node, path: "", line: nil, known: ConfigKeys.Root.allowed, context: context),
+            file: yaml == nil ? nil : file
+        )
+        python?.check(configuration, context)
+        try context.throwProblems()
+        configuration.python = python
+        configuration.warnings += app?.manifest.notes ?? []
+        return configuration
+    }
+
+    init(reading root: SettingsReader, file: String?) {
+        let keys = ConfigKeys.Root.self
+        self.file = file
+        broker = BrokerSettings(reading: root.section(keys.broker, known: ConfigKeys.Broker.all))
+        resultBackend = ResultBackendSettings(
+            reading: root.section(keys.resultBackend, known: ConfigKeys.ResultBackend.all)
+        )
+        management = ManagementSettings(reading: root.section(keys.management, known: ConfigKeys.Management.all))
+        let workerReader = root.section(keys.worker, known: ConfigKeys.Worker.all)
+        worker = WorkerSettings(reading: workerReader)
+        catalogue = QueueCatalogue(reading: root, worker: worker)
+        consumesPartitions = Self.consumesPartitions(catalogue, worker)
+        consumedQueues = Self.consumedQueues(catalogue, worker, workerReader)
+        consul = ConsulSettings(reading: root.section(keys.consul, known: ConfigKeys.Consul.all))
+        root.context.hasConsul = consul.url != nil
+        health = HealthSettings(reading: root.section(keys.health, known: ConfigKeys.Health.all), consul: consul)
+        telemetry = TelemetrySettings(reading: root.section(keys.telemetry, known: ConfigKeys.Telemetry.all))
+        beat = BeatSettings(reading: root.section(keys.beat, known: ConfigKeys.Beat.all), consul: consul)
+        for section in SettingsSections.all {
+            sections[section.key.name] = section.init(reading: root.section(section.key, known: section.known))
+        }
+        warnOfPolicies(root.context)
+        root.context.warnOfUnknownVariables()
+        warnings = root.context.warnings
+    }
+
+    /// Celery's `Queues.select` and `deselect` (`celery/app/amqp.py`): unknown names are made, or refused.
+    private static func consumedQueues(
+        _ catalogue: QueueCatalogue,
+        _ worker: WorkerSettings,
+        _ reader: SettingsReader
+    ) -> [QueueSettings] {
+        let keys = ConfigKeys.Worker.self
+        let exchange = catalogue.partitions?.exchange
+        let known = catalogue.queues.map(\.name) + [exchange].compactMap { $0 }
+        var selected: [QueueSettings] = []
+        for value in reader.values(keys.queues) ?? []
+        where value.text != exchange && !selected.contains(where: { $0.name == value.text }) {
+            if let objection = QueueNames.objection(to: value.text) {
+                reader.problem(objection, keys.queues, at: value)
+            } else if catalogue[value.text] == nil, !worker.createMissingQueues {
+                let hint = Suggestion.text(for: value.text, among: known)
+                reader.problem(
+                    "unknown queue \(value.quoted), and create_missing_queues is false; \(hint)",
+                    keys.queues,
+                    at: value
+                )
+            } else {
+                if catalogue[value.text] == nil, let near = Suggestion.nearest(to: value.text, among: known) {
+                    reader.context.warning(
+                        "queue \"\(value.text)\" is not in the settings and is made; did you mean \"\(near)\"?"
+                    )
+                }
+                selected.append(catalogue.queue(named: value.text))
+            }
+        }
+        let chosen = worker.queues == nil ? catalogue.queues : selected
+        for name in worker.excludeQueues where name != exchange && !chosen.contains(where: { $0.name == name }) {
+            reader.context.warning("excluded queue \"\(name)\" is not among those consumed")
+        }
+        let rest = chosen.filter { !worker.excludeQueues.contains($0.name) }
+        if rest.isEmpty, !consumesPartitions(catalogue, worker), !chosen.isEmpty || worker.queues?.isEmpty == true {
+            let key = chosen.isEmpty ? keys.queues : keys.excludeQueues
+            reader.problem("no queue is left to consume", key)
+        }
+        return rest
+    }
+
+    /// By default and when `-Q` names the exchange, unless `-X` does.
+    private static func consumesPartitions(_ catalogue: QueueCatalogue, _ worker: WorkerSettings) -> Bool {
+        guard let exchange = catalogue.partitions?.exchange else { return false }
+        return worker.queues?.contains(exchange) ?? true && !worker.excludeQueues.contains(exchange)
+    }
+
+    private func warnOfPolicies(_ context: SettingsContext) {
+        for queue in catalogue.queues where queue.replication == .mirrored {
+            context.warning(
+                "queue \(queue.name): mirroring exists in RabbitMQ up to 3.13 only; later versions need quorum"
+            )
+            break
+        }
+        let needing = catalogue.queues.filter {
+            $0.replication == .mirrored || $0.messageTTL != nil || $0.maxLength != nil
+        }
+        if management.url == nil, !needing.isEmpty {
+            let names = needing.map(\.name).joined(separator: ", ")
+            context.warning("no management.url is set, so policies must be set by hand for: \(names)")
+        }
+    }
+}

@@ -1,0 +1,198 @@
+package import CeleryProtocol
+import ChardAMQP
+import ChardChildProcesses
+import ChardIO
+import Synchronization
+
+/// A worker's pipeline without its connections. The caller plays the broker: it delivers messages, and takes the results
+/// and acknowledgements. `ConsumerLoop` does the same with sockets.
+package final class Engine: Sendable {
+    package struct Options: Sendable {
+        /// Whether work happens only in `step`, instead of on threads.
+        package var isStepped = false
+        /// Called with the task's id when its body is about to run.
+        package var started: @Sendable (String) -> Void = { _ in }
+        /// Called when an attempt has been settled.
+        package var ended: @Sendable (String, Outcome) -> Void = { _, _ in }
+
+        package init() {}
+    }
+
+    package struct Consumer: Sendable {
+        package let lane: Int
+        /// The queue, and its turn queue if that is consumed too.
+        package let queues: [String]
+        /// 0 for no limit.
+        package let prefetch: Int
+    }
+
+    package struct Answer: Sendable {
+        package let lane: Int
+        package let tag: UInt64
+        package let requeues: Bool
+    }
+
+    package struct Output: Sendable {
+        /// To be stored before the answers are sent.
+        package var documents: [ResultDocument] = []
+        package var answers: [Answer] = []
+    }
+
+    private let core: Pipeline
+
+    /// - Parameter queues: The queues that it consumes.
+    package init(_ celery: Celery, queues: [QueueSettings], nodename: String? = nil, options: Options) throws {
+        var configuration = celery.configuration
+        configuration.consumedQueues = queues
+        try celery.registry.check()
+        let core = try Pipeline(
+            celery: celery,
+            configuration: configuration,
+            nodename: nodename ?? Hostname.nodename(configuration.worker.hostname),
+            logger: celery.logger,
+            embedding: options
+        )
+        self.core = core
+        core.pool.runners.connect(
+            handle: { entry, lane, task, next in await core.intake.handle(entry, lane: lane, in: task, before: next) },
+            idle: {}
+        )
+    }
+
+    deinit { core.pool.runners.stop() }
+
+    // MARK: The broker's side
+
+    /// The consumers that would be open now.
+    package var consumers: [Consumer] {
+        guard !core.broker.isDraining.load(ordering: .relaxed) else { return [] }
+        return core.pool.consumed.filter { !core.pool.isHeldUp($0) }.map { lane in
+            let turns = lane.takesTurns.load(ordering: .relaxed) ? [ParkedMessage.turns(of: lane.queue.name)] : []
+            return Consumer(lane: lane.index, queues: [lane.queue.name] + turns, prefetch: Int(lane.prefetch))
+        }
+    }
+
+    package func deliver(_ message: AMQPMessage, redelivered: Bool, tag: UInt64, lane: Int) {
+        core.pool.runners.push(entry(message, redelivered, tag, lane), lane: lane)
+    }
+
+    /// Handles a message in a child of the current Swift task, so that its body sees the caller's task-local values.
+    package func handle(_ message: AMQPMessage, redelivered: Bool, tag: UInt64, lane: Int) -> Task<Void, Never> {
+        let (entry, task) = (entry(message, redelivered, tag, lane), RunnerTask(isSuspended: true))
+        core.pool.runners.resumed(lane: lane)
+        let handle = Task { [core] in await core.intake.handle(entry, lane: lane, in: task, before: { nil }) }
+        task.belongs(to: handle)
+        return handle
+    }
+
+    private func entry(
+        _ message: AMQPMessage,
+        _ redelivered: Bool,
+        _ tag: UInt64,
+        _ index: Int
+    ) -> PriorityDispatch.Entry {
+        let (key, lane) = (Array(message.routingKey.utf8), core.pool.lanes[index])
+        if message.routingKey == ParkedMessage.turns(of: lane.queue.name) {
+            lane.takesTurns.store(true, ordering: .relaxed)
+        }
+        let body = key.count + message.properties.count
+        let batch = AMQPDeliveryBatch.single(
+            bytes: key + message.properties + message.body,
+            redelivered: redelivered,
+            exchange: 0..<0,
+            routingKey: 0..<key.count,
+            properties: key.count..<body,
+            body: body..<body + message.body.count,
+            channel: lane.channel,
+            tag: tag
+        )
+        let epoch = lane.epoch.load(ordering: .relaxed)
+        var entry = PriorityDispatch.Entry(batch: batch, index: 0, epoch: epoch, receivedAt: core.clock.now)
+        entry.isTurn = lane.isTurn(batch, 0)
+        return entry
+    }
+
+    package func takeOutput() -> Output {
+        var (output, items) = (Output(), [Outbox.Item]())
+        func giveBackWaiting(_ lane: Int?) {
+            items += core.pool.runners.removeWaiting(lane: lane).map { entry, lane in
+                Outbox.Item(Delivery(entry, lane: core.pool.lanes[lane]), .requeue)
+            }
+        }
+        for request in core.broker.takeRequests() {
+            switch request {
+            case .giveBack(let lane, let epoch, let tag):
+                items.append(Outbox.Item(lane: lane, epoch: epoch, tag: tag, answer: .requeue))
+            case .adjust(let lane) where core.pool.isHeldUp(lane): giveBackWaiting(lane.index)
+            case .drain: giveBackWaiting(nil)
+            default: break
+            }
+        }
+        if let batch = core.outbox.take() {
+            output.documents = batch.documents
+            items += batch.ready + batch.items
+        }
+        output.answers = items.compactMap { item in
+            guard item.answer != .none, core.pool.lanes[item.lane].epoch.load(ordering: .relaxed) == item.epoch else {
+                return nil
+            }
+            return Answer(lane: item.lane, tag: item.tag, requeues: item.answer == .requeue)
+        }
+        return output
+    }
+
+    /// The broker has requeued everything that was not acknowledged.
+    package func connectionLost() {
+        for lane in core.pool.lanes.all { lane.epoch.add(1, ordering: .relaxed) }
+        _ = core.pool.runners.removeWaiting(lane: nil)
+        core.settlement.connectionLost()
+    }
+
+    // MARK: Running
+
+    /// Does one piece of work of a stepped engine. Returns false if there was none.
+    package func step() -> Bool { core.pool.runners.step() }
+
+    /// Follows pauses and renews holds, until it is cancelled.
+    package func keepFlow() async {
+        await core.flow.begin()
+        await core.flow.keep()
+    }
+
+    package var runningCount: Int { core.runs.running.count }
+
+    /// Whether it has no message, and nothing left to release.
+    package var isIdle: Bool {
+        let counts = core.pool.runners.counts
+        return counts.running == 0 && counts.waiting == 0 && counts.jobs == 0
+            && core.broker.movingCount.load(ordering: .acquiring) == 0
+            && core.postponement.heldCount.load(ordering: .relaxed) == 0
+    }
+
+    package func revoke(_ ids: [String], terminate: Bool) {
+        core.revocations.revoke(ids)
+        for run in core.runs.running.all where terminate && ids.contains(run.message.id) {
+            core.settlement.end(run, .terminated(signal: SignalName.kill), as: .revoked(reason: "terminated"))
+        }
+    }
+
+    /// Applies the time limits as if each running task had run for this long.
+    package func checkTimeLimits(elapsed: Duration) {
+        for run in core.runs.running.all { core.settlement.checkTimeLimits(of: run, elapsed: elapsed.nanoseconds + 1) }
+    }
+
+    /// Begins a graceful shutdown.
+    package func drain() {
+        core.broker.isDraining.store(true, ordering: .relaxed)
+        core.broker.submit(.drain {})
+    }
+
+    /// The grace period is over.
+    package func interrupt() {
+        for run in core.runs.running.all { run.stop(.shutdown) }
+    }
+}
+
+extension Celery {
+    package func knows(_ task: String) -> Bool { registry[task] != nil }
+}

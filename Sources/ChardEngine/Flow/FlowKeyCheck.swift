@@ -1,0 +1,34 @@
+/// Rejects at startup a key that no call of its task can have.
+package enum FlowKeyCheck {
+    /// A rule under a pattern may match tasks without the argument; those are reported when they arrive.
+    package static func check(_ registry: TaskRegistry, _ catalogue: QueueCatalogue) throws(CeleryError) {
+        for task in registry.all.sorted(by: { $0.name < $1.name }) where task.hasOnlyNamedParameters {
+            let settings = catalogue.settings(forTask: task.name).flatMap { $0.pattern.isExact ? $0.flow : nil }
+            let rules = FlowRules(task.options, settings)
+            let keys = [
+                ("concurrency", rules.concurrency?.key), ("unique", rules.unique?.key),
+                ("debounce", rules.debounce?.key),
+            ]
+            for (rule, names) in keys {
+                guard let name = names?.first(where: { !isParameter($0, of: task.parameterNames) }) else { continue }
+                let hint = Suggestion.nearest(to: name, among: task.parameterNames).map { "did you mean \"\($0)\"?" }
+                throw .notRunning(
+                    "the \(rule) key \"\(name)\" of task \(task.name) is not one of its parameters "
+                        + "(\(task.parameterNames.joined(separator: ", "))); \(hint ?? "use one of these, or its position")"
+                )
+            }
+        }
+    }
+
+    private static func isParameter(_ key: String, of parameters: [String]) -> Bool {
+        let first = String(key.prefix { $0 != "." })
+        return parameters.contains(key) || parameters.contains(first)
+            || Int(first).map(parameters.indices.contains) == true
+    }
+}
+
+extension RegisteredTask {
+    fileprivate var hasOnlyNamedParameters: Bool {
+        !parameterNames.isEmpty && (python.map { !$0.acceptsOtherArguments } ?? true)
+    }
+}

@@ -1,0 +1,93 @@
+import CeleryProtocol
+import Logging
+import Synchronization
+
+/// Computes the keys under which a task is limited, deduplicated or debounced.
+final class FlowKeys: WorkerPart {
+    let site: WorkerSite
+    private let python: PythonHelper?
+    private let warned = Mutex<Set<String>>([])
+
+    init(_ site: WorkerSite, python: PythonHelper?) {
+        self.site = site
+        self.python = python
+    }
+
+    static func producersClaim(of message: TaskMessage) -> String? { message.header(Claim.header)?.stringValue }
+
+    func arguments(of run: TaskRun) async throws -> FlowArguments {
+        if let known = run.holds?.current.arguments { return known }
+        var arguments: FlowArguments
+        if let task = run.known.task.python, let python {
+            arguments = try await python.flowArguments(run.delivery, run.message, task)
+        } else {
+            arguments = FlowArguments(run.message, parameters: run.known.task.parameterNames)
+        }
+        if arguments.isAlone, run.holds?.isShared == true, try await isWorkflowStep(run.message) {
+            arguments.isAlone = false
+        }
+        run.holds?.update { $0.arguments = arguments }
+        return arguments
+    }
+
+    /// Tasks without the key's arguments share one line.
+    func line(of run: TaskRun, _ rule: ConcurrencyLimit) async throws -> FlowLine {
+        guard !rule.key.isEmpty else { return .limit(task: run.message.task, key: "") }
+        let arguments = try await arguments(of: run)
+        warnIfMissing(rule.key, arguments, run, rule: "concurrency", effect: "such tasks share one limit")
+        return .limit(task: run.message.task, key: arguments.key(rule.key))
+    }
+
+    /// Nil for a task that is a duplicate of nothing.
+    func claim(of run: TaskRun) async throws -> String? {
+        guard let rule = run.holds?.rules.unique else { return nil }
+        let arguments = try await arguments(of: run)
+        guard arguments.isAlone else { return nil }
+        warnIfMissing(rule.key, arguments, run, rule: "unique", effect: "such tasks are not deduplicated")
+        return rule.claimKey(run.message.task, arguments)
+    }
+
+    /// Nil for a task that is in no burst.
+    func burst(of run: TaskRun) async throws -> String? {
+        guard let rule = run.holds?.rules.debounce else { return nil }
+        let arguments = try await arguments(of: run)
+        guard arguments.isAlone else { return nil }
+        warnIfMissing(rule.key, arguments, run, rule: "debounce", effect: "such tasks are not debounced")
+        return arguments.exactKey(rule.key).map { "\(run.message.task)\t\($0)" }
+    }
+
+    /// Whether it is the last task of a chain or the body of a chord, which have nothing to do afterwards.
+    ///
+    /// Celery does not mark a chord's body. Its parent is a group member that did not send it as a child.
+    private func isWorkflowStep(_ message: TaskMessage) async throws -> Bool {
+        if message.header(FlowArguments.stepHeader) != nil { return true }
+        guard let parent = message.parentID, let results = celery.resultStore else { return false }
+        let meta: ResultMeta?
+        do {
+            meta = try await results.meta(of: parent)
+        } catch  where !ErrorKind.isOfServer(error) {
+            // The app stores its results in a format that only Python reads.
+            return false
+        }
+        guard let meta, meta.status == .success, meta.groupID != nil else { return false }
+        func contains(_ tuple: ResultTuple) -> Bool {
+            tuple.id == message.id || tuple.children?.contains(where: contains) == true
+        }
+        return !(meta.children ?? []).compactMap(ResultTuple.init(celeryValue:)).contains(where: contains)
+    }
+
+    private func warnIfMissing(
+        _ names: [String],
+        _ arguments: FlowArguments,
+        _ run: TaskRun,
+        rule: String,
+        effect: String
+    ) {
+        guard let name = names.first(where: { arguments[$0] == nil }),
+            warned.withLock({ $0.insert("\(run.message.task)\t\(rule)").inserted })
+        else { return }
+        logger.warning(
+            "Task \(run.message.label) has no argument \"\(name)\", which is its \(rule) key; \(effect). Pass the argument by name, or use its position as the key."
+        )
+    }
+}

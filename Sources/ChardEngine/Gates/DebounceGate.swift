@@ -1,0 +1,56 @@
+import CeleryProtocol
+import ChardAMQP
+import ChardIO
+import OrderedCollections
+
+/// Lets only the last task of a burst run.
+struct DebounceGate: Gate {
+    /// The burst that a waiting message has joined: `ROUND MEMBER`, or `true` in format 2.
+    private static let header = "x-chard-burst"
+
+    let flow: FlowState
+    let keys: FlowKeys
+    let followers: Followers
+    let revocations: Revocations
+    let clock: any EngineClock
+
+    func applies(to run: TaskRun) -> Bool { run.holds?.rules.debounce != nil && run.message.retries == 0 }
+
+    func check(_ run: TaskRun) async throws -> Verdict {
+        guard let store = flow.store, let rule = run.holds?.rules.debounce, let key = try await keys.burst(of: run)
+        else { return .pass }
+        let (id, delivery) = (run.message.id, run.delivery)
+        let (round, name) =
+            Self.membership(of: run.message) ?? (0, TaskID.isUnique(id) ? id : "\(id)\t\(TaskID.make())")
+        let channel = "\(flow.worker) \(delivery.epoch) \(delivery.frame.channel)"
+        let member = BurstMember(name: name, round: round, channel: channel, place: delivery.frame.deliveryTag)
+        // A task that would expire while it waits must not displace those before it.
+        if round == 0, rule.atMost == nil, let expires = run.message.expires,
+            expires.microsecondsSince1970 < clock.wallTime + rule.wait.nanoseconds / 1000
+        {
+            return .refuse(.expired(run.message, ignoresResult: run.ignoresResult))
+        }
+        var turn = try await store.burst(key, member, rule)
+        if case .after(let other) = turn, revocations.contains(BurstMember.taskID(of: other)) {
+            _ = try await store.leaveBurst(key, member: other)
+            turn = try await store.burst(key, member, rule)
+        }
+        switch turn {
+        case .run: return .pass
+        case .wait(let time, let round):
+            return .wait(.inBroker(time, headers: [Self.header: .string("\(round) \(name)")]))
+        case .after(let other):
+            return try await followers.follow(BurstMember.taskID(of: other), run, mayRun: false) ?? .pass
+        }
+    }
+
+    /// Nil for a message that has not joined a burst. A header that a task has passed on to another task does not count.
+    static func membership(of message: TaskMessage) -> (round: Int, name: String)? {
+        guard let value = message.header(header) else { return nil }
+        guard let parts = value.stringValue?.split(separator: " ", maxSplits: 1) else { return (1, message.id) }
+        guard parts.count == 2, let round = Int(parts[0]), BurstMember.taskID(of: String(parts[1])) == message.id else {
+            return nil
+        }
+        return (round, String(parts[1]))
+    }
+}

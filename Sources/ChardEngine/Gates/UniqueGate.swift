@@ -1,0 +1,79 @@
+import CeleryProtocol
+
+/// Drops a task if a duplicate is running, or ran while this one was waiting. `Claim` has the rules.
+struct UniqueGate: Gate {
+    let flow: FlowState
+    let keys: FlowKeys
+    let followers: Followers
+    let revocations: Revocations
+    let clock: any EngineClock
+
+    func applies(to run: TaskRun) -> Bool { run.holds?.rules.unique != nil }
+
+    func check(_ run: TaskRun) async throws -> Verdict {
+        guard let store = flow.store, let holds = run.holds, let rule = holds.rules.unique else { return .pass }
+        let (message, key) = (run.message, try await keys.claim(of: run))
+        // A producer that does not know the task's parameters may have computed another key.
+        if let sent = FlowKeys.producersClaim(of: message), sent != key {
+            try await store.releaseWaitingClaim(sent, of: message.id)
+        }
+        // The copy of a task that has succeeded is discarded later. With a claim it would hand out an old result.
+        guard let key, try await !followers.hasSucceeded(repeat: run) else { return .pass }
+        var own = Claim(id: message.id, token: TaskID.make(), state: .running)
+        (own.queue, own.ignoresResult) = (run.delivery.lane.queue.name, run.ignoresResult)
+        let held = Holds.HeldClaim(key: key, claim: own, rule: rule)
+        holds.update { $0.claim = held }
+        var expected: Claim?
+        while true {
+            // Measured before the request, so that a slow reply cannot make the message seem older.
+            let candidate = Claim.Candidate(
+                id: message.id,
+                waited: run.waited(clock),
+                isRepeat: run.isRepeat,
+                isRetry: message.retries > 0
+            )
+            let swap = try await store.swapClaim(
+                key,
+                from: expected,
+                to: own,
+                lifetime: held.lifetime,
+                listedFor: HoldLimits.lease
+            )
+            guard case .found(let found) = swap else { return .pass }
+            if let found, let verdict = try await verdict(found.decide(candidate, rule), found, run, rule) {
+                holds.update { $0.claim = nil }
+                return verdict
+            }
+            expected = found
+        }
+    }
+
+    /// Nil if the message takes the claim over.
+    private func verdict(
+        _ decision: Claim.Decision,
+        _ claim: Claim,
+        _ run: TaskRun,
+        _ rule: Uniqueness
+    ) async throws -> Verdict? {
+        let mayRun = rule.stage != .period
+        switch decision {
+        case .take: return nil
+        case .wait: return .wait(.inBroker(min(max(claim.age / 2, .milliseconds(250)), .seconds(2))))
+        case .follow:
+            // A Python child stores the result before the claim ends. Its caller may have sent this task after reading it.
+            if run.known.rules.isPython, try await followers.stored(claim.id, run.known)?.succeeded == true {
+                return .wait(.here(.milliseconds(100)))
+            }
+            return try await followers.follow(claim.id, run, mayRun: mayRun)
+        case .followIfUnfinished:
+            if revocations.contains(claim.id) { return nil }
+            guard let ending = try await followers.stored(claim.id, run.known) else {
+                return try await followers.follow(claim.id, run, mayRun: mayRun)
+            }
+            return mayRun || claim.state != .legacy ? nil : try await followers.drop(run, with: ending)
+        case .copy(let succeeded):
+            let end = FollowedEnd(succeeded: succeeded, age: claim.ignoresResult ? HoldLimits.lease : claim.idle)
+            return try await followers.copy(claim.id, end, to: run, mayRun: mayRun)
+        }
+    }
+}

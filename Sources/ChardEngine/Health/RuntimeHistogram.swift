@@ -1,0 +1,31 @@
+import Synchronization
+
+/// How long the runs of one task took; written by every runner, without a lock.
+package final class RuntimeHistogram: Sendable {
+    /// Seconds; the last bucket takes the rest. Celery's tasks take from milliseconds to hours.
+    static let bounds = [0.005, 0.025, 0.1, 0.5, 1, 5, 10, 60, 300, 1800, Double.infinity]
+
+    private let buckets = InlineArray<11, Atomic<Int>> { _ in Atomic(0) }
+    private let nanoseconds = Atomic<Int64>(0)
+
+    /// - Parameter elapsed: Nanoseconds; 0 for a run that ended before it began, which does not count.
+    func add(_ elapsed: Int64) {
+        guard elapsed > 0 else { return }
+        let seconds = Double(elapsed) / 1e9
+        let index = Self.bounds.firstIndex { seconds <= $0 } ?? Self.bounds.count - 1
+        buckets[index].add(1, ordering: .relaxed)
+        nanoseconds.add(elapsed, ordering: .relaxed)
+    }
+
+    /// As Prometheus wants them; nil before the first run.
+    package func distribution(of task: String) -> HealthMetric.Distribution? {
+        var sum = 0
+        let counts = Self.bounds.indices.map { index in
+            sum += buckets[index].load(ordering: .relaxed)
+            return (Self.bounds[index], sum)
+        }
+        guard sum > 0 else { return nil }
+        let seconds = Double(nanoseconds.load(ordering: .relaxed)) / 1e9
+        return HealthMetric.Distribution(labels: [("task", task)], counts: counts, sum: seconds)
+    }
+}

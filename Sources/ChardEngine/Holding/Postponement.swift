@@ -1,0 +1,167 @@
+import CeleryProtocol
+import ChardAMQP
+import ChardIO
+import Logging
+import OrderedCollections
+import Synchronization
+
+/// Lets messages wait for their time: for a moment here, for longer in the broker.
+package final class Postponement: WorkerPart {
+    package let site: WorkerSite
+    /// What waits, for `inspect`.
+    package let held = HeldTasks()
+    /// How many messages are held until their time comes.
+    package let heldCount = Atomic<Int>(0)
+    private let pool: WorkerPool
+    private let broker: BrokerSide
+    private let outbox: Outbox
+    private let events: EventSink
+    private let repeater: Repeater
+
+    init(
+        _ site: WorkerSite,
+        _ pool: WorkerPool,
+        _ broker: BrokerSide,
+        outbox: Outbox,
+        events: EventSink,
+        repeater: Repeater
+    ) {
+        self.site = site
+        self.pool = pool
+        self.broker = broker
+        self.outbox = outbox
+        self.events = events
+        self.repeater = repeater
+    }
+
+    /// Puts a message off until its time: for a moment here, for longer in the broker.
+    func postpone(_ delivery: Delivery, _ message: TaskMessage, until eta: Timestamp) async {
+        let wait = Duration.microseconds(eta.microsecondsSince1970 - clock.wallTime)
+        let number = held.hold(message, eta: eta)
+        if wait <= Celery.holdLimit {
+            hold(delivery, for: wait) { [held] in held.remove(number) }
+            return
+        }
+        // The queues for that are nobody's to look into, so monitors must hear of it now; of a retry they know.
+        var headers: CeleryMap = [:]
+        if events.isEnabled, message.retries == 0, !message.isTold {
+            events.received(message, from: delivery.lane.queue.name)
+            headers[TaskMessage.toldHeader] = true
+        }
+        let isMoved = await putOff(delivery, message, adding: headers, for: wait)
+        held.remove(number)
+        if isMoved {
+            held.putOff(message.id, eta: eta, info: TaskInfo(site: site).kept(message), for: Celery.hop(of: wait))
+        }
+    }
+
+    /// Lets a message wait in the broker. It needs no slot while it is on its way there.
+    ///
+    /// - Parameters:
+    ///   - headers: More headers for it.
+    ///   - isFine: Whether it does so even for fractions of a second.
+    /// - Returns: Whether it is there now; if not, it went back to its queue.
+    @discardableResult
+    func putOff(
+        _ delivery: Delivery,
+        _ message: TaskMessage,
+        adding headers: CeleryMap = [:],
+        for wait: Duration,
+        isFine: Bool = false
+    ) async -> Bool {
+        let isRefused = Atomic<Bool>(false)
+        let isMoved = await repeater.untilDone(delivery, false, "putting \(message.label) off", hasSlot: false) {
+            // A worker's own queue is gone soon after it: what waits for its time waits here.
+            guard delivery.lane.queue.broadcast == nil else { return isRefused.store(true, ordering: .relaxed) }
+            let copy = try delivery.copy(adding: headers)
+            let isThere = try await self.mayWaitThere {
+                try await self.celery.publish(copy, delay: wait, isFine: isFine)
+            }
+            isRefused.store(!isThere, ordering: .relaxed)
+        }
+        guard isMoved else { return false }
+        if isRefused.load(ordering: .relaxed) {
+            keep(delivery, for: wait)
+        } else {
+            outbox.answer(delivery, .acknowledge)
+        }
+        return true
+    }
+
+    /// False when the broker's user may not use the queues for tasks that wait.
+    private func mayWaitThere(_ publish: () async throws -> Void) async throws -> Bool {
+        do {
+            try await publish()
+            return true
+        } catch {
+            guard let refusal = error as? AMQPError, refusal.code == .channelClosed(403) else { throw error }
+            repeater.troubles.note("putting tasks off", refusal, isBypassed: true)
+            return false
+        }
+    }
+
+    /// Keeps a message here until its time, as Celery does, where the broker's user may not use queues for that.
+    private func keep(_ delivery: Delivery, for wait: Duration) {
+        pool.keeps(1, delivery.lane)
+        hold(delivery, for: wait) { [pool] in pool.keeps(-1, delivery.lane) }
+    }
+
+    /// - Parameters:
+    ///   - reservation: When the task may start, where its rate is limited.
+    ///   - ended: Called when the wait is over.
+    func hold(
+        _ delivery: Delivery,
+        for wait: Duration,
+        reservation: RateReservation? = nil,
+        ended: @escaping @Sendable () -> Void = {}
+    ) {
+        heldCount.add(1, ordering: .relaxed)
+        clock.spawn { [self] in
+            try? await clock.sleep(for: max(wait, .zero))
+            heldCount.subtract(1, ordering: .relaxed)
+            ended()
+            guard delivery.isCurrent else { return }
+            if broker.isDraining.load(ordering: .relaxed) {
+                broker.giveBack(delivery)
+            } else {
+                var entry = PriorityDispatch.Entry(batch: delivery.batch, index: delivery.index, epoch: delivery.epoch)
+                entry.isAnnounced = delivery.isAnnounced
+                entry.reservation = reservation
+                entry.receivedAt = delivery.receivedAt
+                pool.runners.push(entry, lane: delivery.lane.index)
+                // It would wait behind tasks with leases, for hours perhaps, while others have slots.
+                if pool.isHeldUp(delivery.lane) { broker.submit(.adjust(delivery.lane)) }
+            }
+        }
+    }
+
+    // MARK: Retries
+
+    /// Sends the next try of a run. False when its message went back to the broker before that was done.
+    func sendRetry(of run: TaskRun, after delay: Duration, isOnlyCopy: Bool) async -> Bool {
+        await repeater.untilDone(run.delivery, isOnlyCopy, "sending the next try of \(run.message.label)") {
+            try await self.publishRetry(of: run, after: delay)
+        }
+    }
+
+    private func publishRetry(of run: TaskRun, after delay: Duration) async throws {
+        let now = Timestamp(microsecondsSince1970: clock.wallTime)
+        let arguments = run.state.withLock { $0.retryArguments }
+        var retry = try run.message.retryDraft(
+            eta: delay > .zero ? now.advanced(by: delay) : nil,
+            args: arguments == nil ? nil : [],
+            kwargs: arguments,
+            ignoreResult: run.ignoresResult
+        )
+        if let step = run.message.header(FlowArguments.stepHeader) { retry.headers[FlowArguments.stepHeader] = step }
+        let queue = run.delivery.lane.queue.name
+        try await SendSpans.during { spans in
+            spans?.begin(&retry, routingKey: queue)
+            let message = try retry.publication(routingKey: queue, now: now)
+            // Refused, it comes back at once, and is kept here until its time.
+            if try await !mayWaitThere({ try await celery.publish(message, delay: delay) }) {
+                try await celery.publish(message)
+            }
+        }
+    }
+}

@@ -1,0 +1,16 @@
+import CeleryProtocol
+import ChardChildProcesses
+import OrderedCollections
+
+/// How a pool that scales itself stands, as `inspect stats` reports it (`celery/worker/autoscale.py`, `info`).
+package struct AutoscalerState: Sendable, Hashable {
+    package var maximum: Int
+    package var minimum: Int
+    var current: Int
+    /// Tasks that run or wait here.
+    var tasks: Int
+
+    package var value: CeleryValue {
+        ["max": .int(maximum), "min": .int(minimum), "current": .int(current), "qty": .int(tasks)]
+    }
+}

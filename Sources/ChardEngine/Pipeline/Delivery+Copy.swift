@@ -1,0 +1,27 @@
+import CeleryProtocol
+import ChardAMQP
+import OrderedCollections
+
+extension Delivery {
+    /// The message as it came, to be delivered once more, with more headers.
+    ///
+    /// - Parameter mayExpire: Whether the broker may drop it when its time is over; else its worker does, and tells the sender.
+    package func copy(adding headers: CeleryMap = [:], mayExpire: Bool = true) throws -> TaskPublication {
+        var properties = try BasicProperties(decoding: batch.bytes, range: frame.properties).forTheSameQueue
+        var headers = headers
+        // The copy is not marked as delivered before; that it may have been started before must not be forgotten.
+        if frame.redelivered { headers[TaskMessage.againHeader] = true }
+        // A Python task sees its exchange and routing key, and its retries use them.
+        if lane.hasPythonTasks, let route = PythonMessage.originalRoute(of: self) {
+            headers[PythonMessage.routeHeader] = [.string(route.exchange), .string(route.routingKey)]
+        }
+        if !headers.isEmpty { properties.headers = (properties.headers ?? [:]).merging(headers) { $1 } }
+        if !mayExpire { properties.expiration = nil }
+        return TaskPublication(
+            exchange: "",
+            routingKey: lane.queue.name,
+            properties: try properties.encoded(),
+            body: Array(batch.bytes[frame.body])
+        )
+    }
+}

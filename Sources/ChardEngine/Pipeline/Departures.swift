@@ -1,0 +1,67 @@
+import CeleryProtocol
+import Logging
+import OrderedCollections
+import Synchronization
+
+/// The one way out for a message that does not run now. `Settlement` is the one for a message that has run.
+struct Departures: WorkerPart {
+    let site: WorkerSite
+    let broker: BrokerSide
+    let runs: Runs
+    let release: HoldRelease
+    let refusals: Refusals
+    let postponement: Postponement
+    let parking: Parking
+    let starts: StartCounter
+    let outbox: Outbox
+
+    /// For a message that names no task of this worker, or whose connection is gone.
+    func leave(_ delivery: Delivery, _ holds: Holds?, refusal: Admission.Refusal?) async {
+        parking.releasePlace(of: delivery)
+        if let refusal { await refusals.refuse(delivery, refusal, run: nil) }
+        release.release(delivery, holds)
+    }
+
+    func leave(_ run: TaskRun, _ verdict: Verdict) async {
+        // Shutdown waits for messages that have no slot any more and are not acknowledged yet.
+        broker.movingCount.add(1, ordering: .relaxed)
+        defer { broker.movingCount.subtract(1, ordering: .releasing) }
+        await whileHolding(run, verdict)
+        runs.stuck.ended(run)
+        // A run that was terminated meanwhile is finished by its settlement.
+        if run.claimSettlement() { runs.finish(run) }
+        guard case .wait(let wait) = verdict else { return }
+        switch wait {
+        case .here(let time, let reservation, let ended):
+            postponement.hold(run.delivery, for: time, reservation: reservation, ended: ended)
+        case .inBroker(let time, let headers):
+            let headers = headers.merging(run.waitingHeaders(clock)) { own, _ in own }
+            await postponement.putOff(run.delivery, run.message, adding: headers, for: time, isFine: true)
+        case .until(let eta): await postponement.postpone(run.delivery, run.message, until: eta)
+        case .parked: break
+        }
+    }
+
+    /// The steps that must be done before the next task may have this one's slots.
+    private func whileHolding(_ run: TaskRun, _ verdict: Verdict) async {
+        if case .wait(.parked(let line, let limit)) = verdict {
+            _ = await release.settle(run, as: .waiting)
+            return parking.park(run, in: line, limit: limit)
+        }
+        parking.releasePlace(of: run.delivery)
+        switch verdict {
+        case .wait(.until(let eta)):
+            _ = await release.settle(
+                run,
+                as: .postponed(for: .microseconds(eta.microsecondsSince1970 - clock.wallTime))
+            )
+        case .pass, .abandon, .wait: break
+        case .refuse(let refusal):
+            await refusals.refuse(run.delivery, refusal, run: run)
+            starts.forget(run, isDeadLetter: refusal.reason == .maxDeliveries)
+        case .discard:
+            runs.totals.duplicates.add(1, ordering: .relaxed)
+            if await release.settle(run, as: .discarded) { outbox.append(run.delivery, .acknowledge) }
+        }
+    }
+}

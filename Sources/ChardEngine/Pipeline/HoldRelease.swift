@@ -1,0 +1,183 @@
+import CeleryProtocol
+import ChardIO
+import Logging
+import Synchronization
+
+/// The one place that releases what a message holds, however it leaves the worker (G9).
+///
+/// `settle` does what must be durable before the message is acknowledged. `release` always follows, exactly once, and
+/// frees everything that is left. What a crash leaves behind expires after `HoldLimits.lease`.
+final class HoldRelease: WorkerPart {
+    /// What becomes of the task.
+    enum Fate: Sendable {
+        /// Its message comes back without having run to its end.
+        case waiting
+        case retrying(after: Duration)
+        /// It goes to a delay queue until its ETA.
+        case postponed(for: Duration)
+        case finished(Followers.Ending)
+        /// It was revoked, expired or dead-lettered.
+        case refused(Followers.Ending)
+        /// It follows a duplicate.
+        case dropped
+        /// This message was a copy.
+        case discarded
+    }
+
+    let site: WorkerSite
+    private let pool: WorkerPool
+    private let broker: BrokerSide
+    private let flow: FlowState
+    private let keys: FlowKeys
+    private let slots: FlowSlots
+    private let parking: Parking
+    private let followers: Followers
+    private let repeater: Repeater
+
+    init(_ site: WorkerSite, _ pool: WorkerPool, _ broker: BrokerSide, _ flow: FlowParts, _ repeater: Repeater) {
+        self.site = site
+        self.pool = pool
+        self.broker = broker
+        self.repeater = repeater
+        (self.flow, keys, slots, parking, followers) = (flow.state, flow.keys, flow.slots, flow.parking, flow.followers)
+    }
+
+    @inline(__always)
+    func release(_ delivery: Delivery, _ holds: Holds?) {
+        parking.releasePlace(of: delivery)
+        if let lease = delivery.hold { pool.released(lease, delivery.lane) }
+        if let holds { release(holds.takeAll(), delivery.lane) }
+        pool.runners.finished(lane: delivery.lane.index)
+    }
+
+    /// Also for holds that a late renewal has brought back.
+    func release(_ held: Holds.State, _ lane: Lane) {
+        if let turn = held.turn { slots.leave(turn, lane.queue) }
+        if let slot = held.slot { slots.leave(slot, lane.queue) }
+        guard let store = flow.store, held.claim != nil || held.watch != nil else { return }
+        broker.inBackground(clock) { [self] in
+            // After a longer outage they expire.
+            var delays = Backoff(from: .milliseconds(100), to: .seconds(1))
+            for _ in 0..<6 {
+                do {
+                    if let claim = held.claim { try await requeue(claim, delay: .zero, store) }
+                    if let watch = held.watch { try await store.unwatch(watch, in: lane.queue.name) }
+                    return
+                } catch {
+                    repeater.troubles.note("releasing a unique task's claim", error, isBypassed: true)
+                }
+                if broker.isDraining.load(ordering: .relaxed) { return }
+                await delays.sleep(clock)
+            }
+        }
+    }
+
+    /// Ends the task's claim and notifies its followers.
+    ///
+    /// - Returns: False if the message went back to the broker before that was done.
+    func settle(_ run: TaskRun, as fate: Fate, isOnlyCopy: Bool = false) async -> Bool {
+        guard let store = flow.store, let holds = run.holds, holds.isShared else { return true }
+        switch fate {
+        case .waiting where holds.current.claim == nil: return true
+        case .dropped, .postponed: guard run.mayHaveWaitingClaim else { return true }
+        default: break
+        }
+        return await pool.runners.uncancelled { [self] in
+            await repeater.untilDone(run.delivery, isOnlyCopy, "releasing the claim of \(run.message.label)") {
+                try await self.settle(run, holds, fate, store)
+                holds.update { $0.claim = nil }
+            }
+        }
+    }
+
+    private func settle(_ run: TaskRun, _ holds: Holds, _ fate: Fate, _ store: any HoldStore) async throws {
+        let (held, message) = (holds.current.claim, run.message)
+        switch fate {
+        case .waiting:
+            if let held { try await requeue(held, delay: .zero, store) }
+        case .retrying(let delay):
+            guard let held else { return }
+            guard held.rule.stage != .waiting else {
+                _ = try await store.release(held.key, held.claim)
+                return
+            }
+            try await requeue(held, delay: Self.safeTime(of: message, waiting: delay), store)
+        case .postponed(let delay):
+            guard let rule = holds.rules.unique else { return }
+            var waiting = Claim.waiting(
+                message.id,
+                in: run.delivery.lane.queue.name,
+                delay: Self.safeTime(of: message, waiting: delay)
+            )
+            waiting.ignoresResult = run.ignoresResult
+            guard waiting.delay > .zero else { return }
+            for key in try await carriedKeys(of: run) {
+                let time = rule.time + delay
+                _ = try await store.swapClaim(key, from: waiting, to: waiting, lifetime: time, listedFor: time)
+            }
+        case .finished(let ending):
+            // First the claim: a caller that has the result must be able to start a new run.
+            if let held { try await end(held, succeeded: ending.succeeded, store) }
+            try await followers.close(message.id, with: ending, holds.rules)
+        case .refused(let ending):
+            if let held {
+                try await store.release(held.key, held.claim)
+            } else {
+                try await releaseWaitingClaims(of: run, hasEnded: true, store)
+                try await leaveBurst(run, store)
+            }
+            try await followers.close(message.id, with: ending, holds.rules)
+        case .dropped: try await releaseWaitingClaims(of: run, store)
+        case .discarded:
+            if let held { try await store.release(held.key, held.claim) }
+            guard let ending = try await followers.stored(message.id, run.known), ending.succeeded else { return }
+            try await releaseWaitingClaims(of: run, store)
+            try await followers.close(message.id, with: ending, holds.rules)
+        }
+    }
+
+    /// How long a waiting message cannot vanish. It passes its queue between two delay queues, and may be purged or expire there.
+    private static func safeTime(of message: TaskMessage, waiting delay: Duration) -> Duration {
+        guard message.expires == nil else { return .zero }
+        return delay <= Celery.holdLimit ? delay : Celery.hop(of: delay)
+    }
+
+    private func requeue(_ held: Holds.HeldClaim, delay: Duration, _ store: any HoldStore) async throws {
+        var waiting = Claim.waiting(held.claim.id, in: held.claim.queue, delay: delay)
+        waiting.ignoresResult = held.claim.ignoresResult
+        let time = held.rule.time + delay
+        _ = try await store.swapClaim(held.key, from: held.claim, to: waiting, lifetime: time, listedFor: time)
+    }
+
+    private func end(_ held: Holds.HeldClaim, succeeded: Bool, _ store: any HoldStore) async throws {
+        var ended = held.claim
+        ended.state = succeeded ? .succeeded : .failed
+        let (time, isPeriod) = (held.rule.time, held.rule.stage == .period)
+        _ = try await store.swapClaim(
+            held.key,
+            from: held.claim,
+            to: ended,
+            lifetime: held.lifetime,
+            listedFor: isPeriod ? time : .zero
+        )
+    }
+
+    /// Releases what a message acquired before this delivery: from its producer, or before it waited.
+    private func releaseWaitingClaims(of run: TaskRun, hasEnded: Bool = false, _ store: any HoldStore) async throws {
+        for key in try await carriedKeys(of: run) {
+            try await store.releaseWaitingClaim(key, of: run.message.id, hasEnded: hasEnded)
+        }
+    }
+
+    private func carriedKeys(of run: TaskRun) async throws -> [String] {
+        let (own, sent) = (try await keys.claim(of: run), FlowKeys.producersClaim(of: run.message))
+        return [own, sent == own ? nil : sent].compactMap(\.self)
+    }
+
+    private func leaveBurst(_ run: TaskRun, _ store: any HoldStore) async throws {
+        guard run.message.retries == 0, let member = DebounceGate.membership(of: run.message),
+            let key = try await keys.burst(of: run), let heir = try await store.leaveBurst(key, member: member.name)
+        else { return }
+        try await followers.handOver(from: run, to: BurstMember.taskID(of: heir))
+    }
+}

@@ -1,0 +1,165 @@
+import CeleryProtocol
+import ChardIO
+import Logging
+import Synchronization
+
+/// The life of a message, from the runner that took it to its settlement. Read this first.
+///
+/// A message passes the gates, runs and is settled, or a gate's verdict sends it to `Departures`. Both ways end in
+/// `HoldRelease.release`.
+package final class Intake: WorkerPart {
+    package let site: WorkerSite
+    let parts: Parts
+
+    /// Whom the life of a message leads to, in this order.
+    struct Parts: Sendable {
+        let pool: WorkerPool
+        let overrides: TaskOverrides
+        let flow: FlowState
+        let parking: Parking
+        let leases: TaskLeases
+        let gates: Gates
+        let departures: Departures
+        let runs: Runs
+        let events: EventSink
+        let log: RunLog
+        let outbox: Outbox
+        let services: TaskServices
+        let settlement: Settlement
+        let python: PythonRunner?
+        let embedding: Engine.Options?
+    }
+
+    init(_ site: WorkerSite, _ parts: Parts) {
+        self.site = site
+        self.parts = parts
+    }
+
+    /// Handles a delivery on a runner, and those after it until one suspends: each async call would cost as much as a tenth of what
+    /// is done for one.
+    package func handle(
+        _ entry: PriorityDispatch.Entry,
+        lane: Int,
+        in task: RunnerTask,
+        before next: RunnerPool.Next
+    ) async {
+        await handle(entry, lane: lane, in: task)
+        while !task.hasMoved, let (entry, lane) = next() { await handle(entry, lane: lane, in: task) }
+    }
+
+    /// Admits a delivery, runs it, settles it.
+    private func handle(_ entry: PriorityDispatch.Entry, lane index: Int, in task: RunnerTask) async {
+        var delivery = Delivery(entry, lane: parts.pool.lanes[index])
+        task.current = nil
+        // What came over a connection that is gone, the broker delivers again.
+        guard delivery.isCurrent else { return await parts.departures.leave(delivery, nil, refusal: nil) }
+        let message: TaskMessage
+        do throws(MessageError) {
+            message = try site.decode(delivery)
+        } catch {
+            return await parts.departures.leave(delivery, nil, refusal: .undecodable(error))
+        }
+        let known = parts.overrides.applied(to: delivery.lane.tasks[message.task])
+        let holds = parts.flow.holds(of: delivery, message, known)
+        guard let known else { return await parts.departures.leave(delivery, holds, refusal: .unknownTask(message)) }
+        if known.rules.isLeased { delivery = parts.leases.leasable(delivery, message) }
+        let run = TaskRun(delivery: delivery, message: message, known: known, holds: holds)
+        if !parts.gates.mayApply(to: run) {
+            enter(run, in: task)
+        } else if await !passGates(run, in: task) {
+            return
+        }
+        if known.rules.blocks { parts.pool.runners.willBlock() }
+        await process(run)
+    }
+
+    /// From now on the task counts as running, and can be stopped.
+    @inline(__always)
+    private func enter(_ run: TaskRun, in task: RunnerTask) {
+        parts.parking.releasePlace(of: run.delivery)
+        task.adopt(run)
+        parts.runs.running.insert(run)
+    }
+
+    /// False if the message has left the worker.
+    @inline(never)
+    private func passGates(_ run: TaskRun, in task: RunnerTask) async -> Bool {
+        run.pause()
+        let verdict = await verdict(of: parts.gates.entry, run)
+        guard case .pass = verdict else {
+            await parts.departures.leave(run, verdict)
+            return false
+        }
+        enter(run, in: task)
+        if parts.gates.start.contains(where: { $0.applies(to: run) }) {
+            let mayStart = await parts.pool.runners.uncancelled { [self] in
+                let verdict = await self.verdict(of: parts.gates.start, run)
+                if case .pass = verdict { return true }
+                await parts.departures.leave(run, verdict)
+                return false
+            }
+            guard mayStart else { return false }
+        }
+        run.begin()
+        return true
+    }
+
+    private func verdict(of gates: [any Gate], _ run: TaskRun) async -> Verdict {
+        for gate in gates where gate.applies(to: run) {
+            do {
+                let verdict = try await gate.check(run)
+                guard case .pass = verdict else { return verdict }
+            } catch {
+                celery.troubles.note("asking whether \(run.message.label) may begin", error)
+                return .wait(.here(.milliseconds(500)))
+            }
+        }
+        return .pass
+    }
+
+    @inline(__always)
+    private func process(_ run: TaskRun) async {
+        let (runs, settlement) = (parts.runs, parts.settlement)
+        parts.embedding?.started(run.message.id)
+        if runs.isTraced { runs.beginSpan(of: run) }
+        if run.known.rules.isPython { return await processInPython(run) }
+        parts.events.started(run, traceID: runs.isTraced ? run.span?.traceID : nil)
+        // Celery's early acknowledgement: the message is gone before the task begins.
+        if run.known.rules.delivery == .atMostOnce { parts.outbox.answer(run.delivery, .acknowledge) }
+        parts.log.received(run)
+        if site.configuration.worker.trackStarted { await parts.services.storeStarted(run) }
+        guard runs.isTraced else { return await settlement.settle(run, await execute(run)) }
+        await runs.inTrace(of: run) { await settlement.settle(run, await execute(run)) }
+    }
+
+    /// The task counts as started, and is acknowledged early, only when a child has it.
+    @inline(never)
+    private func processInPython(_ run: TaskRun) async {
+        guard let python = parts.python else { return }
+        let outcome = await python.execute(run)
+        parts.runs.stuck.ended(run)
+        await parts.settlement.settle(run, outcome)
+    }
+
+    @inline(__always)
+    private func execute(_ run: TaskRun) async -> Outcome {
+        let outcome =
+            run.known.rules.pool == .processes && parts.embedding == nil
+            ? await parts.pool.processes.execute(run)
+            : await Execution.execute(run, TaskContext(run: run, services: parts.services))
+        parts.runs.stuck.ended(run)
+        return outcome
+    }
+
+    /// Tells monitors of messages that wait for a slot, once they have waited for a moment: most never do, and are
+    /// announced when they start.
+    package func announceWaiting() {
+        // The runners wait meanwhile: a few at a time.
+        parts.pool.runners.announceWaiting(limit: 200) { entry, lane in
+            let delivery = Delivery(entry, lane: parts.pool.lanes[lane])
+            guard let message = try? site.decode(delivery), delivery.lane.tasks[message.task]?.rules.sendsEvents == true
+            else { return }
+            parts.events.received(message, from: delivery.lane.queue.name)
+        }
+    }
+}

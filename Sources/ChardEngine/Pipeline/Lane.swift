@@ -1,0 +1,113 @@
+import ChardAMQP
+import Synchronization
+
+/// One consumed queue: its settings, its channel, and the tasks that may come through it.
+package final class Lane: Sendable {
+    package let index: Int
+    package let queue: QueueSettings
+    /// The name as it comes with each message.
+    let nameBytes: [UInt8]
+    private let turnQueue: [UInt8]
+    let tasks: [String: KnownTask]
+    /// For messages that name no known task.
+    let rules: TaskRules
+    /// Each lane has a channel of its own: delivery tags count per channel, so that a slow queue's unfinished messages
+    /// do not split another's acknowledgements, and an error of one closes no other.
+    package let channel: UInt16
+    /// Which opening of the channel is the current one. What came through an earlier one was given back by the broker.
+    package let epoch = Atomic<Int>(0)
+    /// Whether the worker consumes the queue now; `cancel_consumer` ends it, `add_consumer` begins it again.
+    package let isConsumed = Atomic<Bool>(true)
+    /// Whether the partition is being handed over: what runs goes on, nothing else of it starts here.
+    package let isReleasing = Atomic<Bool>(false)
+
+    /// How many of its slots hold runs with a lease, for which the broker need not wait.
+    let leased = Atomic<Int>(0)
+    let hasPythonTasks: Bool
+    let hasFlowRules: Bool
+    /// Whether a task of the queue may have a lease.
+    let hasLeases: Bool
+    /// Whether a task of the queue may be acknowledged before it runs, so that no prefetch bounds what is not stored yet.
+    package let hasEarlyAcknowledgements: Bool
+
+    /// Messages of async Python tasks that may run, unacknowledged, beside those that hold slots.
+    private let asyncPlaces: Int
+
+    /// Whether somebody has paused the queue.
+    package let isPaused = Atomic<Bool>(false)
+    /// Whether its consumer was cancelled while it was paused, or about to be.
+    package let wasCancelledByPause = Atomic<Bool>(false)
+    /// Whether the queue of those whose turn it is (``WaitingRooms``) is consumed beside its own.
+    package let takesTurns = Atomic<Bool>(false)
+
+    /// Messages that wait here for long: until their time, or until somebody mends what they need. Others come beside them.
+    let kept = Atomic<Int>(0)
+    /// Slots that pool control has added, beyond what the queue's settings say.
+    let extraSlots = Atomic<Int>(0)
+
+    /// How many tasks of the queue may run at once.
+    var slots: Int {
+        // A larger pool must not let the tasks of a partition pass each other.
+        if isPartition { return queue.concurrency }
+        return max(1, queue.concurrency + extraSlots.load(ordering: .relaxed))
+    }
+
+    /// Whether a message came through the turn queue.
+    @inline(__always)
+    func isTurn(_ batch: AMQPDeliveryBatch, _ index: Int) -> Bool {
+        takesTurns.load(ordering: .relaxed) && batch.bytes[batch.deliveries[index].routingKey].elementsEqual(turnQueue)
+    }
+
+    /// Whether the order of its messages is to be kept.
+    package var isPartition: Bool { queue.partition != nil }
+
+    /// Unacknowledged messages at the worker: never fewer than slots, or some of them could not be filled.
+    ///
+    /// Where all tasks have leases, no more either: their messages are answered when they start.
+    package var prefetch: UInt16 {
+        if rules.isLeased { return UInt16(clamping: slots) }
+        return queue.prefetch == 0 ? 0 : UInt16(clamping: max(queue.prefetch, slots) + keptPlaces + asyncPlaces)
+    }
+
+    /// In powers of two, as a consumer must begin anew for each change.
+    private var keptPlaces: Int {
+        let kept = kept.load(ordering: .relaxed)
+        return kept <= 0 ? 0 : 1 << (Int.bitWidth - (kept - 1).leadingZeroBitCount)
+    }
+
+    /// Notes that messages begin or cease to wait here for long; returns whether the prefetch is another one now.
+    func keeps(_ count: Int) -> Bool {
+        let before = prefetch
+        kept.add(count, ordering: .relaxed)
+        return prefetch != before
+    }
+
+    /// The number of the lane that a channel belongs to.
+    package static func index(ofChannel channel: UInt16) -> Int? { channel < firstChannel ? nil : Int(channel - firstChannel) }
+    private static let firstChannel: UInt16 = 10
+
+    package init(index: Int, queue: QueueSettings, registry: TaskRegistry, catalogue: QueueCatalogue) {
+        self.index = index
+        let queue = queue.ofOneWorker
+        self.queue = queue
+        turnQueue = Array(ParkedMessage.turns(of: queue.name).utf8)
+        nameBytes = Array(queue.name.utf8)
+        channel = Self.firstChannel + UInt16(index)
+        rules = TaskRules(queue: queue)
+        var tasks: [String: KnownTask] = [:]
+        for task in registry.all {
+            let settings = catalogue.settings(forTask: task.name)
+            tasks[task.name] = KnownTask(
+                task: task,
+                rules: TaskRules(queue: queue, task: task, settings: settings)
+            )
+        }
+        self.tasks = tasks
+        let late = tasks.values.filter { $0.rules.delivery == .atLeastOnce && !$0.rules.isLeased && queue.partition == nil }
+        asyncPlaces = late.compactMap(\.task.python?.asyncConcurrency).max() ?? 0
+        hasPythonTasks = tasks.values.contains(where: \.rules.isPython)
+        hasFlowRules = tasks.values.contains { $0.rules.flow != nil }
+        hasLeases = tasks.values.contains(where: \.rules.isLeased)
+        hasEarlyAcknowledgements = tasks.values.contains { $0.rules.delivery == .atMostOnce }
+    }
+}

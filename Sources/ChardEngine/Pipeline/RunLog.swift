@@ -1,0 +1,86 @@
+import CeleryProtocol
+import ChardIO
+import Logging
+import Synchronization
+
+extension TaskMessage {
+    /// `name[id]` for the log; a sender cannot forge lines by what it puts into them.
+    package var label: String {
+        let label = "\(name)[\(id)]"
+        guard label.utf8.contains(where: { $0 < 0x20 }) else { return label }
+        return String(label.unicodeScalars.map { $0.value < 0x20 ? "?" : Character($0) })
+    }
+}
+
+/// The lines that Celery's worker writes about tasks (`celery/app/trace.py`), for people and scripts that look for
+/// them.
+package final class RunLog: WorkerPart {
+    package let site: WorkerSite
+    /// Whether each task is logged.
+    private let logsAll: Atomic<Bool>
+
+    init(_ site: WorkerSite) {
+        self.site = site
+        logsAll = Atomic(site.logger.logLevel <= .info)
+    }
+
+    /// The log's level is another one.
+    package func levelChanged() { logsAll.store(logger.logLevel <= .info, ordering: .relaxed) }
+
+    func received(_ run: TaskRun) {
+        guard logsAll.load(ordering: .relaxed) else { return }
+        logger.info("Task \(run.message.label) received", metadata: details(run.message, run))
+    }
+
+    func ended(_ run: TaskRun, _ outcome: Outcome) {
+        if logsAll.load(ordering: .relaxed) || outcome.isFailure { log(run, outcome) }
+    }
+
+    /// What a line about a task has beside its text, where somebody reads it.
+    func details(_ message: TaskMessage, _ run: TaskRun? = nil) -> Logger.Metadata? {
+        guard site.configuration.worker.logFormat != .text else { return nil }
+        var details: Logger.Metadata = [
+            LogKeys.taskName: "\(message.name)", LogKeys.taskID: "\(message.id)",
+            LogKeys.attempt: "\(message.retries + 1)",
+            LogKeys.worker: "\(nodename)",
+        ]
+        details[LogKeys.queue] = run.map { "\($0.delivery.lane.queue.title)" }
+        details[LogKeys.traceID] = run?.state.withLock { $0.span }?.traceID.map { "\($0)" }
+        return details
+    }
+
+    private func log(_ run: TaskRun, _ outcome: Outcome) {
+        let task = "Task \(run.message.label)"
+        let details = details(run.message, run)
+        switch outcome {
+        case .succeeded(let value):
+            let runtime = Double(run.elapsed(at: .now)) / 1e9
+            logger.info(
+                "\(task) succeeded in \(runtime)s: \(LogText.line(PythonRepr.repr(json: value)))",
+                metadata: details
+            )
+        case .failed(let exception, let traceback):
+            logger.error("\(task) raised unexpected: \(exception.pythonRepr)\n\(traceback)", metadata: details)
+        case .retry(let delay, let exception, _):
+            let cause = exception.map { ": \($0.pythonRepr)" } ?? ""
+            logger.info("\(task) retry: Retry in \(delay.secondsText)s\(cause)", metadata: details)
+        case .rejected(let rejected):
+            let requeue = rejected.requeue ? "True" : "False"
+            logger.warning(
+                "\(task) rejected: \(LogText.line(rejected.reason)) (requeue=\(requeue))",
+                metadata: details
+            )
+        case .ignored:
+            logger.info("\(task) ignored", metadata: details)
+        case .replaced(let signature):
+            logger.info("\(task) replaced by \(signature.task)", metadata: details)
+        case .revoked(let reason):
+            logger.info("\(task) revoked: \(reason)", metadata: details)
+        case .python: break  // The app's own loggers have written it.
+        case .cancelled:
+            logger.warning("\(task) was cancelled with the connection; the broker delivers it again", metadata: details)
+        case .interrupted:
+            logger.warning("\(task) was stopped with the worker; the broker delivers it again", metadata: details)
+        }
+    }
+}

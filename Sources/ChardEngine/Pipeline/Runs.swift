@@ -1,0 +1,73 @@
+import CeleryProtocol
+import Logging
+import Synchronization
+import Tracing
+
+/// The runs that are under way, and what each gives back when it is over.
+package final class Runs: WorkerPart {
+    package let site: WorkerSite
+    package let running = RunningTasks()
+    /// Runs that were settled without having ended.
+    package let stuck: StuckRuns
+    package let totals = WorkerTotals()
+    /// Whether the program has a tracer; without one no run pays for traces.
+    package let isTraced = !(InstrumentationSystem.instrument is NoOpInstrument)
+    private let release: HoldRelease
+
+    init(_ site: WorkerSite, _ release: HoldRelease) {
+        self.site = site
+        self.release = release
+        stuck = StuckRuns(logger: site.logger)
+    }
+
+    /// The run is over, whatever became of it: its slot is free.
+    func finish(_ run: TaskRun) {
+        // First: a worker that ends sends its spans as soon as no run is left.
+        if isTraced { run.span?.end() }
+        running.remove(run)
+        release.release(run.delivery, run.holds)
+        run.state.withLock { state in
+            state.isSettled = true
+            state.handle = nil
+        }
+    }
+
+    /// Tells the body of a claimed run to stop, and kills its process if it has one.
+    func stop(_ run: TaskRun, _ reason: TaskRun.Stop) {
+        let hasProcess =
+            if case .terminated(let signal) = reason { run.terminateProcess(signal: signal) } else { run.killProcess() }
+        if !hasProcess { stuck.add(run) }
+        run.stop(reason)
+    }
+
+    /// The lease of a run has lapsed and is another's: the run ends, and nothing of it is stored.
+    func loseLease(_ run: TaskRun) {
+        guard let hold = run.delivery.hold, hold.isHeld else { return }
+        hold.end()
+        logger.warning(
+            "Task \(run.message.label) has lost its lease, for this worker was silent too long; another one has it, and this run is stopped"
+        )
+        guard run.claimSettlement() else { return }
+        totals.interrupted.add(1, ordering: .relaxed)
+        stop(run, .leaseLost)
+        finish(run)
+    }
+
+    // MARK: Traces
+
+    func beginSpan(of run: TaskRun) {
+        let span = RunSpan(run, hostname: nodename)
+        run.state.withLock { $0.span = span }
+    }
+
+    /// Runs `body` within the span of a run, so that what it sends and calls belongs to it.
+    func inTrace(of run: TaskRun, _ body: () async -> Void) async {
+        guard isTraced, let span = run.span else { return await body() }
+        await ServiceContext.withValue(span.context) { await body() }
+    }
+}
+
+extension TaskRun {
+    /// Nil when nothing is traced.
+    var span: RunSpan? { state.withLock(\.span) }
+}

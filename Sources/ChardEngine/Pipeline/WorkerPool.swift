@@ -1,0 +1,195 @@
+import CeleryProtocol
+import ChardIO
+import Logging
+import Synchronization
+
+/// The queues that a worker consumes, and how many of their tasks run at once.
+package final class WorkerPool: WorkerPart {
+    private struct Size {
+        /// How many tasks may run at once in all, after pool control; nil: as many as the queues allow.
+        var total: Int?
+        var autoscale: Autoscale?
+    }
+
+    package let site: WorkerSite
+    /// All queues, those too that are not consumed any more.
+    package let lanes: LaneTable
+    package let runners: RunnerPool
+    package let processes: ProcessPool
+    /// Nil unless the worker runs a Python app.
+    package let python: PythonPool?
+    /// How many runs go on without a slot.
+    package let lentSlots = Atomic<Int>(0)
+    /// Celery's `worker_disable_prefetch`, and the Python tasks that run while it is set.
+    private let disablesPrefetch: Bool
+    private let pythonTasks = Atomic<Int>(0)
+    /// How many messages may be here at once; 65535 for no limit.
+    package let prefetch: Int
+    /// Whether more results wait for Redis than should be in memory.
+    package let hasBacklog = Atomic<Bool>(false)
+    private let broker: BrokerSide
+    private let state: Mutex<Size>
+
+    init(_ site: WorkerSite, _ broker: BrokerSide, events: EventSink, hasThreads: Bool) {
+        self.site = site
+        self.broker = broker
+        let (celery, configuration) = (site.celery, site.configuration)
+        let lanes = configuration.consumedQueues.enumerated().map { index, queue in
+            Lane(index: index, queue: queue, registry: celery.registry, catalogue: configuration.catalogue)
+        }
+        self.lanes = LaneTable(lanes)
+        prefetch = lanes.map { $0.queue.prefetch == 0 ? 65_535 : $0.queue.prefetch }.min() ?? 1
+        let slots = lanes.reduce(0) { $0 + $1.queue.concurrency }
+        let autoscale = configuration.worker.autoscale
+        let initialSize = autoscale?.minimum ?? configuration.worker.concurrency
+        state = Mutex(Size(total: initialSize, autoscale: autoscale))
+        runners = RunnerPool(
+            lanes: lanes.map { ($0.queue.priority, $0.queue.concurrency) },
+            totalSlots: initialSize,
+            maxRunners: min(slots + 4, 1024),
+            hasThreads: hasThreads
+        )
+        processes = ProcessPool(configuration.worker, logger: site.logger) { events.passOn($0, $1) }
+        python = PythonPool(configuration, size: initialSize ?? slots, logger: site.logger)
+        disablesPrefetch = python?.app.manifest.disablesPrefetch ?? false
+    }
+
+    // MARK: Queues
+
+    package var consumed: [Lane] { lanes.all.filter { $0.isConsumed.load(ordering: .relaxed) } }
+
+    /// Those of them that nobody has paused.
+    package var active: [Lane] { consumed.filter { !$0.isPaused.load(ordering: .relaxed) } }
+
+    /// Begins to consume a queue; one that queues.yaml does not know gets its defaults.
+    package func consume(_ queue: QueueSettings) {
+        let (lane, isNew) = lanes.lane(of: queue.name) { index in
+            runners.addLane(priority: queue.priority, slots: queue.concurrency)
+            return Lane(index: index, queue: queue, registry: celery.registry, catalogue: configuration.catalogue)
+        }
+        if !isNew { lane.isConsumed.store(true, ordering: .relaxed) }
+        lane.wasCancelledByPause.store(false, ordering: .relaxed)
+        broker.submit(.consume(lane))
+    }
+
+    /// Ends the consumer of a queue. What runs goes on, what waits goes back to the queue.
+    package func cancel(_ lane: Lane) {
+        lane.isConsumed.store(false, ordering: .relaxed)
+        broker.submit(.cancelConsumer(lane))
+    }
+
+    // MARK: Slots
+
+    /// How many tasks may run at once in all, as `inspect stats` reports it.
+    package var size: Int { state.withLock(\.total) ?? consumed.reduce(0) { $0 + $1.slots } }
+
+    /// As the settings say, before pool control.
+    package var configuredSize: Int {
+        configuration.worker.concurrency ?? lanes.all.reduce(0) { $0 + $1.queue.concurrency }
+    }
+
+    /// Sets how many tasks may run at once in all, at least one. What runs goes on. A queue keeps its own limit where that is the
+    /// lower one, but grows with the pool by what the pool has grown beyond its settings.
+    package func resize(to size: Int) {
+        let size = max(1, min(size, 65_535))
+        let lanes = lanes.all
+        let extra = max(0, size - configuredSize)
+        state.withLock { $0.total = size }
+        for lane in lanes {
+            let before = lane.prefetch
+            lane.extraSlots.store(extra, ordering: .relaxed)
+            if lane.prefetch != before, lane.isConsumed.load(ordering: .relaxed) {
+                broker.submit(.changePrefetch(lane))
+            }
+            if lane.leased.load(ordering: .relaxed) > 0 { broker.submit(.adjust(lane)) }
+        }
+        runners.setSlots(lanes.map(\.slots), total: size)
+        processes.resize(to: processes.initialLimit + extra)
+        python?.resize(to: size)
+        if disablesPrefetch { adjustAll() }
+    }
+
+    /// Whether nothing is to be consumed for the lane now: a message would wait here for long, or its result would.
+    package func isHeldUp(_ lane: Lane) -> Bool {
+        lane.isPaused.load(ordering: .relaxed) || isFull(lane) || areChildrenBusy
+            || lane.hasEarlyAcknowledgements && hasBacklog.load(ordering: .relaxed)
+    }
+
+    /// Whether prefetching is disabled and every Python child has a task, so that no message may wait here.
+    package var areChildrenBusy: Bool { disablesPrefetch && pythonTasks.load(ordering: .relaxed) >= size }
+
+    /// Whether tasks with leases have all slots of the lane, so that a message would wait here for long.
+    package func isFull(_ lane: Lane) -> Bool {
+        guard lane.hasLeases else { return false }
+        return lane.leased.load(ordering: .relaxed) >= min(lane.slots, state.withLock(\.total) ?? .max)
+    }
+
+    /// The slot of a run with a lease is free.
+    func released(_ hold: LeaseHold, _ lane: Lane) {
+        guard hold.isCounted.exchange(false, ordering: .acquiringAndReleasing) else { return }
+        let isFull = isFull(lane)
+        lane.leased.subtract(1, ordering: .relaxed)
+        if isFull { broker.submit(.adjust(lane)) }
+    }
+
+    /// A Python task has begun or ended. With prefetching disabled, a worker whose children are all busy does not consume.
+    func countPythonTask(_ change: Int) {
+        guard disablesPrefetch else { return }
+        let (before, after) = pythonTasks.add(change, ordering: .relaxed)
+        if (before >= size) != (after >= size) { adjustAll() }
+    }
+
+    private func adjustAll() {
+        for lane in consumed { broker.submit(.adjust(lane)) }
+    }
+
+    /// Lets another task start while a run goes on.
+    func lendSlot(of lane: Lane) {
+        lentSlots.add(1, ordering: .relaxed)
+        runners.finished(lane: lane.index)
+    }
+
+    func takeBackSlot(of lane: Lane) {
+        runners.resumed(lane: lane.index)
+        lentSlots.subtract(1, ordering: .relaxed)
+    }
+
+    /// A message begins or ceases to wait here for long: others come beside it.
+    func keeps(_ count: Int, _ lane: Lane) {
+        if lane.keeps(count) { broker.submit(.changePrefetch(lane)) }
+    }
+
+    // MARK: Scaling
+
+    /// The range in which the pool scales itself; nil when it keeps its size.
+    package var autoscale: Autoscale? {
+        get { state.withLock(\.autoscale) }
+        set { state.withLock { $0.autoscale = newValue } }
+    }
+
+    /// How a pool that scales itself stands (`celery/worker/autoscale.py`, `Autoscaler`); nil when it keeps its size.
+    package var autoscaler: AutoscalerState? {
+        guard let range = autoscale else { return nil }
+        let counts = runners.counts
+        return AutoscalerState(
+            maximum: range.maximum,
+            minimum: range.minimum,
+            current: size,
+            tasks: counts.running + counts.waiting
+        )
+    }
+
+    /// Changes the range, and the size at once if it lies outside; a bound that is nil stays.
+    package func setAutoscale(maximum: Int?, minimum: Int?) {
+        let range = state.withLock { state -> Autoscale? in
+            guard let old = state.autoscale else { return nil }
+            let new = Autoscale(maximum ?? old.maximum, minimum ?? old.minimum)
+            state.autoscale = new
+            return new
+        }
+        guard let range else { return }
+        let wanted = min(max(size, range.minimum), range.maximum)
+        if wanted != size { resize(to: wanted) }
+        broker.waker.wake()
+    }
+}

@@ -1,0 +1,145 @@
+import CeleryProtocol
+import ChardChildProcesses
+import Logging
+import OrderedCollections
+import Synchronization
+
+/// Asks the helper process for the work of Celery's main process (`python/chard_worker/helper.py`).
+package struct PythonHelper: Sendable {
+    struct Failure: Error, CustomStringConvertible {
+        let description: String
+        /// Whether the same request may succeed later.
+        let isTransient: Bool
+    }
+
+    /// The helper serves one request at a time, so a handler that hangs must not keep it.
+    private static let timeLimit = Duration.seconds(60)
+
+    package let pool: PythonPool
+    let logger: Logger
+    package let sharesBackend: Bool
+    /// The signals that have receivers.
+    package let signals: Set<String>
+
+    init(_ pool: PythonPool, _ site: WorkerSite) {
+        self.pool = pool
+        logger = site.logger
+        sharesBackend = site.configuration.python?.sharesBackend ?? false
+        signals = pool.app.manifest.signals
+    }
+
+    /// Sends a request and returns its end.
+    func request(
+        _ name: String,
+        _ arguments: CeleryMap = [:],
+        about message: PythonMessage? = nil
+    ) async throws(Failure) -> PythonEnd {
+        let watchdog = Watchdog()
+        let job = PythonJob(.helper, in: pool, observer: watchdog) { number in
+            PythonFrame.order(.request, job: number, body: message?.body ?? []) { json in
+                JSONWriter.write([.string(name), .map(arguments), .null], into: &json)
+                guard let message else { return }
+                json.removeLast("null]".utf8.count)
+                message.writeJSON(into: &json)
+                json.append(UInt8(ascii: "]"))
+            }
+        }
+        let ending = await pool.perform(job)
+        watchdog.cancel()
+        switch ending {
+        case .reported(let end) where end.kind == .unstored: throw Failure(description: end.text, isTransient: true)
+        case .reported(let end): return end
+        case .lost where job.state.withLock(\.isAbandoned):
+            let text = "the app's handler did not return within \(Self.timeLimit.secondsText) s"
+            throw Failure(description: text, isTransient: false)
+        case .lost(let status): throw Failure(description: "the Python helper exited with \(status)", isTransient: true)
+        case .withdrawn: throw Failure(description: "the worker is shutting down", isTransient: false)
+        }
+    }
+
+    /// Sends a request whose reply is a value.
+    package func value(
+        _ name: String,
+        _ arguments: CeleryMap = [:],
+        about message: PythonMessage? = nil
+    ) async throws -> CeleryValue {
+        let end = try await request(name, arguments, about: message)
+        guard end.kind == .succeeded else { throw Failure(description: end.text, isTransient: false) }
+        return try JSONParser.parse(end.result)
+    }
+
+    /// Sends a request and only logs a failure.
+    package func notify(_ name: String, _ arguments: CeleryMap = [:], about message: PythonMessage? = nil) async {
+        do {
+            _ = try await request(name, arguments, about: message)
+        } catch {
+            logger.error("running the app's handlers for \(name): \(error)")
+        }
+    }
+
+    /// Writes a line to the app's log. Returns whether that has worked.
+    func logError(_ line: String) async -> Bool {
+        (try? await request("log_error", ["line": .string(line)]))?.kind == .succeeded
+    }
+
+    /// Copies a final state in the app's backend to another task id.
+    func copyResult(of task: String, from id: String, to other: String) async throws {
+        _ = try await request("copy_result", ["task": .string(task), "source": .string(id), "target": .string(other)])
+    }
+
+    /// Nil if the app's backend has none.
+    func finalState(of id: String, task: String) async throws -> TaskState? {
+        try await value("final_state", ["task": .string(task), "task_id": .string(id)]).stringValue.map(
+            TaskState.init(rawValue:)
+        )
+    }
+
+    /// Calls a Python task as the inline errback of a task that is not Python's.
+    func callErrback(_ task: String, _ arguments: TaskBody) async throws {
+        let (args, kwargs) = try arguments.values()
+        _ = try await value("errback", ["task": .string(task), "args": .array(args), "kwargs": .map(kwargs)])
+    }
+
+    /// The arguments of a message for keys and pauses. Python reads a body that Swift cannot.
+    func flowArguments(_ delivery: Delivery, _ message: TaskMessage, _ task: PythonTask) async throws -> FlowArguments {
+        var arguments: FlowArguments
+        if !message.isOpaque, let values = try? message.body.values() {
+            arguments = FlowArguments(args: values.args, kwargs: values.kwargs, parameters: task.parameters)
+            arguments.isAlone = !message.body.continuesWorkflow
+        } else {
+            let reply = try await value("arguments", about: PythonMessage(delivery))
+            let (args, kwargs) = (reply["args"]?.arrayValue ?? [], reply["kwargs"]?.mapValue ?? [:])
+            arguments = FlowArguments(args: args, kwargs: kwargs, parameters: task.parameters)
+            arguments.isAlone = reply["alone"]?.boolValue ?? false
+        }
+        return arguments.adding(defaults: task.defaults)
+    }
+
+    private final class Watchdog: PythonJob.Observer {
+        private let timer = Mutex<Task<Void, Never>?>(nil)
+
+        func willBegin(_ job: PythonJob) {
+            timer.withLock {
+                $0 = Task {
+                    guard (try? await Task.sleep(for: PythonHelper.timeLimit)) != nil else { return }
+                    job.pool.abandon(job, signal: SignalName.kill)
+                }
+            }
+        }
+
+        func job(_ job: PythonJob, didCall json: [UInt8]) {}
+
+        func cancel() { timer.withLock { $0?.cancel() } }
+    }
+}
+
+extension FlowArguments {
+    /// A parameter that the caller left out counts with its default value.
+    func adding(defaults: CeleryMap) -> FlowArguments {
+        let given = parameters.prefix(args.count)
+        let all = kwargs.merging(defaults.filter { !given.contains($0.key) }) { passed, _ in passed }
+        var arguments = FlowArguments(args: args, kwargs: all, parameters: parameters)
+        arguments.isAlone = isAlone
+        return arguments
+    }
+}

@@ -1,0 +1,41 @@
+import CeleryProtocol
+import ChardAMQP
+
+/// A raw message, as Python gets it.
+package struct PythonMessage: Sendable {
+    let bytes: [UInt8]
+    let properties: Range<Int>
+    private let bodyRange: Range<Int>
+    let info: DeliveryInfo
+
+    package init(_ frame: AMQPDelivery, in bytes: [UInt8], _ info: DeliveryInfo) {
+        self.bytes = bytes
+        properties = frame.properties
+        bodyRange = frame.body
+        self.info = info
+    }
+
+    /// Holds the exchange and routing key of a message that Chard has sent on a detour. Python removes it.
+    static let routeHeader = "chard-route"
+
+    /// Nil if the message came through the default exchange, or through one of the delay exchanges.
+    static func originalRoute(of delivery: Delivery) -> DeliveryInfo? {
+        let info = delivery.info
+        let isDetour = info.exchange.hasPrefix("chard.") || info.exchange.hasPrefix("celery_delayed_")
+        return info.exchange.isEmpty || isDetour ? nil : info
+    }
+
+    init(_ delivery: Delivery) {
+        let direct = DeliveryInfo(
+            exchange: "",
+            routingKey: delivery.lane.queue.name,
+            redelivered: delivery.frame.redelivered
+        )
+        let info = Self.originalRoute(of: delivery) ?? direct
+        self.init(delivery.frame, in: delivery.batch.bytes, info)
+    }
+
+    var body: ArraySlice<UInt8> { bytes[bodyRange] }
+
+    func writeJSON(into json: inout [UInt8]) { MessageJSON.write(properties: properties, in: bytes, info, into: &json) }
+}

@@ -1,0 +1,239 @@
+import ChardChildProcesses
+import ChardIO
+import DequeModule
+import Foundation
+import Logging
+import Synchronization
+
+/// Hands jobs to Python children, and stops jobs that must not go on. `PythonPool+Children.swift` keeps the children alive.
+///
+/// A child of the prefork pool gets its next task only when it is idle. So a short task never waits behind a long one,
+/// and a crash affects only the task that was running.
+package final class PythonPool: Sendable {
+    struct State {
+        /// By the raw value of their role.
+        var crews: [PythonCrew]
+        /// Nil while a loader that died is being replaced.
+        var loader: PythonLoader?
+        /// Loaders of older code that still have children.
+        var oldLoaders: [PythonLoader] = []
+        var lastChild = 0
+        var isDraining = false
+        var isStopped = false
+        /// Children in a row that exited before they were ready.
+        var failedStarts = 0
+        var nextStart = MonotonicTime(nanoseconds: 0)
+        var counts = ProcessPoolCounts()
+        var onHelperReady: @Sendable () -> Void = {}
+
+        subscript(role: PythonRole) -> PythonCrew {
+            _read { yield crews[Int(role.rawValue)] }
+            _modify { yield &crews[Int(role.rawValue)] }
+        }
+    }
+
+    /// How long a task or a child may take to exit before it is killed.
+    static let exitLimit = Duration.seconds(10)
+
+    package let app: PythonApp
+    package let kind: PythonManifest.Pool
+    let settings: WorkerSettings
+    let logger: Logger
+    let state: Mutex<State>
+    private let lastJob = Atomic<UInt32>(0)
+
+    /// Nil unless a loader waits to fork children.
+    ///
+    /// - Parameter size: How many tasks may run at once.
+    init?(_ configuration: WorkerConfiguration, size: Int, logger: Logger) {
+        guard let python = configuration.python, let kind = python.app.manifest.pool else { return nil }
+        app = python.app
+        self.kind = kind
+        settings = configuration.worker
+        self.logger = logger
+        let loops = kind.forks ? min(size, ProcessInfo.processInfo.activeProcessorCount) : 1
+        let hasAsyncTasks = python.tasks.contains { $0.asyncConcurrency != nil }
+        let crews = [
+            PythonCrew(size: kind.forks ? size : 1, isExclusive: kind.runsOneTaskPerChild),
+            PythonCrew(size: hasAsyncTasks ? loops : 0, isExclusive: false, mostJobs: app.manifest.asyncConcurrency),
+            PythonCrew(size: 1, isExclusive: true),
+        ]
+        state = Mutex(State(crews: crews))
+    }
+
+    func takeJobNumber() -> UInt32 { lastJob.wrappingAdd(1, ordering: .relaxed).newValue }
+
+    /// Waits for a child, and then for the end of the job.
+    func perform(_ job: PythonJob) async -> PythonJob.Ending {
+        await withCheckedContinuation { continuation in
+            job.state.withLock { $0.continuation = continuation }
+            let (next, isRefused) = state.withLock { state -> ((PythonJob, Fork)?, Bool) in
+                guard !state.isStopped, job.run == nil || !state.isDraining else { return (nil, true) }
+                state[job.role].waiting.append(job)
+                return (state[job.role].assignNext(), false)
+            }
+            if isRefused { return job.finish(.withdrawn) }
+            if let (job, fork) = next { begin(job, on: fork) }
+        }
+    }
+
+    func handOut(_ role: PythonRole) {
+        while let (job, fork) = state.withLock({ $0[role].assignNext() }) { begin(job, on: fork) }
+    }
+
+    private func begin(_ job: PythonJob, on fork: Fork) {
+        job.observer?.willBegin(job)
+        fork.send(job.frame)
+        job.state.withLock { $0.fork = fork }
+        // A stop that came earlier could not reach the child.
+        guard job.run?.state.withLock({ $0.stop != nil }) == true else { return }
+        if job.state.withLock(\.isAbandoned) { send(.stop, job, fork, wakes: false) } else { job.interrupt() }
+    }
+
+    // MARK: Stopping jobs
+
+    /// Raises an exception in a running job, or withdraws one that waits.
+    func interrupt(_ job: PythonJob, _ interruption: PythonFrame.Interruption) {
+        guard let fork = job.fork else { return withdraw(job) }
+        let (isRunning, isExclusive) = state.withLock {
+            ($0[job.role].position(of: job) != nil, $0[job.role].isExclusive)
+        }
+        guard isRunning, !job.state.withLock(\.isAbandoned) else { return }
+        send(interruption, job, fork, wakes: isExclusive)
+    }
+
+    private func send(_ interruption: PythonFrame.Interruption, _ job: PythonJob, _ fork: Fork, wakes: Bool) {
+        fork.send(PythonFrame.order(.interrupt, job: job.number, flags: interruption.rawValue))
+        // A child that runs one job at a time reads its socket only when the signal arrives. The frame names the job,
+        // so a late signal cannot hit the next one.
+        if wakes { fork.kill(SIGUSR1) }
+    }
+
+    private func withdraw(_ job: PythonJob) {
+        let wasWaiting = state.withLock { state in
+            state[job.role].waiting.firstIndex { $0 === job }.map { state[job.role].waiting.remove(at: $0) } != nil
+        }
+        if wasWaiting { job.finish(.withdrawn) }
+    }
+
+    /// Ends a job whose outcome no longer counts. Its child is replaced if the job has had it to itself.
+    func abandon(_ job: PythonJob, signal: Int32) {
+        job.state.withLock { $0.isAbandoned = true }
+        let found = state.withLock { state -> (fork: Fork, isExclusive: Bool)? in
+            guard let position = state[job.role].position(of: job) else { return nil }
+            let isExclusive = state[job.role].isExclusive
+            if job.role == .asyncTasks, kind.forks { state[job.role].children[position].overdue.insert(job.number) }
+            if isExclusive, kind.forks { state[job.role].children[position].isRetiring = true }
+            return (state[job.role].children[position].fork, isExclusive)
+        }
+        guard let (fork, isExclusive) = found else { return withdraw(job) }
+        if signal == SIGUSR1 {
+            send(.softLimit, job, fork, wakes: isExclusive)
+        } else if !isExclusive || signal == SIGTERM || signal == SIGINT {
+            // Children ignore these two signals, because service managers send them to every process.
+            send(.stop, job, fork, wakes: isExclusive)
+        } else {
+            fork.kill(signal)
+        }
+        maintain()
+        Task { [self] in
+            try? await Task.sleep(for: Self.exitLimit)
+            giveUp(job)
+        }
+    }
+
+    /// An abandoned job is still running: its child is killed once no other job needs it.
+    private func giveUp(_ job: PythonJob) {
+        let found = state.withLock { state -> (fork: Fork, isExclusive: Bool)? in
+            guard let position = state[job.role].position(of: job) else { return nil }
+            if kind.forks { state[job.role].children[position].isRetiring = true }
+            return (state[job.role].children[position].fork, state[job.role].isExclusive)
+        }
+        guard let (fork, isExclusive) = found else { return }
+        if isExclusive { return fork.kill() }
+        let fate =
+            job.role == .asyncTasks ? "its child is killed if it blocks the event loop" : "only prefork can kill a task"
+        logger.error(
+            "Task \(job.run?.message.label ?? "") still runs \(Self.exitLimit.secondsText) s after it was stopped; \(fate)"
+        )
+        maintain()
+        if job.role == .asyncTasks { Task { await killIfLoopIsBlocked(by: job, fork) } }
+    }
+
+    /// The loop replies to each interruption. While it does, its other tasks can finish.
+    private func killIfLoopIsBlocked(by job: PythonJob, _ fork: Fork) async {
+        let isRunning = { self.state.withLock { $0[job.role].position(of: job) != nil } }
+        while isRunning() {
+            job.state.withLock { $0.hasCalled = false }
+            send(.stop, job, fork, wakes: false)
+            try? await Task.sleep(for: .seconds(3))
+            if isRunning(), !job.state.withLock(\.hasCalled) { return fork.kill() }
+        }
+    }
+
+    /// Returns the tasks that wait for a child, and accepts no more.
+    package func drain() {
+        let jobs = state.withLock { state in
+            state.isDraining = true
+            defer { for role in [PythonRole.tasks, .asyncTasks] { state[role].waiting = [] } }
+            return Array(state[.tasks].waiting) + state[.asyncTasks].waiting
+        }
+        for job in jobs { job.finish(.withdrawn) }
+    }
+
+    // MARK: Reports of children
+
+    func received(_ bytes: [UInt8], from id: Int, _ role: PythonRole) {
+        var frame = PoolFrameReader(bytes)
+        guard let report = frame.byte().flatMap(PythonFrame.Report.init), let number = frame.uint32() else {
+            return discard(id, role)
+        }
+        switch report {
+        case .ready: becameReady(id, role)
+        case .end:
+            guard let end = PythonEnd(&frame) else { return discard(id, role) }
+            ended(number, as: end, in: id, role)
+        case .call:
+            let job = state.withLock { state in
+                state[role].position(of: id).flatMap { state[role].children[$0].jobs[number] }
+            }
+            job?.state.withLock { $0.hasCalled = true }
+            if let job, let json = frame.content() { job.observer?.job(job, didCall: json) }
+        }
+    }
+
+    private func ended(_ number: UInt32, as end: PythonEnd, in id: Int, _ role: PythonRole) {
+        let recycles = kind.forks && role != .helper
+        let isTooLarge = recycles && exceedsMemoryLimit(id, role)
+        let (job, isRetiring, next) = state.withLock { state -> (PythonJob?, Bool, (PythonJob, Fork)?) in
+            guard let position = state[role].position(of: id) else { return (nil, false, nil) }
+            let job = state[role].removeJob(number, at: position)
+            let isUsedUp = isTooLarge || state[role].children[position].jobsDone >= settings.maxTasksPerChild ?? .max
+            // After `SystemExit` the state of a process is unknown.
+            let hasExited = end.kind == .exited && state[role].isExclusive
+            if recycles, isUsedUp || hasExited, !state[role].children[position].isRetiring {
+                state[role].children[position].isRetiring = true
+                if isUsedUp { state.counts.recycled += 1 }
+            }
+            return (job, state[role].children[position].isRetiring, state[role].assignNext())
+        }
+        job?.finish(.reported(end))
+        if let (job, fork) = next { begin(job, on: fork) }
+        if role == .asyncTasks { handOut(role) }
+        if isRetiring { maintain() }
+    }
+
+    private func exceedsMemoryLimit(_ id: Int, _ role: PythonRole) -> Bool {
+        guard let limit = settings.maxMemoryPerChild else { return false }
+        let pid = state.withLock { $0[role].children.first { $0.id == id && !$0.isRetiring }?.fork.pid }
+        guard let used = pid.flatMap(ChildProcess.residentKiB), used > limit else { return false }
+        logger.warning("child process exiting after exceeding memory limit (\(used)KiB / \(limit)KiB)")
+        return true
+    }
+
+    /// A task has written to the child's socket.
+    private func discard(_ id: Int, _ role: PythonRole) {
+        logger.error("a Python child sent an invalid frame and is killed; a task may have used its socket")
+        state.withLock { $0[role].children.first { $0.id == id }?.fork }?.kill()
+    }
+}

@@ -1,0 +1,42 @@
+import CeleryProtocol
+import OrderedCollections
+
+extension TaskRules {
+    /// The queue's time limits come from the app's settings, so the task's own limits take precedence, as in Celery.
+    init(queue: QueueSettings, python task: PythonTask, settings: TaskSettings?) {
+        var queue = queue
+        queue.maxDeliveries = task.maxDeliveries ?? queue.maxDeliveries
+        if let limit = task.options.softTimeLimit { queue.softTimeLimit = limit == .zero ? nil : limit }
+        if let limit = task.options.hardTimeLimit { queue.timeLimit = limit == .zero ? nil : limit }
+        var options = task.options
+        (options.softTimeLimit, options.hardTimeLimit) = (nil, nil)
+        self.init(queue: queue, task: options, settings: settings)
+        isPython = true
+        blocks = false
+        sendsEvents = task.sendsEvents
+        // A leased task resumes from its checkpoint after a crash.
+        if isLeased { rejectOnWorkerLost = settings?.rejectOnWorkerLost ?? true }
+    }
+}
+
+extension Celery {
+    /// Registers the tasks of the Python app. Celery's built-in tasks are always Python's, because they call other
+    /// tasks inline.
+    func registerPythonTasks() {
+        guard let python = configuration.python else { return }
+        for task in python.tasks where python.app.overridesSwiftTasks || registry[task.name]?.type == nil {
+            let registered = RegisteredTask(
+                name: task.name,
+                options: task.options,
+                parameters: task.isVariadic ? .any : .exactly(task.parameters.count),
+                parameterNames: task.parameters,
+                python: task
+            ) { context in
+                // Reached only as the inline errback of a Swift or command task.
+                try await context.services.python?.callErrback(task.name, context.arguments)
+                return Array("null".utf8)
+            }
+            registry.register(registered)
+        }
+    }
+}

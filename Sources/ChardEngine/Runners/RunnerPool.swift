@@ -1,0 +1,323 @@
+import ChardAMQP
+import ChardIO
+import DequeModule
+import Foundation
+import Synchronization
+
+/// The threads that run tasks.
+///
+/// One runner takes what piled up and runs task after task within one Swift task (`Task.immediate`), so that a body
+/// which never suspends costs no scheduling and no allocation. The first that suspends keeps that Swift task for itself
+/// (see `RunnerTask`), and the thread begins another for the rest. It continues on the pool's threads too, which are
+/// the preferred executor, so user code never occupies Swift's shared threads, where control replies and the monitor
+/// live. While a body burns or blocks its thread, another runner is added for the rest (see `relieve`); a surplus one
+/// parks again.
+package final class RunnerPool: TaskExecutor, Sendable {
+    /// Runs one delivery after the other, each from its admission to its settlement, until one suspends or none is left.
+    package typealias Handler =
+        @Sendable (_ entry: PriorityDispatch.Entry, _ lane: Int, _ task: RunnerTask, _ next: Next) async -> Void
+    /// The next delivery, unless a task wants to go on first or this runner is not needed for it.
+    package typealias Next = @Sendable () -> (PriorityDispatch.Entry, Int)?
+
+    private enum Work {
+        case job(UnownedJob)
+        case delivery(PriorityDispatch.Entry, lane: Int)
+    }
+
+    private struct State {
+        var dispatch: PriorityDispatch
+        var jobs: Deque<UnownedJob> = []
+        var parked: [Runner] = []
+        var runnerCount = 0
+        /// How much work was handed out so far; standing still while work waits means that every runner is held up.
+        var handedOut = 0
+        var handedOutAtLastLook = 0
+        var isStopped = false
+        var issueTicket: (@Sendable (_ lane: Int) -> Int?)?
+
+        var hasWork: Bool { !jobs.isEmpty || dispatch.hasNext }
+        var activeCount: Int { runnerCount - parked.count }
+
+        mutating func nextDelivery() -> (entry: PriorityDispatch.Entry, lane: Int)? {
+            guard var next = dispatch.next() else { return nil }
+            next.entry.ticket = issueTicket?(next.lane)
+            handedOut += 1
+            return next
+        }
+    }
+
+    /// A thread of the pool.
+    private final class Runner: Sendable {
+        let bell = DispatchSemaphore(value: 0)
+    }
+
+    private let state: Mutex<State>
+    private let maxRunners: Atomic<Int>
+    private let hasThreads: Bool
+    private let hooks = Mutex<Hooks?>(nil)
+
+    /// - Parameters:
+    ///   - lanes: Priority and slots of each queue.
+    ///   - totalSlots: How many tasks may run at once in all; nil for as many as the lanes allow.
+    ///   - maxRunners: How many threads there may be; beyond that, blocked bodies hold up the others.
+    ///   - hasThreads: Without threads, work happens only in `step`.
+    init(lanes: [(priority: Int, slots: Int)], totalSlots: Int?, maxRunners: Int, hasThreads: Bool = true) {
+        self.hasThreads = hasThreads
+        state = Mutex(State(dispatch: PriorityDispatch(lanes: lanes, totalSlots: totalSlots)))
+        self.maxRunners = Atomic(max(2, maxRunners))
+    }
+
+    private struct Hooks: Sendable {
+        var handle: Handler
+        var idle: @Sendable () -> Void
+    }
+
+    /// Says how a delivery is handled, and what a runner does before it parks; to be called once, before the first
+    /// delivery.
+    package func connect(handle: @escaping Handler, idle: @escaping @Sendable () -> Void) {
+        hooks.withLock { $0 = Hooks(handle: handle, idle: idle) }
+    }
+
+    /// Gives each delivery a ticket as a runner takes it: only here are they still in their order. `issue` must not call the pool.
+    func issueTickets(_ issue: @escaping @Sendable (_ lane: Int) -> Int?) {
+        state.withLock { $0.issueTicket = issue }
+    }
+
+    // MARK: From the connection
+
+    /// Takes over the deliveries of one read, but for those of some lanes, and some by their index.
+    package func push(_ batch: AMQPDeliveryBatch, lanes: [Lane], without: Set<Int> = [], except: Set<Int> = [], at time: MonotonicTime? = nil) {
+        wakeOne { state in
+            for index in batch.deliveries.indices where except.isEmpty || !except.contains(index) {
+                guard let lane = Lane.index(ofChannel: batch.deliveries[index].channel), lane < lanes.count else {
+                    continue
+                }
+                guard without.isEmpty || !without.contains(lane) else { continue }
+                let epoch = lanes[lane].epoch.load(ordering: .relaxed)
+                var entry = PriorityDispatch.Entry(batch: batch, index: index, epoch: epoch, receivedAt: time)
+                entry.isTurn = lanes[lane].isTurn(batch, index)
+                state.dispatch.add(entry, lane: lane)
+            }
+        }
+    }
+
+    /// Puts one delivery (back) among those that wait.
+    func push(_ entry: PriorityDispatch.Entry, lane: Int) {
+        wakeOne { $0.dispatch.add(entry, lane: lane) }
+    }
+
+    /// Takes out what has not started, of one lane or of all.
+    package func removeWaiting(lane: Int?) -> [(entry: PriorityDispatch.Entry, lane: Int)] {
+        state.withLock { $0.dispatch.removeWaiting(lane: lane) }
+    }
+
+    /// The delivery tag of the first waiting message from the turn queue.
+    package func firstTurn(lane: Int) -> UInt64? {
+        state.withLock { $0.dispatch.firstTurn(lane: lane) }.map { $0.batch.deliveries[$0.index].deliveryTag }
+    }
+
+    package func removeTurns(lane: Int) -> [PriorityDispatch.Entry] { state.withLock { $0.dispatch.removeTurns(lane: lane) } }
+
+    package func hasFreeSlot(lane: Int) -> Bool { state.withLock { $0.dispatch.hasFreeSlot(lane: lane) } }
+
+    /// See `PriorityDispatch.announceWaiting`. No runner takes a delivery meanwhile, so `tell` has the first word.
+    func announceWaiting(limit: Int, _ tell: (PriorityDispatch.Entry, _ lane: Int) -> Void) {
+        state.withLock { $0.dispatch.announceWaiting(limit: limit, tell) }
+    }
+
+    /// What has not started.
+    package func waitingEntries(limit: Int) -> [(entry: PriorityDispatch.Entry, lane: Int)] {
+        state.withLock { $0.dispatch.waitingEntries(limit: limit) }
+    }
+
+    /// A task has ended; its slot is free.
+    func finished(lane: Int) {
+        wakeOne { $0.dispatch.finished(lane: lane) }
+    }
+
+    /// A delivery that had given its slot back takes one again, even if there is none.
+    func resumed(lane: Int) {
+        state.withLock { $0.dispatch.resumed(lane: lane) }
+    }
+
+    /// Adds a runner if work waits and nothing was handed out since the last look. To be called every few milliseconds
+    /// while anything is in flight.
+    package func relieve() {
+        let wanted = state.withLock { state -> Wanted in
+            let isStuck = state.handedOut == state.handedOutAtLastLook
+            state.handedOutAtLastLook = state.handedOut
+            guard isStuck, state.hasWork else { return .none }
+            return want(&state)
+        }
+        satisfy(wanted)
+    }
+
+    /// Adds a runner for the rest at once: the caller is about to block its thread.
+    func willBlock() {
+        let wanted = state.withLock { state -> Wanted in
+            state.hasWork && state.activeCount < 2 ? want(&state) : .none
+        }
+        satisfy(wanted)
+    }
+
+    /// Makes room for the deliveries of one queue more; its number is the next one.
+    func addLane(priority: Int, slots: Int) {
+        state.withLock { $0.dispatch.addLane(priority: priority, slots: slots) }
+        allowRunners(forSlots: slots)
+    }
+
+    /// Changes how many tasks of each lane, and of all together, may run at once. What runs goes on.
+    func setSlots(_ slots: [Int], total: Int?) {
+        allowRunners(forSlots: 0, atLeast: slots.reduce(0, +))
+        wakeOne { state in
+            for (lane, count) in slots.enumerated() { state.dispatch.setSlots(count, lane: lane) }
+            state.dispatch.setTotalSlots(total ?? .max)
+        }
+        relieve()
+    }
+
+    private func allowRunners(forSlots more: Int, atLeast slots: Int = 0) {
+        let current = maxRunners.load(ordering: .relaxed)
+        maxRunners.store(min(1024, max(current + more, slots + 4)), ordering: .relaxed)
+    }
+
+    /// How many threads there may be.
+    package var limit: Int { maxRunners.load(ordering: .relaxed) }
+
+    /// Deliveries that wait and that run, threads in all and those at work, and suspended tasks that could go on.
+    package var counts: (waiting: Int, running: Int, threads: Int, active: Int, jobs: Int) {
+        state.withLock {
+            ($0.dispatch.waitingCount, $0.dispatch.runningCount, $0.runnerCount, $0.activeCount, $0.jobs.count)
+        }
+    }
+
+    func waiting(lane: Int) -> Int { state.withLock { $0.dispatch.waiting(lane: lane) } }
+    package func running(lane: Int) -> Int { state.withLock { $0.dispatch.running(lane: lane) } }
+
+    /// Lets the threads end once they have nothing to do, and lets go of what `connect` was given.
+    package func stop() {
+        hooks.withLock { $0 = nil }
+        let runners = state.withLock { state in
+            state.isStopped = true
+            defer { state.parked = [] }
+            return state.parked
+        }
+        for runner in runners { runner.bell.signal() }
+    }
+
+    // MARK: TaskExecutor
+
+    /// Takes a task that goes on after a suspension.
+    package func enqueue(_ job: consuming ExecutorJob) {
+        let job = UnownedJob(job)
+        wakeOne { $0.jobs.append(job) }
+    }
+
+    // MARK: Threads
+
+    private enum Wanted {
+        case none
+        case parked(Runner)
+        case new
+    }
+
+    private func want(_ state: inout State) -> Wanted {
+        if let runner = state.parked.popLast() { return .parked(runner) }
+        guard hasThreads, state.runnerCount < maxRunners.load(ordering: .relaxed) else { return .none }
+        state.runnerCount += 1
+        return .new
+    }
+
+    private func satisfy(_ wanted: Wanted) {
+        switch wanted {
+        case .none: break
+        case .parked(let runner): runner.bell.signal()
+        case .new: startThread()
+        }
+    }
+
+    /// Changes the state and, if there is work now and nobody awake, wakes a runner.
+    private func wakeOne(_ change: (inout State) -> Void) {
+        let wanted = state.withLock { state -> Wanted in
+            change(&state)
+            guard state.activeCount == 0, state.hasWork else { return .none }
+            return want(&state)
+        }
+        satisfy(wanted)
+    }
+
+    private func startThread() {
+        let thread = Thread { [self] in
+            ThreadName.set("chard-runner")
+            run(Runner())
+        }
+        thread.stackSize = 8 << 20
+        thread.start()
+    }
+
+    private func run(_ runner: Runner) {
+        guard let hooks = hooks.withLock({ $0 }) else { return }
+        var before = Int.max
+        while let work = next(runner, before: &before, idle: hooks.idle) { perform(work, hooks) }
+    }
+
+    /// Does one piece of work on the caller's thread. Returns false if there was none.
+    func step() -> Bool {
+        guard let hooks = hooks.withLock({ $0 }), let work = state.withLock({ take(&$0) }) else { return false }
+        perform(work, hooks)
+        return true
+    }
+
+    private func perform(_ work: Work, _ hooks: Hooks) {
+        switch work {
+        case .job(let job): job.runSynchronously(on: asUnownedTaskExecutor())
+        case .delivery(let entry, let lane):
+            let task = RunnerTask()
+            let handle = Task.immediate(executorPreference: self) {
+                await hooks.handle(entry, lane, task, nextDelivery)
+                task.end()
+            }
+            task.returned(handle)
+        }
+    }
+
+    @Sendable
+    private func nextDelivery() -> (PriorityDispatch.Entry, Int)? {
+        state.withLock { state in
+            guard state.jobs.isEmpty, state.activeCount == 1, let next = state.nextDelivery() else { return nil }
+            return (next.entry, next.lane)
+        }
+    }
+
+    /// The runner's next piece of work; parks while there is none. Nil when the pool has stopped.
+    ///
+    /// - Parameter before: The count of work handed out when the last piece was taken.
+    private func next(_ runner: Runner, before: inout Int, idle: () -> Void) -> Work? {
+        while true {
+            let (work, isStopped) = state.withLock { state -> (Work?, Bool) in
+                // Others got so much done meanwhile that one runner less does for what is left.
+                let isSurplus = state.activeCount > 1 && before < state.handedOut - 64
+                if !isSurplus, let work = take(&state) {
+                    before = state.handedOut
+                    return (work, false)
+                }
+                if state.isStopped { state.runnerCount -= 1 } else { state.parked.append(runner) }
+                return (nil, state.isStopped)
+            }
+            if let work { return work }
+            idle()
+            if isStopped { return nil }
+            runner.bell.wait()
+            before = .max
+        }
+    }
+
+    private func take(_ state: inout State) -> Work? {
+        if let job = state.jobs.popFirst() {
+            state.handedOut += 1
+            return .job(job)
+        }
+        if let (entry, lane) = state.nextDelivery() { return .delivery(entry, lane: lane) }
+        return nil
+    }
+}

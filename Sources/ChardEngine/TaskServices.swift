@@ -1,0 +1,92 @@
+import CeleryProtocol
+import Logging
+import Synchronization
+
+/// What a task that runs can do to the outside; ``TaskContext`` is its face.
+package final class TaskServices: WorkerPart {
+    package let site: WorkerSite
+    let log: RunLog
+    let events: EventSink
+    let results: (any ResultStore)?
+    let leases: LeaseStore?
+    let documents: ResultDocuments
+    /// Where states are kept; nil for nowhere.
+    let backend: (any ResultBackend)?
+    let checkpoints: (any CheckpointLedger)?
+    /// Nil unless the program uses middleware.
+    let middleware: RunMiddleware?
+    let roster: Roster
+    let broker: BrokerSide
+    let repeater: Repeater
+    /// Where states go as messages; nil unless the backend is `rpc://`.
+    let rpc: RPCResults?
+    /// Nil unless the worker runs a Python app.
+    let python: PythonHelper?
+    private let runs: Runs
+
+    init(
+        _ site: WorkerSite,
+        log: RunLog,
+        events: EventSink,
+        roster: Roster,
+        leases: LeaseStore?,
+        rpc: RPCResults?,
+        runs: Runs,
+        broker: BrokerSide,
+        repeater: Repeater,
+        python: PythonHelper?
+    ) {
+        self.python = python
+        self.site = site
+        self.log = log
+        self.events = events
+        self.leases = leases
+        self.rpc = rpc
+        self.runs = runs
+        self.roster = roster
+        self.broker = broker
+        self.repeater = repeater
+        results = site.celery.resultStore
+        middleware = RunMiddleware(site.celery)
+        backend = results ?? rpc
+        documents = ResultDocuments(site: site)
+        checkpoints = results?.checkpoints(site.configuration.worker)
+    }
+
+    var workflow: Workflow { Workflow(services: self) }
+
+    /// Stores a state that does not end the run; nothing without a backend.
+    ///
+    /// - Throws: `LeaseLost` when the task is another worker's by now.
+    func store(_ document: ResultDocument, of run: TaskRun) async throws {
+        guard let backend else { return }
+        run.state.withLock { $0.hasStoredState = true }
+        guard let hold = run.delivery.hold, let leases else {
+            return try await backend.store(document, for: run.message)
+        }
+        guard try await leases.store(document, hold) else {
+            runs.loseLease(run)
+            throw LeaseLost()
+        }
+    }
+
+    func storeStarted(_ run: TaskRun) async {
+        guard !run.ignoresResult else { return }
+        let meta: CeleryValue = ["pid": .int(Int(celery.processID)), "hostname": .string(nodename)]
+        do {
+            try await store(documents.document(run, status: .started, result: JSONWriter.bytes(meta)), of: run)
+        } catch is LeaseLost {
+        } catch {
+            repeater.troubles.note("storing the state STARTED", error, isBypassed: true)
+        }
+    }
+
+    /// Another start of the task has taken its place: nothing of this run counts any more.
+    func isSuperseded(_ run: TaskRun) { runs.loseLease(run) }
+
+    /// A task that has succeeded needs no checkpoint any more.
+    func dropCheckpoint(of run: TaskRun) {
+        guard run.hasCheckpoint.load(ordering: .relaxed), let checkpoints else { return }
+        clock.spawn { try? await checkpoints.drop(run.message.id) }
+    }
+}

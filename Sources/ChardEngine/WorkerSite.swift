@@ -1,0 +1,70 @@
+import CeleryProtocol
+import ChardAMQP
+import ChardCompression
+import Logging
+
+/// Who a worker is and how it was set up: what each of its parts may read.
+package final class WorkerSite: Sendable {
+    package let celery: Celery
+    package let configuration: WorkerConfiguration
+    package let nodename: String
+    package let logger: Logger
+    package let accept: AcceptContent
+    package let limits: DecodingLimits
+    let clock: any EngineClock
+
+    init(celery: Celery, configuration: WorkerConfiguration, nodename: String, logger: Logger) throws {
+        self.celery = celery
+        clock = celery.clock
+        self.configuration = configuration
+        self.nodename = nodename
+        self.logger = logger
+        var accept = try AcceptContent(configuration.worker.acceptContent)
+        if let python = configuration.python {
+            accept.opaqueTypes = python.app.manifest.contentTypes
+            accept.nativeTasks = Set(celery.registry.all.filter { $0.python == nil }.map(\.name))
+        }
+        self.accept = accept
+        limits = DecodingLimits(maxBodyBytes: configuration.worker.maxBodySize)
+    }
+
+    package func decode(_ delivery: Delivery) throws(MessageError) -> TaskMessage {
+        try TaskMessage.decode(
+            properties: delivery.frame.properties,
+            body: delivery.frame.body,
+            in: delivery.batch.bytes,
+            deliveryInfo: delivery.info,
+            accept: accept,
+            limits: limits,
+            decompress: Self.decompress
+        )
+    }
+
+    /// The priority of what a message causes; nil where it is not inherited.
+    func inheritedPriority(of delivery: Delivery) -> UInt8? {
+        guard configuration.worker.inheritParentPriority else { return nil }
+        return try? BasicProperties(decoding: delivery.batch.bytes, range: delivery.frame.properties).priority
+    }
+
+    @Sendable
+    private static func decompress(
+        _ format: CompressionFormat,
+        _ bytes: ArraySlice<UInt8>,
+        _ maxBytes: Int
+    ) throws -> [UInt8] {
+        try Compression.decompress(Compression.Format(named: format.headerValue), bytes, maxBytes: maxBytes)
+    }
+}
+
+/// A part of a worker: it owns its state, and its initialiser says whom it calls.
+package protocol WorkerPart: Sendable {
+    var site: WorkerSite { get }
+}
+
+extension WorkerPart {
+    package var celery: Celery { site.celery }
+    package var configuration: WorkerConfiguration { site.configuration }
+    var clock: any EngineClock { site.clock }
+    package var nodename: String { site.nodename }
+    package var logger: Logger { site.logger }
+}

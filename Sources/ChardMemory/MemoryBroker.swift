@@ -1,0 +1,83 @@
+import ChardAMQP
+import ChardClient
+import ChardIO
+
+/// Queues, and messages that wait for their delay. The routing key names the queue.
+package struct MemoryBroker: Sendable {
+    package struct Entry: Sendable {
+        package let message: AMQPMessage
+        /// Nil unless the broker has a decoder.
+        package let task: TaskMessage?
+        /// How long it was to wait, by its delay or its ETA.
+        package let delay: Duration
+        /// When that wait ends, in microseconds since 1970.
+        package let due: Int64
+        /// Its place in its queue, which it keeps when it is requeued.
+        package fileprivate(set) var number: Int
+        package fileprivate(set) var isRedelivered = false
+
+        package var queue: String { message.routingKey }
+    }
+
+    package typealias Decoder = @Sendable (AMQPMessage) throws(AMQPError) -> TaskMessage
+
+    /// The messages that are ready in all queues, oldest first.
+    package private(set) var ready: [Entry] = []
+    package private(set) var delayed: [Entry] = []
+    /// How many holding queues each queue has.
+    var rooms: [String: Int] = [:]
+    private var published = 0
+    private var decode: Decoder?
+
+    package init() {}
+
+    package init(decode: @escaping Decoder) { self.decode = decode }
+
+    mutating func publish(_ message: AMQPMessage, delay: Duration = .zero, now: Int64) throws(AMQPError) {
+        let task = try decode?(message)
+        let untilETA = task?.eta.map { max(0, $0.microsecondsSince1970 - now) } ?? 0
+        let wait = delay > .zero ? delay.nanoseconds / 1000 : untilETA
+        published += 1
+        let entry = Entry(
+            message: message,
+            task: task,
+            delay: delay > .zero ? delay : .microseconds(wait),
+            due: now + wait,
+            number: published
+        )
+        if delay > .zero { delayed.append(entry) } else { ready.append(entry) }
+    }
+
+    package var nextDue: Int64? { delayed.map(\.due).min() }
+
+    /// Moves the messages whose delay is over to the end of their queues.
+    package mutating func advance(to now: Int64) {
+        for var entry in delayed.filter({ $0.due <= now }).sorted(by: { ($0.due, $0.number) < ($1.due, $1.number) }) {
+            published += 1
+            entry.number = published
+            ready.append(entry)
+        }
+        delayed.removeAll { $0.due <= now }
+    }
+
+    package mutating func take(from queue: String) -> Entry? {
+        ready.firstIndex { $0.queue == queue }.map { ready.remove(at: $0) }
+    }
+
+    package mutating func remove(_ entry: Entry) {
+        ready.removeAll { $0.number == entry.number }
+        delayed.removeAll { $0.number == entry.number }
+    }
+
+    package mutating func requeue(_ entry: Entry) {
+        var entry = entry
+        entry.isRedelivered = true
+        ready.insert(entry, at: ready.firstIndex { $0.number > entry.number } ?? ready.endIndex)
+    }
+
+    /// Returns the deleted messages.
+    package mutating func purge(_ queue: String) -> [Entry] {
+        defer { ready.removeAll { $0.queue == queue } }
+        return ready.filter { $0.queue == queue }
+    }
+}

@@ -1,0 +1,33 @@
+import ChardClient
+
+struct MemoryCheckpoints: CheckpointLedger {
+    let results: MemoryResults
+    let limit: Int
+
+    func write(_ bytes: [UInt8], of id: String, by writer: CheckpointWriter) async throws {
+        guard bytes.count <= limit else { throw CheckpointError.tooLarge(bytes.count, limit: limit) }
+        _ = try await fenced(id, writer, bytes)
+    }
+
+    func read(of id: String, by writer: CheckpointWriter) async throws -> [UInt8]? { try await fenced(id, writer, nil) }
+
+    func drop(_ id: String) async throws { try await results.perform { state, _ in state.dropCheckpoint(of: id) } }
+
+    private func fenced(_ id: String, _ writer: CheckpointWriter, _ new: [UInt8]?) async throws -> [UInt8]? {
+        let reply: [UInt8]?? = try await results.perform { state, _ in
+            let stored = state.checkpoints[id]
+            guard stored?.fence ?? .min <= writer.fence else { return .none }
+            state.checkpoints[id] = (writer.fence, new ?? stored?.bytes)
+            return .some(stored?.bytes)
+        }
+        guard let reply else { throw CheckpointError.superseded }
+        return reply
+    }
+}
+
+extension MemoryResults.State {
+    /// A test can still look at it afterwards.
+    package mutating func dropCheckpoint(of id: String) {
+        if let bytes = checkpoints.removeValue(forKey: id)?.bytes { droppedCheckpoints[id] = bytes }
+    }
+}

@@ -1,0 +1,111 @@
+import ChardClient
+
+/// Claims, bursts and followers in memory.
+extension MemoryHolds {
+    struct StoredClaim {
+        var claim: Claim
+        /// Microseconds.
+        var since: Int64
+        var written: Int64
+        var expires: Int
+        var listedUntil: Int
+
+        func read(at time: Int64) -> Claim? {
+            var claim = claim
+            (claim.age, claim.idle) = (.microseconds(time - since), .microseconds(time - written))
+            return Int(time / 1000) < expires ? claim : nil
+        }
+    }
+
+    private var time: Int64 { link.servers.clock.wallTime }
+
+    package func claim(_ key: String) async throws -> Claim? {
+        try await perform { state, _ in state.claims[key]?.read(at: time) }
+    }
+
+    package func swapClaim(
+        _ key: String,
+        from expected: Claim?,
+        to new: Claim,
+        lifetime: Duration,
+        listedFor: Duration
+    ) async throws -> ClaimSwap {
+        try await perform { state, now in
+            let found = state.claims[key]?.read(at: time)
+            guard found?.token == expected?.token, found?.state == expected?.state else { return .found(found) }
+            state.claims[key] = StoredClaim(
+                claim: new,
+                since: found?.token == new.token ? state.claims[key]?.since ?? time : time,
+                written: time,
+                expires: now + max(1, lifetime.milliseconds),
+                listedUntil: now + listedFor.milliseconds
+            )
+            if new.state == .running || new.state == .waiting { state.ends[new.id] = nil }
+            return .swapped
+        }
+    }
+
+    package func claimKeys(from offset: Int, count: Int) async throws -> [String] {
+        try await perform { state, now in
+            let listed = state.claims.filter { $0.value.listedUntil > now }
+            return listed.sorted { ($0.value.listedUntil, $0.key) < ($1.value.listedUntil, $1.key) }
+                .dropFirst(offset).prefix(count).map(\.key)
+        }
+    }
+
+    package func burst(_ key: String, _ member: BurstMember, _ rule: Debounce) async throws -> BurstTurn {
+        try await perform { state, now in
+            state.ends[BurstMember.taskID(of: member.name)] = nil
+            return state.bursts[key, default: MemoryBurst()].turn(of: member, rule, now: now)
+        }
+    }
+
+    package func leaveBurst(_ key: String, member: String) async throws -> String? {
+        try await perform { state, _ in state.bursts[key]?.remove(member) }
+    }
+
+    package func follow(_ id: String, _ follower: Follower, for time: Duration) async throws -> Following {
+        try await perform { state, now in
+            if let end = state.ends[id], end.until > now {
+                guard case .ended(let followed) = end.mark else { return end.mark }
+                return .ended(FollowedEnd(succeeded: followed.succeeded, age: .milliseconds(now - end.at)))
+            }
+            state.ends[follower.id] = (.forwarded(to: id), now, now + time.milliseconds)
+            state.followers[id, default: []].append(follower.text)
+            return .added
+        }
+    }
+
+    package func close(_ id: String, succeeded: Bool, for time: Duration) async throws {
+        let mark = Following.ended(FollowedEnd(succeeded: succeeded, age: .zero))
+        try await perform { state, now in state.ends[id] = (mark, now, now + time.milliseconds) }
+    }
+
+    package func followers(of id: String) async throws -> [String] {
+        try await perform { state, _ in Array(state.followers[id, default: []].prefix(1000)) }
+    }
+
+    package func answered(_ followers: [String], of id: String) async throws -> Bool {
+        try await perform { state, _ in
+            var left = state.followers[id] ?? []
+            for follower in followers { _ = left.firstIndex(of: follower).map { left.remove(at: $0) } }
+            state.followers[id] = left.isEmpty ? nil : left
+            return !left.isEmpty
+        }
+    }
+
+    package func watch(_ run: String, in queue: String) async throws {
+        try await perform { state, now in state.watched[queue, default: [:]][run] = now + HoldLimits.lease.milliseconds
+        }
+    }
+
+    package func unwatch(_ run: String, in queue: String) async throws {
+        try await perform { state, _ in state.watched[queue]?[run] = nil }
+    }
+
+    package func lapsedRuns(in queue: String) async throws -> [String] {
+        try await perform { state, now in
+            state.watched[queue, default: [:]].filter { $0.value <= now }.keys.prefix(100).map(\.self)
+        }
+    }
+}

@@ -1,0 +1,216 @@
+import ChardClient
+import ChardIO
+
+/// Results, start counts and chords in memory, under the rules of the Redis scripts.
+package struct MemoryResults: ResultStore {
+    package struct State: Sendable {
+        struct Chord {
+            var size: Int?
+            var added = 0
+            var parts: [(name: String, index: Int, json: [UInt8])] = []
+            var owner: (token: String, until: Int)?
+            var isDone = false
+        }
+
+        package private(set) var documents: [String: ResultDocument] = [:]
+        private var storedAt: [String: Int64] = [:]
+        /// The states that each task has stored while it ran.
+        package var progress: [String: [ResultDocument]] = [:]
+        package var aborted: Set<String> = []
+        var starts: [String: Int] = [:]
+        var retried: Set<String> = []
+        var groups: [String: [UInt8]] = [:]
+        var chords: [String: Chord] = [:]
+        package var checkpoints: [String: (fence: Int, bytes: [UInt8]?)] = [:]
+        package var droppedCheckpoints: [String: [UInt8]] = [:]
+        /// The answers of `once` steps; nil while a step has none.
+        var steps: [String: [UInt8]?] = [:]
+
+        package mutating func store(_ document: ResultDocument) {
+            let id = document.taskID
+            // A test aborts a task at any moment, so its next progress report must not hide that.
+            if document.status == .aborted { aborted.insert(id) }
+            if let stored = documents[id]?.status {
+                if stored == .success { return }
+                if stored.isReady, let began = document.runBegan, storedAt[id] ?? 0 > began { return }
+            }
+            (documents[id], storedAt[id]) = (document, WallClock.microseconds)
+        }
+
+        mutating func forget(_ id: String) {
+            documents[id] = nil
+            aborted.remove(id)
+        }
+    }
+
+    private static let chordLease = 5000
+    private static let pollInterval = Duration.milliseconds(10)
+
+    let link: MemoryLink
+
+    func perform<Value: Sendable>(_ body: (inout State, _ now: Int) -> Value) async throws -> Value {
+        try await link.redis { servers in servers.results { body(&$0, servers.now) } }
+    }
+
+    // MARK: States
+
+    package func store(_ document: ResultDocument) async throws {
+        try await perform { state, _ in state.store(document) }
+    }
+
+    package func store(_ document: ResultDocument, for message: TaskMessage?) async throws {
+        try await perform { state, _ in
+            if message != nil, !document.status.isReady {
+                state.progress[document.taskID, default: []].append(document)
+            }
+            state.store(document)
+        }
+    }
+
+    package func forget(_ id: String) async throws { try await perform { state, _ in state.forget(id) } }
+
+    package func isAborted(_ id: String) async throws -> Bool {
+        try await perform { state, _ in state.aborted.contains(id) }
+    }
+
+    package func meta(of id: String) async throws -> ResultMeta? {
+        guard let document = try await perform({ state, _ in state.documents[id] }) else { return nil }
+        var stamp = DateStamp()
+        return try ResultMeta(json: document.bytes(now: link.servers.clock.wallTime, stamp: &stamp))
+    }
+
+    package func ended(_ id: String, timeout: Duration) async throws -> ResultMeta {
+        try await poll(id, timeout: timeout) { _ in }
+    }
+
+    package func states(of id: String, timeout: Duration) -> AsyncThrowingStream<ResultMeta, any Error> {
+        let (stream, continuation) = AsyncThrowingStream<ResultMeta, any Error>.makeStream()
+        let polling = link.servers.clock.spawn {
+            do {
+                _ = try await poll(id, timeout: timeout) { continuation.yield($0) }
+                continuation.finish()
+            } catch {
+                continuation.finish(throwing: error)
+            }
+        }
+        continuation.onTermination = { _ in polling.cancel() }
+        return stream
+    }
+
+    private func poll(_ id: String, timeout: Duration, changed: (ResultMeta) -> Void) async throws -> ResultMeta {
+        var (last, waited) = (ResultMeta?.none, Duration.zero)
+        while true {
+            if let meta = try await meta(of: id) {
+                if meta.status != last?.status || meta.result != last?.result { changed(meta) }
+                if meta.status.isReady { return meta }
+                last = meta
+            }
+            guard waited < timeout else { throw CeleryError.timedOut("waiting for task \(id)") }
+            try await link.servers.clock.sleep(for: Self.pollInterval)
+            waited += Self.pollInterval
+        }
+    }
+
+    // MARK: Starts
+
+    package func countStart(id: String, retries: Int) async throws -> Int {
+        try await perform { state, _ in
+            let attempt = "\(id).\(retries)"
+            if TaskID.isUnique(id) {
+                if state.documents[id]?.status == .success { return 0 }
+                if state.retried.contains(attempt) { return -1 }
+            }
+            state.starts[attempt, default: 0] += 1
+            return state.starts[attempt, default: 0] + 1
+        }
+    }
+
+    package func uncountStart(id: String, retries: Int) async throws {
+        try await perform { state, _ in
+            state.starts["\(id).\(retries)"] = max(-1, state.starts["\(id).\(retries)", default: 0] - 1)
+        }
+    }
+
+    package func forgetStarts(id: String, retries: Int) async throws {
+        try await perform { state, _ in state.starts["\(id).\(retries)"] = nil }
+    }
+
+    package func markRetried(id: String, retries: Int) async throws {
+        try await perform { state, _ in _ = state.retried.insert("\(id).\(retries)") }
+    }
+
+    // MARK: Groups and chords
+
+    package func prepare(groups: [ResultTuple], chords: [(group: String, size: Int)]) async throws {
+        try await perform { state, _ in
+            for group in groups { state.groups[group.id] = JSONWriter.bytes(["result": group.celeryValue]) }
+            for (group, size) in chords {
+                var chord = state.chords[group] ?? State.Chord()
+                (chord.size, chord.owner, chord.isDone) = (size, nil, false)
+                state.chords[group] = chord
+            }
+        }
+    }
+
+    package func groupDocument(_ id: String) async throws -> [UInt8]? {
+        try await perform { state, _ in state.groups[id] }
+    }
+
+    package func deleteGroup(_ id: String) async throws { try await perform { state, _ in state.groups[id] = nil } }
+
+    package func growChord(_ group: String) async throws { try await chord(group) { chord, _ in chord.added += 1 } }
+
+    package func count(_ part: ChordPart, token: String) async throws -> ChordCount {
+        try await chord(part.group) { chord, now in
+            if chord.isDone, !part.isFirst { return .done }
+            let index = part.index ?? .max
+            if !chord.parts.contains(where: { $0.name == part.task && $0.index == index }) {
+                chord.parts.append((part.task, index, part.json))
+                chord.size = chord.size ?? part.size
+            }
+            if chord.isDone { return .done }
+            guard let size = chord.size, chord.parts.count >= size + chord.added else { return .incomplete }
+            guard chord.owner == nil else { return .others }
+            chord.owner = (token, now + Self.chordLease)
+            return .ours
+        }
+    }
+
+    package func chordParts(_ group: String) async throws -> [[UInt8]?] {
+        try await chord(group) { chord, _ in chord.parts.sorted { $0.index < $1.index }.map(\.json) }
+    }
+
+    package func extendChordLease(_ group: String, token: String) async throws -> Bool {
+        try await chord(group) { chord, now in
+            guard !chord.isDone, chord.owner.map({ $0.token == token }) ?? (chord.size != nil) else { return false }
+            chord.owner = (token, now + Self.chordLease)
+            return true
+        }
+    }
+
+    package func finishChord(_ group: String, token: String) async throws {
+        try await chord(group) { chord, _ in
+            if chord.owner?.token == token { chord = State.Chord(isDone: true) }
+        }
+    }
+
+    package func abandonChord(_ group: String) async throws { try await chord(group) { chord, _ in chord.size = nil } }
+
+    private func chord<Value: Sendable>(
+        _ group: String,
+        _ body: (inout State.Chord, _ now: Int) -> Value
+    ) async throws -> Value {
+        try await perform { state, now in
+            var chord = state.chords[group] ?? State.Chord()
+            if chord.owner?.until ?? .max <= now { chord.owner = nil }
+            defer { state.chords[group] = chord }
+            return body(&chord, now)
+        }
+    }
+
+    package func checkpoints(_ settings: WorkerSettings) -> any CheckpointLedger {
+        MemoryCheckpoints(results: self, limit: settings.checkpointLimit)
+    }
+
+    package var onceLedger: any OnceLedger { MemoryOnce(results: self) }
+}
