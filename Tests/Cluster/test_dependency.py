@@ -20,6 +20,7 @@ NOT_FOR_A_WORKER = ["GRDB", "Hummingbird", "NIOCore", "CeleryMonitor", "ChardTen
 # Targets with common names, which the package has beside those of the pages.
 YAMS = '.package(url: "https://github.com/jpsim/Yams", from: "6.2.2")'
 OWN_TARGETS = """\
+        .executableTarget(name: "Sender", dependencies: [.product(name: "ChardClient", package: "chard")]),
         .target(name: "Connections"),
         .target(name: "Telemetry"),
         .executableTarget(
@@ -31,6 +32,12 @@ OWN_TARGETS = """\
         ),
 """
 OWN_FILES = {
+    "Sources/Sender/main.swift": """\
+import ChardClient
+
+let result = try await Celery().send("math.add", args: [20, 22], SendOptions(queue: CommandLine.arguments[1]))
+print(try await result.value(timeout: .seconds(60)) == .int(42))
+""",
     "Sources/Connections/Connections.swift": 'public let database = "own database"\n',
     "Sources/Telemetry/Telemetry.swift": 'public let collector = "own collector"\n',
     "Sources/App/main.swift": """\
@@ -60,6 +67,10 @@ def swift(folder: Path, *words: str) -> str:
     return done.stdout
 
 
+def built_modules(package: Path) -> set[str]:
+    return {path.parent.name.removesuffix(".build") for path in (package / ".build" / "debug").glob("*.build/*.o")}
+
+
 @pytest.fixture(scope="module")
 def package(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     """The pages' package, built."""
@@ -77,6 +88,8 @@ def package(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
         path = folder / "math-worker" / name
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text)
+    swift(folder / "math-worker", "build", "--product", "Sender")
+    (folder / "for-the-sender").write_text(" ".join(built_modules(folder / "math-worker")))
     swift(folder / "math-worker", "build", "--build-tests")
     yield folder / "math-worker"
     shutil.rmtree(folder)
@@ -87,9 +100,15 @@ def test_its_own_tests_pass_without_servers(package: Path) -> None:
 
 
 def test_only_what_a_worker_needs_is_built(package: Path) -> None:
-    built = {path.parent.name.removesuffix(".build") for path in (package / ".build" / "debug").glob("*.build/*.o")}
+    built = built_modules(package)
     assert "CeleryWorker" in built
     assert not built.intersection(NOT_FOR_A_WORKER)
+
+
+def test_a_sender_builds_no_worker(package: Path) -> None:
+    built = set((package.parent / "for-the-sender").read_text().split())
+    assert "ChardClient" in built
+    assert not built.intersection([*NOT_FOR_A_WORKER, "ChardEngine", "CeleryWorker", "ArgumentParser"])
 
 
 def test_its_targets_may_have_common_names_and_import_yams(package: Path) -> None:
@@ -105,5 +124,7 @@ def test_its_worker_serves_python(package: Path, broker_url: str, backend_url: s
         worker.wait_ready()
         app = Celery(broker=broker_url, backend=backend_url)
         assert app.send_task("math.add", (1, 2), queue=queue).get(timeout=60) == 3
+        environment = {"CELERY_BROKER_URL": broker_url, "CELERY_RESULT_BACKEND": backend_url}
+        assert subprocess.check_output([program.with_name("Sender"), queue], env=environment, text=True) == "true\n"
     finally:
         worker.stop()
