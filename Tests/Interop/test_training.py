@@ -2,6 +2,7 @@
 import json
 import os
 import random
+import re
 import signal
 import subprocess
 import sys
@@ -15,7 +16,7 @@ from conftest import CHARD
 from support import trainings
 from support.load import SEED
 from support.trainings import LEASES, SLOW, WAIT, epoch, gone, python, started, starts, top
-from support.waiting import eventually
+from support.waiting import eventually, stays
 
 pytestmark = pytest.mark.chard
 
@@ -292,7 +293,8 @@ def test_a_server_is_killed_during_a_training(start, train, services, server, re
     epoch(result, 5)
     services("kill", server)
     if server == "redis":
-        process.wait_for_log("renewing the lease", count=2)
+        process.wait_for_log(re.compile(r"(renewing leases|lapsed leases|pauses and parked tasks|slots and claims): "))
+        stays(lambda: len(starts(process, result.id)) == 1, 1.2, what="one start, for longer than the lease")
     services("start", server)
     assert eventually(lambda: answer(redis, result.id), WAIT + 20, what="the result") == reference(SLOW)
     assert len(starts(process, result.id)) == 1, "it was started again although its worker was well"

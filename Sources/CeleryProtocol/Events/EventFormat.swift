@@ -3,7 +3,7 @@ import OrderedCollections
 /// Writes events as JSON, keys in the order in which Python's worker has them: `hostname, utcoffset, pid, clock`, the
 /// fields, `timestamp, type` (`celery/events/dispatcher.py` `_prepare_event`, `celery/events/event.py` `Event`).
 public struct EventFormat: Sendable {
-    private let prefix: [UInt8]
+    let prefix: [UInt8]
 
     /// - Parameters:
     ///   - hostname: The node name of the sender.
@@ -40,7 +40,12 @@ public struct EventFormat: Sendable {
         bytes.append(contentsOf: Self.uuidKey)
         JSONWriter.append(id, to: &bytes)
         event.writeFields(into: &bytes, about: task)
-        end(event.type, now, &bytes)
+        appendTime(now, &bytes)
+        switch event {
+        case .started: bytes.append(contentsOf: Self.startedEnd)
+        case .succeeded: bytes.append(contentsOf: Self.succeededEnd)
+        default: end(event.type, &bytes)
+        }
     }
 
     /// Appends an event of any type.
@@ -53,20 +58,33 @@ public struct EventFormat: Sendable {
             bytes.append(contentsOf: ": ".utf8)
             JSONWriter.write(value, into: &bytes)
         }
-        end(type, now, &bytes)
+        appendTime(now, &bytes)
+        end(type, &bytes)
     }
 
+    private static let startedEnd = Array(#", "type": "task-started"}"#.utf8)
+    private static let succeededEnd = Array(#", "type": "task-succeeded"}"#.utf8)
     private static let uuidKey = Array(", \"uuid\": ".utf8)
     private static let timestampKey = Array(", \"timestamp\": ".utf8)
     private static let typeKey = Array(", \"type\": ".utf8)
     /// No custom field may take the place of these.
     private static let ownKeys: Set<String> = ["hostname", "utcoffset", "pid", "clock", "timestamp", "type"]
 
-    private func end(_ type: String, _ now: Int64, _ bytes: inout [UInt8]) {
+    func appendTime(_ now: Int64, _ bytes: inout [UInt8]) {
         bytes.append(contentsOf: Self.timestampKey)
         JSONWriter.append(Int(now / 1_000_000), to: &bytes)
-        bytes.append(ASCII.dot)
-        DateStamp.append(Int(now % 1_000_000), digits: 6, to: &bytes)
+        let fraction = UInt32(truncatingIfNeeded: now % 1_000_000)
+        JSONWriter.append(7, to: &bytes) { output in
+            output.append(ASCII.dot)
+            var rest = fraction
+            for _ in 0..<6 {
+                output.append(ASCII.zero &+ UInt8(truncatingIfNeeded: rest / 100_000 % 10))
+                rest = rest % 100_000 &* 10
+            }
+        }
+    }
+
+    private func end(_ type: String, _ bytes: inout [UInt8]) {
         bytes.append(contentsOf: Self.typeKey)
         JSONWriter.append(type, to: &bytes)
         bytes.append(ASCII.closeBrace)

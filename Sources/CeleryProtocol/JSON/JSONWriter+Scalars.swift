@@ -20,10 +20,17 @@ extension JSONWriter {
             digits[index] = ASCII.zero &+ UInt8(truncatingIfNeeded: rest % 10)
             rest /= 10
         } while rest > 0
-        while index < 20 {
-            bytes.append(digits[index])
-            index &+= 1
+        append(20, to: &bytes) { output in
+            for place in index..<20 { output.append(digits[place]) }
         }
+    }
+
+    /// Appends up to `count` bytes with one check of the array, instead of one for each.
+    @inline(__always)
+    static func append(_ count: Int, to bytes: inout [UInt8], _ write: (inout OutputSpan<UInt8>) -> Void) {
+        // `append(addingCapacity:)` alone would grow the array by just what it needs.
+        if bytes.capacity - bytes.count < count { bytes.reserveCapacity(max(bytes.capacity * 2, bytes.count + count)) }
+        bytes.append(addingCapacity: count, initializingWith: write)
     }
 
     /// Python's JSON has bare tokens for what is not finite.
@@ -52,6 +59,12 @@ extension JSONWriter {
             let part = span.extracting(at..<at &+ 16)
             for index in 0..<16 { odd |= isOdd(part[index]) }
             at &+= 16
+        }
+        if at > 0, at < span.count {
+            // The last part overlaps the one before it.
+            let part = span.extracting(last: 16)
+            for index in 0..<16 { odd |= isOdd(part[index]) }
+            return odd == 0
         }
         while at < span.count {
             odd |= isOdd(span[at])

@@ -1,6 +1,8 @@
 import ChardIO
 
-/// Repeats a job until it is cancelled. After a failure it backs off, and health and the log report the failure.
+/// Repeats a job until it is cancelled. Health and the log report a failure.
+///
+/// A failed job is repeated soon, and then backs off up to its interval: a lease must not miss a renewal.
 package struct BackgroundLoop: Sendable {
     /// Returns the time until the next round, or nil for the usual interval.
     package typealias Job = @Sendable (_ round: Int) async throws -> Duration?
@@ -41,7 +43,7 @@ package struct BackgroundLoop: Sendable {
 
     package func run() async {
         var (round, backoff) = (
-            0, Backoff(from: min(interval / 4, .milliseconds(250)), to: min(interval * 2, Self.longestBackoff))
+            0, Backoff(from: min(interval / 4, .milliseconds(250)), to: min(interval, Self.longestBackoff))
         )
         while !Task.isCancelled {
             var pause: Duration

@@ -8,7 +8,9 @@ import Synchronization
 extension EventSink {
     /// - Parameter queue: The name of the queue that it came from.
     func received(_ message: TaskMessage, from queue: String) {
-        add(message.id, .received(TaskEvent.Description(message, from: queue)))
+        guard isEnabled else { return }
+        guard EventFormat.isUsual(message) else { return add(message.id, .received(TaskEvent.Description(message, from: queue))) }
+        append { $0.writeReceived(message, queue: queue, clock: $1, now: $2, into: &$3) }
     }
 
     /// The task was accepted: counts it, and tells, also that it was received, unless monitors know.

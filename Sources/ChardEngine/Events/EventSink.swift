@@ -85,13 +85,17 @@ package final class EventSink: Sendable {
     ) {
         guard isEnabled else { return }
         let (event, task) = (event(), task())
+        append { $0.write(event, id: id, clock: $1, now: $2, about: task, into: &$3) }
+    }
+
+    @inline(__always)
+    func append(_ write: (EventFormat, _ clock: Int, _ now: Int64, inout [UInt8]) -> Void) {
         let isFirst = state.withLock { state in
             guard hasRoom(&state) else { return false }
             if state.open.count == Bound.perMessage || state.open.bytes.count > Bound.messageBytes { close(&state) }
             let before = state.open.bytes.count
             state.open.bytes.append(before == 0 ? UInt8(ascii: "[") : UInt8(ascii: ","))
-            let time = WallClock.microseconds
-            state.format.write(event, id: id, clock: clock.forward(), now: time, about: task, into: &state.open.bytes)
+            write(state.format, clock.forward(), WallClock.microseconds, &state.open.bytes)
             state.open.count += 1
             state.size += state.open.bytes.count - before
             state.count += 1

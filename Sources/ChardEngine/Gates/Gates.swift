@@ -1,5 +1,5 @@
 /// All gates, in the order in which a message passes them.
-struct Gates: Sendable {
+final class Gates: Sendable {
     private let admission: AdmissionGate
     private let rate: RateGate
     /// Before the task counts as running.

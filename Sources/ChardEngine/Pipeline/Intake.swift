@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardAMQP
 import ChardIO
 import Logging
 import Synchronization
@@ -55,11 +56,11 @@ package final class Intake: WorkerPart {
         guard delivery.isCurrent else { return await parts.departures.leave(delivery, nil, refusal: nil) }
         let message: TaskMessage
         do throws(MessageError) {
-            message = try site.decode(delivery)
+            message = if let decoded = entry.message { decoded } else { try site.decode(delivery) }
         } catch {
             return await parts.departures.leave(delivery, nil, refusal: .undecodable(error))
         }
-        let known = parts.overrides.applied(to: delivery.lane.tasks[message.task])
+        let known = parts.overrides.applied(to: delivery.lane.task(named: message.task))
         let holds = parts.flow.holds(of: delivery, message, known)
         guard let known else { return await parts.departures.leave(delivery, holds, refusal: .unknownTask(message)) }
         if known.rules.isLeased { delivery = parts.leases.leasable(delivery, message) }
@@ -157,8 +158,12 @@ package final class Intake: WorkerPart {
         // The runners wait meanwhile: a few at a time.
         parts.pool.runners.announceWaiting(limit: 200) { entry, lane in
             let delivery = Delivery(entry, lane: parts.pool.lanes[lane])
-            guard let message = try? site.decode(delivery), delivery.lane.tasks[message.task]?.rules.sendsEvents == true
-            else { return }
+            guard let message = try? site.decode(delivery) else { return }
+            // A decompressed body would stay in memory while the message waits.
+            if case .json(let bytes, _, _, _) = message.body, bytes.count == entry.batch.bytes.count {
+                entry.message = message
+            }
+            guard delivery.lane.task(named: message.task)?.rules.sendsEvents == true else { return }
             parts.events.received(message, from: delivery.lane.queue.name)
         }
     }

@@ -7,6 +7,10 @@ package final class Lane: Sendable {
     package let queue: QueueSettings
     /// The name as it comes with each message.
     let nameBytes: [UInt8]
+    private let list: [KnownTask]
+    private let places: [String: Int]
+    /// The place of the task that was looked up last.
+    private let last = Atomic<Int>(0)
     private let turnQueue: [UInt8]
     let tasks: [String: KnownTask]
     /// For messages that name no known task.
@@ -50,6 +54,16 @@ package final class Lane: Sendable {
         // A larger pool must not let the tasks of a partition pass each other.
         if isPartition { return queue.concurrency }
         return max(1, queue.concurrency + extraSlots.load(ordering: .relaxed))
+    }
+
+    /// Like `tasks[name]`. Messages of one task often follow each other, and comparing a name costs less than hashing it.
+    @inline(__always)
+    func task(named name: String) -> KnownTask? {
+        let place = last.load(ordering: .relaxed)
+        if place < list.count, list[place].task.name == name { return list[place] }
+        guard let found = places[name] else { return nil }
+        last.store(found, ordering: .relaxed)
+        return list[found]
     }
 
     /// Whether a message came through the turn queue.
@@ -103,6 +117,8 @@ package final class Lane: Sendable {
             )
         }
         self.tasks = tasks
+        list = Array(tasks.values)
+        places = Dictionary(uniqueKeysWithValues: list.enumerated().map { ($1.task.name, $0) })
         let late = tasks.values.filter { $0.rules.delivery == .atLeastOnce && !$0.rules.isLeased && queue.partition == nil }
         asyncPlaces = late.compactMap(\.task.python?.asyncConcurrency).max() ?? 0
         hasPythonTasks = tasks.values.contains(where: \.rules.isPython)

@@ -26,6 +26,8 @@ package struct PriorityDispatch {
         var ticket: Int?
         /// Whether it has a reserved slot of a concurrency limit, which others wait for.
         var isTurn = false
+        /// Kept if it was decoded to announce it.
+        var message: TaskMessage?
 
         package init(batch: AMQPDeliveryBatch, index: Int, epoch: Int, receivedAt: MonotonicTime? = nil, reservation: RateReservation? = nil, isAnnounced: Bool = false, wasSeen: Bool = false, ticket: Int? = nil) {
             self.batch = batch
@@ -151,7 +153,7 @@ package struct PriorityDispatch {
 
     /// Tells of those that have waited since the last call and were not announced, at most `limit` of them. Looks at no
     /// more than `50 * limit` in each lane, for a million may wait.
-    mutating func announceWaiting(limit: Int, _ tell: (Entry, _ lane: Int) -> Void) {
+    mutating func announceWaiting(limit: Int, _ tell: (inout Entry, _ lane: Int) -> Void) {
         var count = 0
         for lane in lanes.indices {
             for index in lanes[lane].waiting.indices[lanes[lane].announced...].prefix(50 * limit) {
@@ -163,7 +165,7 @@ package struct PriorityDispatch {
                     guard count < limit else { return }
                     count += 1
                     lanes[lane].waiting[index].isAnnounced = true
-                    tell(lanes[lane].waiting[index], lane)
+                    tell(&lanes[lane].waiting[index], lane)
                 }
                 if index == lanes[lane].announced { lanes[lane].announced += 1 }
             }

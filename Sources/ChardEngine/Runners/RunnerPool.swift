@@ -121,7 +121,7 @@ package final class RunnerPool: TaskExecutor, Sendable {
     package func hasFreeSlot(lane: Int) -> Bool { state.withLock { $0.dispatch.hasFreeSlot(lane: lane) } }
 
     /// See `PriorityDispatch.announceWaiting`. No runner takes a delivery meanwhile, so `tell` has the first word.
-    func announceWaiting(limit: Int, _ tell: (PriorityDispatch.Entry, _ lane: Int) -> Void) {
+    func announceWaiting(limit: Int, _ tell: (inout PriorityDispatch.Entry, _ lane: Int) -> Void) {
         state.withLock { $0.dispatch.announceWaiting(limit: limit, tell) }
     }
 
