@@ -22,7 +22,7 @@ import redis
 import yaml
 
 #: On x86-64 with Swift 6.3.1.
-LAST = 30_500
+LAST = 30_200
 ROOT = Path(__file__).resolve().parent.parent
 WORKER = os.environ.get("CHARD_WORKER") or str(ROOT / ".build/release/example-worker")
 BROKER, BACKEND = os.environ["CELERY_BROKER_URL"], os.environ["CELERY_RESULT_BACKEND"]

@@ -481,7 +481,7 @@ def test_the_log_and_health_report_a_permission_that_timers_lack(vhost, worker, 
     assert "permission denied for table processes" in health()[1]
 
 
-# --- busy workers, lost bursts and dead letters -------------------------------------------------------------------------
+# --- busy workers, lost bursts and dead letters -----------------------------------------------------------------------
 
 def test_a_busy_worker_leaves_a_free_slot_to_another(site):
     site.configure(limited={"concurrency": 1})
@@ -519,4 +519,5 @@ def test_a_requeued_dead_letter_starts_from_zero(site):
     site.start()
     site.started(4)
     site.open()
-    eventually(lambda: result.backend.get_task_meta(result.id, cache=False)["status"] == "SUCCESS", WAIT, what="success")
+    state = result.backend.get_task_meta
+    eventually(lambda: state(result.id, cache=False)["status"] == "SUCCESS", WAIT, what="success")

@@ -108,12 +108,11 @@ final class History {
         case .chord(let header, let body):
             send(chord(try header.map { try $0.signature }, try body.signature), of: header + [body])
         case .revoke(let number, let terminate): revoke(world.scenario.calls[number], terminate: terminate)
-        case .purge(let isComplete):
-            operate { [servers = world.servers] in
-                _ = servers.broker { $0.purge(Scenario.queues[0]) }
-                if isComplete { _ = try await FlowControl(client).purgeParked(of: Scenario.queues[0]) }
-                ledger.update { $0.purges.append((clock.elapsed, isComplete)) }
-            }
+        case .purge(let isComplete): purge(isComplete: isComplete)
+        case .sendAndPurge(let single, let isComplete):
+            send(single)
+            while clock.step(choice: 0) { clock.tick() }
+            purge(isComplete: isComplete)
         case .pause(let kind, let time):
             operate {
                 let pause = kind.map { Pause(task: Scenario.names[$0]) } ?? Pause(queue: Scenario.queues[0])
@@ -129,6 +128,14 @@ final class History {
             try addWorker()
         case .loseConnection(let index): running(index).loseConnection()
         case .redisErrors(let time): world.redisFailsUntil.store(Int(clock.elapsed) + time, ordering: .relaxed)
+        }
+    }
+
+    private func purge(isComplete: Bool) {
+        _ = world.servers.broker { $0.purge(Scenario.queues[0]) }
+        operate { [world, client] in
+            if isComplete { _ = try await FlowControl(client).purgeParked(of: Scenario.queues[0]) }
+            world.ledger.update { $0.purges.append((world.clock.elapsed, isComplete)) }
         }
     }
 

@@ -37,7 +37,7 @@ struct Invariants {
             case .send(let single): total + (single.countdown ?? 0)
             case .pause(_, let time): total + time + 2000
             // A debounced task waits for a purged successor for this long.
-            case .purge where scenario.rules.contains { $0.debounce != nil }: total + 11_000
+            case .purge, .sendAndPurge: total + (scenario.rules.contains { $0.debounce != nil } ? 11_000 : 0)
             default: total
             }
         }
@@ -76,8 +76,10 @@ struct Invariants {
                 "task \(call.number) \($0)"
             }
         }
-        // Another tool's purge leaves claims that block no worker, and that a producer finds to be dead.
-        let toleratesWaiting = ledger.purges.contains { !$0.isComplete }
+        // Another tool's purge, or a copy that ends before its twin, leaves a claim that blocks no worker, and that a
+        // producer finds to be dead.
+        let toleratesWaiting =
+            ledger.purges.contains { !$0.isComplete } || has { if case .loseConnection = $0 { true } else { false } }
         problems += servers.holds { $0.held(at: servers.now) }.filter { !toleratesWaiting || !$0.hasPrefix("waiting") }
             .map { "still held: \($0)" }
         return problems

@@ -39,6 +39,8 @@ struct Scenario: Sendable {
         case revoke(number: Int, terminate: Bool)
         /// `chard purge`, or a tool that knows only the queue.
         case purge(isComplete: Bool)
+        /// The purge comes before any worker sees the message.
+        case sendAndPurge(Single, isComplete: Bool)
         case pause(kind: Int?, time: Int)
         case crash(worker: Int)
         case shutDown(worker: Int)
@@ -73,6 +75,11 @@ struct Scenario: Sendable {
             time += dice.pick(0, 0, 1, 30, 200, 500)
             let event = work(dice)
             events.append((time, event))
+        }
+        // Workers take a message at once, so a purge at a random time would seldom find one with a claim.
+        if dice.chance(10) {
+            let single = Single(call: call(dice), queue: Self.queues[0], claims: true, ignoresResult: false)
+            events.insert((0, .sendAndPurge(single, isComplete: dice.chance(50))), at: 0)
         }
         var hasRedisErrors = false
         for _ in 0..<dice.pick(0, 1, 1, 2, 3) {

@@ -142,7 +142,8 @@ final class Followers: WorkerPart {
         while case let followers = try await store.followers(of: id), !followers.isEmpty {
             for text in followers {
                 let (root, following) = try await join(heir, Follower(text: text), run.holds?.rules)
-                // If the heir leads back here, they share this task's end.
+                // If the heir was dropped for this task or for the follower, they share this task's end.
+                if case .forwarded = following { return }
                 if root == id { return }
                 guard case .ended = following else { continue }
                 try await answer([text], with: try await stored(root, known) ?? Ending(of: root, known))

@@ -123,7 +123,8 @@ final class HoldRelease: WorkerPart {
             if let held {
                 try await store.release(held.key, held.claim)
             } else {
-                try await releaseWaitingClaims(of: run, hasEnded: true, store)
+                // A retry may overtake the release of the attempt before it, but the twin of a redelivery may still run.
+                try await releaseWaitingClaims(of: run, hasEnded: message.retries > 0 && !run.isRepeat, store)
                 try await leaveBurst(run, store)
             }
             try await followers.close(message.id, with: ending, holds.rules)

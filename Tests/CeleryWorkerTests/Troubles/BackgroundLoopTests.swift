@@ -9,7 +9,8 @@ struct BackgroundLoopTests {
     @Test(arguments: [true, false]) func aFailingJobIsReportedOnceAndRepeated(stopsWork: Bool) async throws {
         let (lines, rounds) = (Tally<String>(), Tally<Int>())
         let celery = Celery(configuration: WorkerConfiguration(), logger: .telling(lines))
-        let loop = BackgroundLoop("pruning", every: .milliseconds(1), for: celery, stopsWork: { _ in stopsWork }) {
+        @Sendable func stops(_ error: any Error) -> Bool { stopsWork }
+        let loop = BackgroundLoop("pruning", every: .milliseconds(1), for: celery, stopsWork: stops) {
             round in
             rounds.add(round)
             throw RedisError.authenticationRefused(endpoint: "redis", message: "wrong password")

@@ -28,7 +28,8 @@ struct FlowDrop: AsyncParsableCommand {
             throw CeleryError.notRunning("the tasks of a paused queue stay in it; use `chard purge -Q \(queue)`")
         }
         guard force else { throw ValidationError("this deletes the paused \(found.subject); add -f to confirm") }
-        let count = try await celery.audited("flow-drop", found.subject, outcome: { "\($0) dropped" }) {
+        func outcome(_ count: Int) -> String { "\(count) dropped" }
+        let count = try await celery.audited("flow-drop", found.subject, outcome: outcome) {
             try await flow.purgeParked(byPause: pause)
         }
         print("Dropped \(count) task\(count == 1 ? "" : "s").")

@@ -18,10 +18,11 @@ struct FlowRelease: AsyncParsableCommand {
         let celery = Celery(configuration: try settings.load().quiet)
         defer { celery.close() }
         let flow = try FlowControl(celery)
-        let count: Int = try await celery.audited(
+        func outcome(_ count: Int) -> String { "\(count) released" }
+        let count = try await celery.audited(
             "flow-release",
             task,
-            outcome: { (count: Int) in "\(count) released" }
+            outcome: outcome
         ) {
             var count = 0
             for claim in try await flow.claims(limit: .max) where claim.id == task || claim.task == task {
