@@ -101,7 +101,7 @@ final class History {
     }
 
     private func perform(_ event: Scenario.Event) throws {
-        let (ledger, clock, client) = (world.ledger, world.clock, client)
+        let (clock, client) = (world.clock, client)
         switch event {
         case .send(let single): send(single)
         case .chain(let calls): send(try chain(calls.map { try $0.signature }), of: calls)
