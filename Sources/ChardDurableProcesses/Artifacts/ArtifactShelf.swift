@@ -14,9 +14,11 @@ package protocol ArtifactShelf {
 extension ProcessMachine {
     /// The event, without its value when that is kept elsewhere.
     func shelved(_ event: ProcessEvent) -> ProcessEvent {
-        guard let shelf, let value = event.value, [.started, .corrected, .ended, .finished].contains(event.kind) else {
-            return event
+        switch event.kind {
+        case .started, .corrected, .listed, .ended, .late, .repeated, .finished: break
+        default: return event
         }
+        guard let shelf, let value = event.value else { return event }
         let count = event.item == nil ? 1 : state.steps[event.step ?? ""]?.items.count ?? 1
         guard let id = shelf.keep(value, among: count) else { return event }
         var event = event
@@ -25,6 +27,13 @@ extension ProcessMachine {
     }
 
     private func value(_ artifact: String) -> CeleryValue { shelf?.value(artifact) ?? .null }
+
+    func value(_ kept: KeptValue) -> CeleryValue {
+        switch kept {
+        case .value(let value): value
+        case .artifact(let id): value(id)
+        }
+    }
 
     /// What the process was started with.
     package var input: CeleryValue { state.inputArtifact.map(value) ?? .map(state.input) }
@@ -42,6 +51,8 @@ extension ProcessMachine {
 
     /// By place or name, the arguments that are artifacts as a whole.
     func artifacts(of task: TaskDefinition, _ done: JobState?) -> [String: String] {
+        // A compensation may use earlier values than the state has now.
+        guard done?.pins == nil else { return [:] }
         var found: [String: String] = [:]
         if case .list(let items)? = task.args {
             for (place, item) in items.enumerated() { found["\(place)"] = artifact(of: item, done) }
@@ -60,26 +71,23 @@ extension ProcessMachine {
         switch (path.root, path.keys) {
         case ("input", []): return state.inputArtifact
         case ("result", []): return done?.artifact
-        case (_, ["result"]): return state.steps[path.root]?.job.artifact
+        case (_, ["result"]) where done == nil: return state.steps[path.root]?.job.artifact
         default: return nil
         }
     }
 }
 
 extension ProcessState {
-    var usesArtifacts: Bool {
-        inputArtifact != nil || outputArtifact != nil
-            || steps.values.contains { $0.job.artifact != nil || $0.items.contains { $0.artifact != nil } }
-    }
+    var usesArtifacts: Bool { !artifacts.isEmpty }
 
     /// The ids of all artifacts that are needed to go on.
     package var artifacts: Set<String> {
         var ids = Set([inputArtifact, outputArtifact].compactMap(\.self))
         for step in steps.values {
-            if let id = step.job.artifact { ids.insert(id) }
+            for case let id? in [step.job.artifact, step.list?.artifact, step.previous?.artifact] { ids.insert(id) }
             for item in step.items { if let id = item.artifact { ids.insert(id) } }
         }
-        return ids
+        return ids.union(formers.values.compactMap(\.state.artifact))
     }
 }
 

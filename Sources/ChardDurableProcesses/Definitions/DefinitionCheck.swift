@@ -1,112 +1,134 @@
-/// Looks whether the steps of a definition fit together, however it was made.
+/// Checks whether the steps of a definition fit together, however it was made.
 package enum DefinitionCheck {
-    /// What is wrong, with the step it is about; nil: with the whole.
+    /// A mistake, with the step that it is about; nil: the output.
     package struct Finding: Hashable, Sendable {
         package var step: String?
         package var text: String
     }
 
-    /// Adds to each step's `after` the steps that it asks for something.
+    /// Adds to each step's `after` the steps that it depends on implicitly.
     package static func linked(_ steps: [StepDefinition]) -> [StepDefinition] {
         let names = Set(steps.map(\.name))
-        return steps.map { step in
+        var linked = steps.map { step in
             var step = step
-            for path in step.paths
-            where names.contains(path.root) && !step.after.contains(path.root) && path.root != step.name {
-                step.after.append(path.root)
+            for other in steps where other.catches.contains(where: { $0.step == step.name }) { step.link(other.name) }
+            for name in step.candidates { step.link(name) }
+            for path in step.paths + (step.loop?.until.paths ?? [])
+            where names.contains(path.root) && path.root != step.name {
+                step.link(path.root, onlyObserves: path.keys.first != "result")
             }
             return step
         }
+        // A step outside a loop must not use the results of a round that may be repeated.
+        for (last, body) in StepGraph(linked).bodies.sorted(by: { $0.key < $1.key }) {
+            for place in linked.indices
+            where !body.contains(linked[place].name) && linked[place].after.contains(where: body.contains) {
+                linked[place].link(last, onlyObserves: true)
+            }
+        }
+        return linked
     }
 
-    /// All that is wrong with a definition whose steps are linked.
+    /// All mistakes of a definition whose steps are linked.
     package static func findings(_ definition: ProcessDefinition) -> [Finding] {
-        var findings: [Finding] = []
-        let before = ancestors(definition)
-        for step in definition.steps {
-            func complain(_ text: String) { findings.append(Finding(step: step.name, text: text)) }
-            for name in step.after where definition[name] == nil {
-                complain("comes after \(name), which is no step; there are \(names(definition))")
-            }
-            if let round = cycle(from: step.name, definition), round.min() == step.name {
-                complain("waits for itself: \((round + [step.name]).joined(separator: " after "))")
-            }
-            let isMap = if case .map = step.work { true } else { false }
-            for path in step.paths {
-                if let text = objection(to: path, definition, isMap: isMap, isUndo: false) { complain(text) }
-                if path.root == step.name { complain("\(path) asks for its own result") }
-            }
-            for path in step.undo?.paths ?? [] {
-                if let text = objection(to: path, definition, isMap: isMap, isUndo: true) {
-                    complain("undo: \(text)")
-                } else if definition[path.root] != nil, path.root != step.name,
-                    before[step.name]?.contains(path.root) != true
-                {
-                    complain("undo: \(path) may not have ended by then; only the step itself and those before it have")
-                }
-            }
+        let paths = PathCheck(definition)
+        var findings = definition.steps.flatMap { step in
+            (dependencies(of: step, definition) + catches(of: step, definition) + race(of: step, definition)
+                + loop(of: step, definition) + paths.problems(of: step)).map { Finding(step: step.name, text: $0) }
         }
-        for path in definition.output?.paths ?? [] {
-            if let text = objection(to: path, definition, isMap: false, isUndo: false) {
-                findings.append(Finding(step: nil, text: "output: \(text)"))
-            }
-        }
-        return findings
+        findings += paths.problemsOfOutput.map { Finding(step: nil, text: "output: \($0)") }
+        var seen: Set<Finding> = []
+        return findings.filter { seen.insert($0).inserted }
     }
 
-    private static func names(_ definition: ProcessDefinition) -> String {
-        definition.steps.map(\.name).prefix(30).joined(separator: ", ")
-    }
-
-    private static func objection(
-        to path: TemplatePath,
-        _ definition: ProcessDefinition,
-        isMap: Bool,
-        isUndo: Bool
-    ) -> String? {
-        switch path.root {
-        case "input":
-            guard let name = path.keys.first, !definition.inputs.contains(where: { $0.name == name }) else {
-                return nil
+    private static func dependencies(of step: StepDefinition, _ definition: ProcessDefinition) -> [String] {
+        var problems: [String] = []
+        for name in step.after {
+            guard let other = definition[name] else {
+                problems.append("depends on the unknown step \(name). \(definition.knownSteps)")
+                continue
             }
-            let known =
-                definition.inputs.isEmpty ? "none is declared" : definition.inputs.map(\.name).joined(separator: ", ")
-            return "\(path): there is no input \(name); \(known)"
-        case "process":
-            let known = ["id", "name", "version", "project"]
-            if path.keys.count == 1, known.contains(path.keys[0]) { return nil }
-            return "\(path): of the process there are \(known.joined(separator: ", "))"
-        case "item", "index": return isMap ? nil : "\(path) is known only in a step with each"
-        case "result": return isUndo ? nil : "\(path) is known only in undo; elsewhere write the step's name before it"
-        default:
-            guard definition[path.root] != nil else {
-                return "\(path): \(path.root) is no step; there are \(names(definition)), and input"
-            }
-            let known = ["result", "error", "status"]
-            guard let key = path.keys.first, known.contains(key) else {
-                return "\(path): of a step there are \(known.joined(separator: ", ")), as in {{\(path.root).result}}"
-            }
-            return nil
-        }
-    }
-
-    /// By step, all that must be over before it.
-    private static func ancestors(_ definition: ProcessDefinition) -> [String: Set<String>] {
-        var all: [String: Set<String>] = [:]
-        var isGrowing = true
-        while isGrowing {
-            isGrowing = false
-            for step in definition.steps {
-                let known = all[step.name] ?? []
-                let next = step.after.reduce(into: Set(step.after)) { $0.formUnion(all[$1] ?? []) }
-                if next.count > known.count { (all[step.name], isGrowing) = (next, true) }
+            if other.isFinally, !step.isFinally {
+                problems.append("depends on \(name), which is in finally and runs after all other steps")
             }
         }
-        return all
+        if let cycle = cycle(from: step.name, definition), cycle.min() == step.name {
+            problems.append("depends on itself: \((cycle + [step.name]).joined(separator: " after "))")
+        }
+        if step.isFinally, !step.catches.isEmpty || !step.candidates.isEmpty {
+            problems.append("is in finally, which has no branches. Use optional and when instead")
+        }
+        return problems
+    }
+
+    private static func catches(of step: StepDefinition, _ definition: ProcessDefinition) -> [String] {
+        var problems: [String] = []
+        for (place, branch) in step.catches.enumerated() {
+            if definition[branch.step] == nil {
+                problems.append("catch: \(branch.step) is not a step. \(definition.knownSteps)")
+            } else if definition[branch.step]?.isFinally == true {
+                problems.append("catch: \(branch.step) is in finally, so it runs in any case")
+            }
+            if step.catches[..<place].contains(where: { $0.pattern == ErrorType.any }) {
+                problems.append("catch: \(branch.pattern) never matches, because \"*\" comes before it")
+            }
+        }
+        let handled = definition.steps.filter { $0.catches.contains { $0.step == step.name } }.map(\.name)
+        if handled.count > 1 {
+            problems.append("handles the errors of \(handled.joined(separator: " and ")). Give each its own handler")
+        }
+        return problems
+    }
+
+    private static func race(of step: StepDefinition, _ definition: ProcessDefinition) -> [String] {
+        guard case .first(let names) = step.work else { return [] }
+        var problems = Set(names).count < 2 ? ["first: list at least two different steps"] : []
+        if step.condition != nil { problems.append("cannot have when, because its candidates start without it") }
+        for other in names.compactMap({ definition[$0] }) {
+            switch other.work {
+            case .approval, .pause, .until, .signal: break
+            default: problems.append("first: \(other.name) must be an approval, a timer or a signal")
+            }
+            if other.condition != nil {
+                problems.append(
+                    "first: \(other.name) cannot have when. Use within and catch: {Timeout: STEP} on that step instead"
+                )
+            }
+            if let race = definition.graph.races[other.name], race != step.name {
+                problems.append("first: \(other.name) is also a candidate of \(race)")
+            }
+            if let earlier = names.first(where: definition.graph.ancestors(of: other.name).contains) {
+                problems.append("first: \(other.name) comes after \(earlier), so it can never be the first")
+            }
+        }
+        return problems
+    }
+
+    private static func loop(of step: StepDefinition, _ definition: ProcessDefinition) -> [String] {
+        guard let loop = step.loop, let body = definition.graph.bodies[step.name] else { return [] }
+        let graph = definition.graph
+        var problems: [String] = []
+        if let from = loop.from, from != step.name, !graph.ancestors(of: step.name).contains(from) {
+            problems.append("repeat: from must name an earlier step, but \(step.name) does not come after \(from)")
+        }
+        for (other, steps) in graph.bodies
+        where other < step.name && min(steps.count, body.count) > 1 && !steps.isDisjoint(with: body) {
+            problems.append("repeat: its loop overlaps the loop of \(other). Move one of them into a subprocess")
+        }
+        for name in body.sorted() {
+            if let race = graph.races[name], !body.contains(race) {
+                problems.append("repeat: \(name) is a candidate of \(race), so the loop must include \(race)")
+            }
+            if definition[name]?.isFinally != step.isFinally {
+                problems.append("repeat: \(name) is not in finally, so it cannot be part of this loop")
+            }
+        }
+        return problems
     }
 
     /// The shortest way from a step back to itself.
     private static func cycle(from start: String, _ definition: ProcessDefinition) -> [String]? {
+        guard definition.graph.order.count < definition.steps.count else { return nil }
         var ways = [[start]]
         var seen: Set<String> = []
         while !ways.isEmpty {
@@ -121,4 +143,20 @@ package enum DefinitionCheck {
         }
         return nil
     }
+}
+
+extension StepDefinition {
+    fileprivate mutating func link(_ name: String, onlyObserves: Bool = false) {
+        if !after.contains(name) {
+            after.append(name)
+            if onlyObserves { observed.insert(name) }
+        } else if !onlyObserves {
+            observed.remove(name)
+        }
+    }
+}
+
+extension ProcessDefinition {
+    /// A sentence for errors about an unknown step.
+    var knownSteps: String { "The steps are: \(steps.map(\.name).prefix(30).joined(separator: ", "))" }
 }

@@ -5,26 +5,36 @@ import OrderedCollections
 package struct ProcessDefinition: Sendable, Hashable {
     /// What happens when a step has failed for good.
     package enum FailurePolicy: String, Sendable, Hashable, CaseIterable {
-        /// What was done is undone, in reverse order.
+        /// The finished steps are compensated in reverse order.
         case undo
-        /// All stays as it is until somebody decides.
+        /// The process is stuck until an operator decides.
         case wait
+    }
+
+    /// The rules by which a definition's text is read. A published text keeps the rules of its time.
+    package enum Language: Int, Sendable, Hashable {
+        case first = 1
+        case second
     }
 
     package var name: String
     package var version: SemanticVersion
+    package var language = Language.second
     package var summary = ""
     package var inputs: [ProcessInput] = []
-    /// In the order of the file.
+    /// In the order of the file, with those of `finally` last.
     package let steps: [StepDefinition]
     /// What the process returns; nil: null.
     package var output: Template?
     package var onFailure = FailurePolicy.undo
-    private let places: [String: Int]
+    /// How long the whole process may run, in milliseconds.
+    package var timeout: Int?
+    let graph: StepGraph
 
+    /// `steps` must be linked by `DefinitionCheck.linked`.
     package init(_ name: String, _ version: SemanticVersion, steps: [StepDefinition]) {
         (self.name, self.version, self.steps) = (name, version, steps)
-        places = Dictionary(steps.enumerated().map { ($1.name, $0) }) { first, _ in first }
+        graph = StepGraph(steps)
     }
 
     /// `order 2.1.0`.
@@ -32,36 +42,22 @@ package struct ProcessDefinition: Sendable, Hashable {
 
     /// The names of all tasks that it may send.
     package var tasks: Set<String> {
-        Set(
-            steps.flatMap { step in
-                switch step.work {
-                case .task(let task), .map(let task, _, _): [task.task, step.undo?.task].compactMap(\.self)
-                default: [step.undo?.task].compactMap(\.self)
-                }
-            }
-        )
+        var names = Set(steps.compactMap(\.undo?.task))
+        for case .task(let task) in steps.map(\.work) { names.insert(task.task) }
+        return names
     }
 
-    package subscript(name: String) -> StepDefinition? { places[name].map { steps[$0] } }
+    package subscript(name: String) -> StepDefinition? { place(of: name).map { steps[$0] } }
 
-    /// Where the step stands among `steps`.
-    package func place(of name: String) -> Int? { places[name] }
+    /// The step's index in `steps`.
+    package func place(of name: String) -> Int? { graph.places[name] }
 
-    /// The steps that come after one of these, directly or not, and these.
+    /// These steps, and those that come after one of them, directly or not.
     package func following(_ names: Set<String>) -> Set<String> {
-        var found = names
-        var isGrowing = true
-        while isGrowing {
-            isGrowing = false
-            for step in steps where !found.contains(step.name) && step.after.contains(where: found.contains) {
-                found.insert(step.name)
-                isGrowing = true
-            }
-        }
-        return found
+        names.union(steps.map(\.name).filter { !graph.ancestors(of: $0).isDisjoint(with: names) })
     }
 
-    /// What is wrong with an input, in one line; the defaults are filled in.
+    /// Validates an input and fills in the defaults.
     package func checked(_ given: CeleryMap) throws(TemplateError) -> CeleryMap {
         var input = CeleryMap()
         for one in inputs {
@@ -69,7 +65,7 @@ package struct ProcessDefinition: Sendable, Hashable {
             if value.isNull, let standard = one.standard {
                 input[one.name] = standard
             } else if value.isNull, !one.isOptional {
-                throw TemplateError("\(title) needs the input \(one.name), of type \(one.type.rawValue)")
+                throw TemplateError("\(title) requires the input \(one.name) (type \(one.type.rawValue))")
             } else if !value.isNull, !one.type.fits(value) {
                 throw TemplateError(
                     "the input \(one.name) of \(title) must be of type \(one.type.rawValue), not \(value.pythonTypeName)"
@@ -79,8 +75,9 @@ package struct ProcessDefinition: Sendable, Hashable {
             }
         }
         if let unknown = given.keys.first(where: { input[$0] == nil }) {
-            let known = inputs.isEmpty ? "it takes none" : "it takes \(inputs.map(\.name).joined(separator: ", "))"
-            throw TemplateError("\(title) has no input \(unknown); \(known)")
+            let known =
+                inputs.isEmpty ? "It takes no input" : "Its inputs are: \(inputs.map(\.name).joined(separator: ", "))"
+            throw TemplateError("\(title) has no input \(unknown). \(known)")
         }
         return input
     }

@@ -4,78 +4,136 @@ import CeleryProtocol
 package struct StepDefinition: Sendable, Hashable {
     package enum Work: Sendable, Hashable {
         case task(TaskDefinition)
-        /// The task once for each item of a list, so many of them at once; nil: all.
-        case map(TaskDefinition, over: Template, atOnce: Int?)
-        /// Somebody decides; `role` says who may.
+        /// A person's decision. `role` says who may decide.
         case approval(role: String?)
         /// So many milliseconds.
         case pause(Int)
         /// Until a time: ISO 8601, or seconds since 1970.
         case until(Template)
         case signal(String)
-        /// Another process.
+        /// A subprocess.
         case process(String, VersionRange, input: Template)
+        /// The first of these approvals, timers and signals to end. Its result is that step's name.
+        case first([String])
+        /// Fails with this message.
+        case fail(Template)
+    }
+
+    /// Runs a task or a subprocess once for each item of a list.
+    package struct FanOut: Sendable, Hashable {
+        package var list: Template
+        /// nil: all at once.
+        package var atOnce: Int?
+
+        package init(_ list: Template, atOnce: Int? = nil) { (self.list, self.atOnce) = (list, atOnce) }
+    }
+
+    /// An error branch: `step` runs if the error matches `pattern`.
+    package struct Catch: Sendable, Hashable {
+        /// An exception's class, with or without its module, or `*`.
+        package var pattern: String
+        package var step: String
+
+        package init(_ pattern: String, step: String) { (self.pattern, self.step) = (pattern, step) }
+    }
+
+    /// Repeats the steps from `from` to this one until a condition holds.
+    package struct Loop: Sendable, Hashable {
+        /// Evaluated when this step succeeds. `{{result}}` is its result.
+        package var until: Condition
+        /// The most rounds, including the first.
+        package var limit: Int
+        /// Milliseconds between two rounds.
+        package var every: Int
+        /// nil: only this step repeats.
+        package var from: String?
+
+        package init(until: Condition, limit: Int, every: Int = 0, from: String? = nil) {
+            (self.until, self.limit, self.every, self.from) = (until, limit, every, from)
+        }
     }
 
     package var name: String
     package var work: Work
-    /// Steps that must be over before it begins: those it names, and those it asks for something.
+    package var each: FanOut?
+    /// Steps that must be over before it begins. `DefinitionCheck.linked` adds those that its templates refer to.
     package var after: [String] = []
+    /// The steps in `after` that it only waits for, without belonging to their branch.
+    package var observed: Set<String> = []
     package var condition: Condition?
-    /// Whether the process goes on when it fails.
+    /// Whether the process continues when it fails.
     package var isOptional = false
-    /// How often it is tried again, beyond what the task does itself.
+    /// Retries in addition to the task's own.
     package var retries = 0
-    /// Milliseconds before the first retry; each further one waits twice as long.
+    /// Milliseconds before the first retry. Each further one waits twice as long.
     package var backoff = 1000
-    /// How long one try may take, in milliseconds.
+    /// Errors that are not retried, as in `Catch.pattern`.
+    package var noRetry: [String] = []
+    /// The first match counts.
+    package var catches: [Catch] = []
+    /// How long one attempt may take, in milliseconds.
     package var within: Int?
     package var undo: TaskDefinition?
+    package var loop: Loop?
+    /// Whether two attempts that both succeed have the effect of one.
+    package var isIdempotent = false
+    /// Whether it belongs to `finally`, which runs after the other steps and their compensation.
+    package var isFinally = false
 
     package init(_ name: String, _ work: Work) { (self.name, self.work) = (name, work) }
 
-    /// What kind it is, in a word.
+    /// Its type, in a word.
     package var kind: String {
         switch work {
-        case .task: "task"
-        case .map: "map"
+        case .task: each == nil ? "task" : "map"
         case .approval: "approval"
         case .pause, .until: "wait"
         case .signal: "signal"
         case .process: "process"
+        case .first: "first"
+        case .fail: "fail"
         }
     }
 
-    /// The task, or the process, that it runs.
+    /// The task, process, signal or role that it names.
     package var target: String? {
         switch work {
-        case .task(let task), .map(let task, _, _): task.task
+        case .task(let task): task.task
         case .process(let name, _, _): name
         case .signal(let name): name
         case .approval(let role): role
-        case .pause, .until: nil
+        case .pause, .until, .first, .fail: nil
         }
     }
 
     var isApproval: Bool { if case .approval = work { true } else { false } }
 
-    /// Whether anything is to be undone when it has ended.
-    var canBeUndone: Bool {
-        if case .process = work { true } else { undo != nil }
+    var isProcess: Bool { if case .process = work { true } else { false } }
+
+    /// Whether it runs a task or a subprocess, and so can have an effect.
+    var isCall: Bool { if case .task = work { true } else { isProcess } }
+
+    /// The steps that a `first` step chooses from.
+    var candidates: [String] { if case .first(let names) = work { names } else { [] } }
+
+    var canBeUndone: Bool { isProcess || undo != nil }
+
+    /// Whether `when` selects items of the list instead of the whole step.
+    var filtersItems: Bool {
+        each != nil && condition?.paths.contains { $0.root == "item" || $0.root == "index" } == true
     }
 
-    /// What it asks for when it begins.
-    var paths: [TemplatePath] {
-        let own: [TemplatePath] =
-            switch work {
-            case .task(let task): task.paths
-            case .map(let task, let list, _): task.paths + list.paths
-            case .until(let time): time.paths
-            case .process(_, _, let input): input.paths
-            case .approval, .pause, .signal: []
-            }
-        return own + (condition?.paths ?? [])
+    /// What its work refers to.
+    var workPaths: [TemplatePath] {
+        switch work {
+        case .task(let task): task.paths
+        case .until(let template), .fail(let template), .process(_, _, let template): template.paths
+        case .approval, .pause, .signal, .first: []
+        }
     }
+
+    /// Everything that it refers to when it begins.
+    var paths: [TemplatePath] { workPaths + (each?.list.paths ?? []) + (condition?.paths ?? []) }
 }
 
 /// A task as a definition asks for it.

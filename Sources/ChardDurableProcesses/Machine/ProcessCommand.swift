@@ -1,30 +1,36 @@
 import CeleryProtocol
 
-/// What somebody wants of a process, or reports to it.
+/// A request or a report to a process. Reports and signals with an ID may arrive more than once.
 package enum ProcessCommand: Sendable, Hashable {
-    /// A call has ended well.
+    /// A call has succeeded, possibly long after the process stopped waiting for it.
     case succeeded(call: Int, CeleryValue)
-    case failed(call: Int, String)
-    case signal(String, CeleryValue)
+    /// `type` is the exception's class, as `module.Class` or `Class`. `inDoubt`: the call may have taken effect.
+    case failed(call: Int, String, type: String? = nil, inDoubt: Bool = false)
+    /// Of several signals with the same `id`, only the first counts.
+    case signal(String, CeleryValue, id: String? = nil)
     case approve(step: String, by: String, comment: String?)
     case reject(step: String, by: String, comment: String?)
-    /// What was done is undone.
+    /// Compensates the finished steps. `by` is nil if the parent process cancels.
     case cancel(by: String?, reason: String?)
-    /// The process that this one is a part of undoes it; `call` is told of the end.
+    /// The parent process compensates this one. The end is reported to `call`.
     case undo(call: Int)
-    /// A step that failed is tried again, or an undoing at once. A process that has failed begins again: with `step` from there,
-    /// otherwise with what did not end or was undone.
+    /// Retries a failed step, or a compensation at once. A process that has failed starts again with the steps that
+    /// are unfinished or were compensated, and with `step` and those after it.
     case retry(step: String?, input: CeleryMap?, by: String)
     case skip(step: String, by: String)
-    /// Somebody did it by hand.
+    /// The step was done by hand.
     case resolve(step: String, CeleryValue, by: String)
-    /// Its turn has come.
+    /// Compensates the extra success of a step that succeeded twice. `skip` keeps it instead.
+    case compensate(step: String, by: String)
+    /// Moves the process to another version of its definition.
+    case migrate(ProcessDefinition, by: String)
+    /// Its project's quota has room.
     case admit
     /// Time has passed.
     case look
 }
 
-/// Why a command can't be carried out, in one line.
+/// Why a command was rejected, in one line.
 package struct ProcessRefusal: Error, Sendable, Hashable, CustomStringConvertible {
     package var description: String
 
@@ -34,15 +40,17 @@ package struct ProcessRefusal: Error, Sendable, Hashable, CustomStringConvertibl
 /// What a transition causes outside the process.
 package enum ProcessEffect: Sendable, Hashable {
     case task(TaskOrder)
-    /// Another process is started; its id follows from the call.
+    /// The process no longer waits for this task, so it should not start.
+    case revoke(call: Int)
+    /// Starts a subprocess, whose ID follows from the call. Its depth is this process's plus one.
     case start(call: Int, process: String, VersionRange, input: CeleryMap)
-    /// The process that was started by a call.
+    /// Cancels the subprocess that a call started.
     case cancel(call: Int)
     case undo(startedBy: Int, call: Int)
-    /// The process that this one is a part of learns how it ended.
+    /// Reports the end to the parent process.
     case report(ProcessState.Parent, CeleryValue)
-    case reportFailure(ProcessState.Parent, String)
-    /// Somebody must look.
+    case reportFailure(ProcessState.Parent, String, type: String? = nil)
+    /// An operator must act.
     case alert(String)
 }
 
@@ -56,7 +64,7 @@ package struct TaskOrder: Sendable, Hashable {
     package var kwargs: CeleryMap
     package var queue: String?
     package var priority: Int?
-    /// Milliseconds after which nobody waits for it any more.
+    /// Milliseconds after which the process stops waiting for it.
     package var within: Int?
     /// By place or name, the arguments that are artifacts as a whole.
     package var artifacts: [String: String] = [:]

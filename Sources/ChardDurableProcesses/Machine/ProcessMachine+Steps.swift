@@ -1,110 +1,111 @@
 import CeleryProtocol
 import OrderedCollections
 
-/// The way forward: steps whose turn has come begin.
+/// The way forward: steps begin when their dependencies are over.
 extension ProcessMachine {
+    /// How deeply subprocesses may be nested. In the first language, recursion was the only way to loop.
+    var maxDepth: Int { definition.language == .first ? 100 : 10 }
+
     mutating func advanceSteps() {
+        let isFinishing = state.ending != nil
+        // Whether a step and all before it are over. A retry can reopen a step between finished ones.
+        var isSettled = [Bool](repeating: true, count: definition.steps.count)
+        var open: [(step: StepDefinition, status: JobState.Status)] = []
         var isWhole = true
-        for step in definition.steps {
-            let job = state.steps[step.name]?.job ?? JobState()
-            switch job.status {
-            case .done, .skipped: continue
-            case .failed where step.isOptional: continue
-            case .failed: return give(up: step, job.error ?? "failed")
-            case .pending: if step.after.allSatisfy(isOver), !isUndecided(step) { begin(step) }
-            case .resting: if job.due ?? 0 <= now { attempt(step, Job(step.name)) }
-            case .running: if case .map = step.work { advanceItems(of: step) }
+        for place in definition.graph.order where definition.steps[place].isFinally == isFinishing {
+            let status = state.steps[definition.steps[place].name]?.job.status ?? .pending
+            let isReady = definition.graph.dependencies[place].allSatisfy { isSettled[$0] }
+            isSettled[place] = isReady
+            if status == .done || status == .skipped { continue }
+            let step = definition.steps[place]
+            if status == .failed {
+                if isTolerated(step) { continue }
+                let job = state[Job(step.name)]
+                return failProcess("step \(step.name): \(job.error ?? "failed")", type: job.errorType)
+            }
+            (isSettled[place], isWhole) = (false, false)
+            if isReady || status != .pending { open.append((step, status)) }
+        }
+        for (step, status) in open {
+            let job = state[Job(step.name)]
+            // An earlier step of this pass may have won a race or started another round.
+            guard job.status == status else { continue }
+            switch status {
+            case .pending where job.due ?? 0 <= now: begin(step)
+            case .resting where job.due ?? 0 <= now: attempt(step, Job(step.name))
+            case .running where step.each != nil: advanceItems(of: step)
             default: break
             }
-            isWhole = false
         }
-        if isWhole { complete() }
+        if isWhole, !hasOpenFormers { isFinishing ? endFinally() : complete() }
     }
-
-    /// Whether it comes after a decision that is still to be taken. Steps between may be over when that is asked for again.
-    private func isUndecided(_ step: StepDefinition) -> Bool {
-        let open = Set(definition.steps.filter { $0.isApproval && !isOver($0.name) }.map(\.name))
-        return !open.isEmpty && !open.contains(step.name) && definition.following(open).contains(step.name)
-    }
-
-    private func isOver(_ name: String) -> Bool {
-        switch state.steps[name]?.job.status {
-        case .done, .skipped: true
-        case .failed: definition[name]?.isOptional ?? false
-        default: false
-        }
-    }
-
-    private mutating func give(up step: StepDefinition, _ error: String) {
-        let reason = "step \(step.name): \(error)"
-        guard definition.onFailure == .undo else {
-            record(ProcessEvent(.stuck, text: reason))
-            return cause(.alert(reason))
-        }
-        beginUndoing(.failed, reason)
-    }
-
-    private mutating func complete() {
-        do {
-            finish(.completed, output: try definition.output.map { try value(of: $0) } ?? .null)
-        } catch {
-            // Nothing is wrong with what was done; whoever reads the output is told.
-            finish(.completed, reason: "the output has no value: \(error)")
-        }
-    }
-
-    // MARK: Beginning
 
     private mutating func begin(_ step: StepDefinition) {
         let job = Job(step.name)
+        if isBypassed(step) { return passOver(job, ProcessEvent.Note.branch) }
         do throws(TemplateError) {
-            if let condition = step.condition,
-                try !condition.isTrue({ path throws(TemplateError) in try value(of: path) })
-            {
-                return record(ProcessEvent(.skipped, job))
+            if let condition = step.condition, !step.filtersItems, try !isTrue(condition, in: Scope(job)) {
+                return passOver(job, ProcessEvent.Note.condition)
             }
-            guard case .map(_, let list, _) = step.work else { return attempt(step, job) }
-            guard case .array(let items) = try value(of: list) else { throw TemplateError("each must be a list") }
-            guard items.count <= Self.maxItems else {
-                throw TemplateError("each has \(items.count) items, and \(Self.maxItems) are the most")
-            }
-            if items.isEmpty { return record(ProcessEvent(.ended, job, value: [])) }
-            record(ProcessEvent(.opened, job, value: .int(items.count)))
+            if step.each != nil { try open(step) } else { attempt(step, job) }
         } catch {
-            fail(job, error.description, isFinal: true)
+            fail(job, error.description, type: ErrorType.expression, isFinal: true)
         }
     }
 
-    /// Begins one try.
-    private mutating func attempt(_ step: StepDefinition, _ job: Job, item: CeleryValue? = nil) {
-        let call = nextCall
-        let limit = step.within.map { now + $0 }
-        do throws(TemplateError) {
-            switch step.work {
-            case .task(let task), .map(let task, _, _):
-                let order = try order(task, job, call, item: item, within: step.within)
-                record(ProcessEvent(.began, job, call: call, until: limit))
-                cause(.task(order))
-            case .approval: record(ProcessEvent(.began, job, call: call, until: limit))
-            case .pause(let span): record(ProcessEvent(.began, job, call: call, until: now + span))
-            case .until(let time): record(ProcessEvent(.began, job, call: call, until: try moment(try value(of: time))))
-            case .signal(let name):
-                record(ProcessEvent(.began, job, call: call, until: limit))
-                guard let value = state.signals[name]?.first else { return }
-                record(ProcessEvent(.received, text: name))
-                record(ProcessEvent(.ended, job, value: value))
-            case .process(let name, let range, let input):
-                guard case .map(let input) = try value(of: input) else {
-                    throw TemplateError("the input of a process must be a map")
-                }
-                record(ProcessEvent(.began, job, call: call, until: limit))
-                cause(.start(call: call, process: name, range, input: input))
-            }
-        } catch {
-            fail(job, error.description, isFinal: true)
+    /// The process continues without the job.
+    mutating func passOver(_ job: Job, _ note: String) {
+        record(ProcessEvent(.skipped, job, text: note))
+        if state.outcome == nil { writeOff(job.item == nil ? state.jobs(of: job.step) : [job]) }
+    }
+
+    /// Begins one attempt, unless an earlier one must be compensated first.
+    mutating func attempt(_ step: StepDefinition, _ job: Job, item: CeleryValue? = nil) {
+        // The values have changed since the attempt in doubt, so the new one would not be a repetition of it.
+        if state[job].pins != nil { writeOff([job]) }
+        guard !state.formers.values.contains(where: { $0.job == job && $0.fate == .unwanted }) else { return }
+        do { try launch(step, Scope(job, item: item)) } catch {
+            fail(job, error.description, type: ErrorType.expression, isFinal: true)
         }
-        // A time that has passed already.
-        if let due = state[job].due, due <= now, state[job].status == .running { record(ProcessEvent(.ended, job)) }
+    }
+
+    private mutating func launch(_ step: StepDefinition, _ scope: Scope) throws(TemplateError) {
+        let (job, call) = (scope.job ?? Job(step.name), nextCall)
+        let began = ProcessEvent(.began, job, call: call, until: step.within.map { now + $0 })
+        switch step.work {
+        case .task(let task):
+            let order = try order(task, call, within: step.within, in: scope)
+            record(began)
+            cause(.task(order))
+        case .process(let name, let range, let input):
+            guard case .map(let input) = try value(of: input, in: scope) else {
+                throw TemplateError("the input of a subprocess must be a map")
+            }
+            guard state.depth < maxDepth else {
+                let error = "cannot start \(name): subprocesses can be nested \(maxDepth) deep. Use repeat for loops"
+                return fail(job, error, type: ErrorType.depthLimit, isFinal: true)
+            }
+            record(began)
+            cause(.start(call: call, process: name, range, input: input))
+        case .approval: record(began)
+        case .pause(let span): record(ProcessEvent(.began, job, call: call, until: now + span))
+        case .until(let time):
+            let time = try moment(try value(of: time, in: scope))
+            record(ProcessEvent(.began, job, call: call, until: time))
+            if time <= now { succeed(job, .null) }
+        case .signal(let name):
+            record(began)
+            guard let value = state.signals[name]?.first else { return }
+            record(ProcessEvent(.received, text: name))
+            succeed(job, value)
+        case .first:
+            guard let winner = winner(of: step.name) else { return passOver(job, ProcessEvent.Note.branch) }
+            succeed(job, .string(winner))
+        case .fail(let message):
+            let value = try value(of: message, in: scope)
+            let text = value.stringValue ?? String(decoding: JSONWriter.bytes(value), as: UTF8.self)
+            fail(job, text, type: ErrorType.failed, isFinal: true)
+        }
     }
 
     /// Milliseconds since 1970 of a date, or of seconds since then.
@@ -116,29 +117,5 @@ extension ProcessMachine {
         default: break
         }
         throw TemplateError("until must be a date such as 2026-03-01T08:00:00Z, or seconds since 1970")
-    }
-
-    // MARK: Lists
-
-    private mutating func advanceItems(of step: StepDefinition) {
-        guard case .map(_, let list, let atOnce) = step.work, let items = state.steps[step.name]?.items else { return }
-        var (running, open) = (0, 0)
-        var waiting: [Int] = []
-        for (index, item) in items.enumerated() {
-            switch item.status {
-            case .running: running += 1
-            case .pending: waiting.append(index)
-            case .resting: if item.due ?? 0 <= now { waiting.append(index) } else { open += 1 }
-            case .failed where !step.isOptional:
-                return record(ProcessEvent(.failed, Job(step.name), text: "item \(index): \(item.error ?? "failed")"))
-            default: break
-            }
-        }
-        if running + open + waiting.count == 0 { return record(ProcessEvent(.ended, Job(step.name))) }
-        let free = min((atOnce ?? .max) - running, waiting.count)
-        guard free > 0, case .array(let values) = (try? value(of: list)) ?? .null else { return }
-        for index in waiting.prefix(free) where values.indices.contains(index) {
-            attempt(step, Job(step.name, item: index), item: values[index])
-        }
     }
 }

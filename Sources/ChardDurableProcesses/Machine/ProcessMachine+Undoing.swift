@@ -1,115 +1,119 @@
 import CeleryProtocol
 import OrderedCollections
 
-/// The way back: what has ended is undone, one after the other, the last first.
+/// The way back: finished steps are compensated one at a time, the last first.
 extension ProcessMachine {
+    /// Failed attempts of a compensation before the process is stuck.
+    static let patience = 5
     private static let firstRest = 1000
 
-    mutating func beginUndoing(_ outcome: ProcessState.Status, _ reason: String) {
-        record(ProcessEvent(.undoing, text: reason, status: outcome))
-        for step in definition.steps {
-            guard case .process = step.work, let job = state.steps[step.name]?.job, job.status == .running else {
-                continue
+    mutating func beginUndoing(_ outcome: ProcessState.Status, _ reason: String, type: String? = nil) {
+        record(ProcessEvent(.undoing, text: reason, type: type, status: outcome))
+        for step in definition.steps where step.isProcess {
+            for job in state.jobs(of: step.name) where state[job].status == .running {
+                cause(.cancel(call: state[job].call))
             }
-            cause(.cancel(call: job.call))
         }
     }
 
     mutating func advanceUndoing() {
-        // Whatever still runs may need to be undone, and then before all others.
-        guard !hasRunning() else { return }
-        guard let (step, job) = lastEnded() else { return finish(state.outcome ?? .failed, reason: state.reason) }
+        // Whatever still runs may need compensation, and then before all others.
+        guard !stopWaiting() else { return }
+        guard let job = lastEnded() else {
+            return conclude(state.outcome ?? .failed, reason: state.cause ?? state.reason)
+        }
+        sendUndo(job)
+    }
+
+    /// Begins an attempt to compensate a job, if one is due.
+    mutating func sendUndo(_ job: Job) {
         let known = state[job]
-        guard known.status != .undoing, known.due ?? 0 <= now else { return }
+        guard let step = definition[job.step], known.status != .undoing else { return }
+        guard known.status != .undoResting || known.due ?? 0 <= now else { return }
         let call = nextCall
-        if case .process = step.work {
+        guard step.undo != nil, !known.isHalfUndone else {
             record(ProcessEvent(.undoBegan, job, call: call))
+            // A subprocess that failed has compensated itself, or never started.
+            guard known.call > 0, state.unsettled[known.call]?.isInDoubt != false else { return markUndone(job) }
             return cause(.undo(startedBy: known.call, call: call))
         }
-        guard let undo = step.undo else { return }
         do throws(TemplateError) {
-            let order = try order(undo, job, call, item: item(of: step, job), undoing: known)
+            let order = try undoOrder(of: job, call)
             record(ProcessEvent(.undoBegan, job, call: call, until: step.within.map { now + $0 }))
-            cause(.task(order))
+            if let order { cause(.task(order)) }
         } catch {
             record(ProcessEvent(.undoBegan, job, call: call))
             undoFailed(job, error.description)
         }
     }
 
+    mutating func undoSucceeded(_ job: Job) {
+        guard let step = definition[job.step], step.isProcess, step.undo != nil, !state[job].isHalfUndone else {
+            return markUndone(job)
+        }
+        record(ProcessEvent(.undoHalved, job))
+    }
+
+    mutating func markUndone(_ job: Job) {
+        let wasStuck = state[job].undoTries >= Self.patience || state[job].isHalfUndone
+        record(ProcessEvent(.undone, job))
+        if wasStuck { goOn() }
+    }
+
     mutating func undoFailed(_ job: Job, _ error: String) {
         let tries = state[job].undoTries
         record(ProcessEvent(.undoFailed, job, until: rest(after: tries, first: Self.firstRest), text: error))
-        // It is tried again all the same, at last once an hour.
-        guard tries == Self.patience else { return }
-        let reason = "\(job) can't be undone: \(error)"
-        record(ProcessEvent(.stuck, text: reason))
-        cause(.alert(reason))
+        // It is retried all the same, in the end once an hour.
+        if tries == Self.patience { getStuck("cannot compensate \(job): \(error)") }
     }
 
-    /// Gives up what only waits, and says whether tasks or processes still run.
-    private mutating func hasRunning() -> Bool {
+    /// Ends the jobs that only wait.
+    ///
+    /// - Returns: Whether tasks or subprocesses still run.
+    private mutating func stopWaiting() -> Bool {
         var isRunning = false
         for step in definition.steps {
-            guard let known = state.steps[step.name] else { continue }
-            let jobs = known.items.isEmpty ? [(nil, known.job)] : known.items.enumerated().map { ($0, $1) }
-            var hasCalls = false
-            for (item, job) in jobs {
-                let place = Job(step.name, item: item)
-                switch (job.status, step.work) {
-                case (.resting, _): record(ProcessEvent(.failed, place, text: job.error))
-                case (.running, .task), (.running, .map), (.running, .process): hasCalls = true
-                case (.running, _): record(ProcessEvent(.skipped, place))
-                default: break
-                }
+            guard let job = state.steps[step.name]?.job else { continue }
+            let resting = state.steps[step.name]?.items.search { $0.resting > 0 } ?? []
+            for one in resting.map({ Job(step.name, item: $0) }) + (job.status == .resting ? [Job(step.name)] : []) {
+                record(ProcessEvent(.failed, one, text: state[one].error, type: state[one].errorType))
             }
-            if !hasCalls, !known.items.isEmpty, known.job.status == .running {
-                record(ProcessEvent(.skipped, Job(step.name)))
+            let items = state.steps[step.name]?.items.summary.running ?? 0
+            if items > 0 || job.status == .running && step.isCall && step.each == nil {
+                isRunning = true
+            } else if job.status == .running || job.status == .pending && job.due != nil {
+                record(ProcessEvent(.skipped, Job(step.name), text: ProcessEvent.Note.abandoned))
             }
-            isRunning = isRunning || hasCalls
         }
         return isRunning
     }
 
-    /// What is to be undone next.
-    private func lastEnded() -> (StepDefinition, Job)? {
-        var last: (step: StepDefinition, job: Job, rank: Int)?
+    /// What is to be compensated next.
+    private func lastEnded() -> Job? {
+        var jobs = state.formerJobs
         for step in definition.steps where step.canBeUndone {
             guard let known = state.steps[step.name] else { continue }
-            let jobs = known.items.isEmpty ? [(nil, known.job)] : known.items.enumerated().map { ($0, $1) }
-            for (item, job) in jobs where job.needsUndoing && job.rank > last?.rank ?? -1 {
-                last = (step, Job(step.name, item: item), job.rank)
+            let top = known.items.summary.topRank
+            if top >= 0 {
+                jobs += known.items.search(limit: 1) { $0.topRank == top }.map { Job(step.name, item: $0) }
+            } else if known.items.isEmpty, step.each == nil, known.job.needsUndoing {
+                jobs.append(Job(step.name))
             }
         }
-        return last.map { ($0.step, $0.job) }
+        // A compensation that has begun is finished first, even if a late success has arrived since.
+        return jobs.first { state[$0].status == .undoing } ?? jobs.max { state[$0].rank < state[$1].rank }
     }
 
-    private func item(of step: StepDefinition, _ job: Job) -> CeleryValue? {
-        guard let index = job.item, case .map(_, let list, _) = step.work,
-            case .array(let items)? = try? value(of: list),
-            items.indices.contains(index)
-        else { return nil }
-        return items[index]
-    }
-
-    /// The process that this one is a part of undoes it.
+    /// The parent process compensates this one.
     mutating func undo(_ call: Int) {
-        guard let parent = state.parent else { return }
+        guard state.parent != nil else { return }
         record(ProcessEvent(.claimed, call: call))
-        if [.failed, .cancelled, .undone].contains(state.status) {
-            cause(.report(ProcessState.Parent(process: parent.process, call: call), .null))
-        } else if state.outcome == nil {
-            beginUndoing(.undone, "it was a part of \(parent.process), which is undone")
-        }
+        if state.status.isOver, state.status != .completed { return answerClaims() }
+        // In all other cases it is on its way to an end, where it answers.
+        if state.outcome == nil, state.ending == nil, state.reopenedFrom ?? .completed == .completed { undoForParent() }
     }
-}
 
-extension JobState {
-    fileprivate var needsUndoing: Bool {
-        switch status {
-        case .done, .undoing, .undoResting: true
-        case .failed, .skipped, .pending: isDoubtful
-        default: false
-        }
+    mutating func undoForParent() {
+        beginUndoing(.undone, "its parent process \(state.parent?.process ?? "") is being compensated")
     }
 }

@@ -3,33 +3,52 @@ import OrderedCollections
 
 /// What templates mean in a process.
 extension ProcessMachine {
-    func value(of template: Template) throws(TemplateError) -> CeleryValue {
-        try template.value { path throws(TemplateError) in try value(of: path) }
+    /// Where a template is evaluated.
+    struct Scope {
+        /// nil: in the output.
+        let job: Job?
+        let item: CeleryValue?
+        /// What `{{result}}` is; nil: there is none.
+        let result: CeleryValue?
+        /// Values that count instead of today's.
+        let pins: CeleryMap?
+
+        init(_ job: Job?, item: CeleryValue? = nil, result: CeleryValue? = nil, pins: CeleryMap? = nil) {
+            (self.job, self.item, self.result, self.pins) = (job, item, result, pins)
+        }
     }
 
-    /// - Parameters:
-    ///   - job: Whose item and index are meant.
-    ///   - item: Its item, where that is known.
-    ///   - result: What `{{result}}` is.
-    func value(
-        of path: TemplatePath,
-        job: Job? = nil,
-        item: CeleryValue? = nil,
-        result: CeleryValue = .null
-    ) throws(TemplateError) -> CeleryValue {
+    func value(of template: Template, in scope: Scope) throws(TemplateError) -> CeleryValue {
+        try template.value { path throws(TemplateError) in try value(of: path, in: scope) }
+    }
+
+    func isTrue(_ condition: Condition, in scope: Scope) throws(TemplateError) -> Bool {
+        try condition.isTrue { path throws(TemplateError) in try value(of: path, in: scope) }
+    }
+
+    private func value(of path: TemplatePath, in scope: Scope) throws(TemplateError) -> CeleryValue {
+        if let pinned = scope.pins?[path.description] { return pinned }
         switch path.root {
         case "input": return try input.value(at: path.keys, of: path)
         case "process": return about(path.keys.first)
-        case "item": return try (item ?? .null).value(at: path.keys, of: path)
-        case "index": return job?.item.map(CeleryValue.int) ?? .null
-        case "result": return try result.value(at: path.keys, of: path)
+        case "item": return try (scope.item ?? .null).value(at: path.keys, of: path)
+        case "index": return scope.job?.item.map(CeleryValue.int) ?? .null
+        case "result": return try (scope.result ?? .null).value(at: path.keys, of: path)
+        case "loop" where definition["loop"] == nil:
+            let last = scope.job.flatMap { definition.graph.loop(around: $0.step) }.flatMap { state.steps[$0] }
+            if path.keys.first == "round" { return .int(last?.job.round ?? 1) }
+            return try (last?.previous.map(value) ?? .null).value(at: path.keys.dropFirst(), of: path)
         default: break
         }
         let step = state.steps[path.root]
         switch path.keys.first {
         case "error": return step?.job.error.map(CeleryValue.string) ?? .null
+        case "error_type": return step?.job.errorType.map(CeleryValue.string) ?? .null
         case "status": return .string((step?.job.status ?? .pending).rawValue)
-        default: return try (step.map { self.result(of: $0) } ?? .null).value(at: path.keys.dropFirst(), of: path)
+        default:
+            // In a compensation, the step's name means the attempt that is compensated.
+            let own = scope.job?.step == path.root && scope.job?.item == nil ? scope.result : nil
+            return try (own ?? step.map { result(of: $0) } ?? .null).value(at: path.keys.dropFirst(), of: path)
         }
     }
 
@@ -39,50 +58,63 @@ extension ProcessMachine {
         case "name": .string(definition.name)
         case "version": .string(definition.version.description)
         case "project": project.map(CeleryValue.string) ?? .null
+        case "status": .string((state.ending ?? state.status).rawValue)
+        case "error": state.cause.map(CeleryValue.string) ?? .null
         default: .null
         }
     }
 
     /// A task with its arguments filled in.
-    func order(
-        _ task: TaskDefinition,
-        _ job: Job,
-        _ call: Int,
-        item: CeleryValue?,
-        within: Int? = nil,
-        undoing done: JobState? = nil
-    ) throws(TemplateError) -> TaskOrder {
-        let result = done.map { self.result(of: $0) }
-        func value(_ template: Template) throws(TemplateError) -> CeleryValue {
-            try template.value { path throws(TemplateError) in
-                try self.value(of: path, job: job, item: item, result: result ?? .null)
-            }
-        }
+    func order(_ task: TaskDefinition, _ call: Int, within: Int?, in scope: Scope) throws(TemplateError) -> TaskOrder {
         var args: [CeleryValue] = []
         if let template = task.args {
-            guard case .array(let values) = try value(template) else { throw TemplateError("args must be a list") }
+            guard case .array(let values) = try value(of: template, in: scope) else {
+                throw TemplateError("args must be a list")
+            }
             args = values
-        } else if let result, task.kwargs == nil {
+        } else if let result = scope.result, task.kwargs == nil {
             // As callbacks get it in Celery.
             args = [result]
         }
         var kwargs = CeleryMap()
         if let template = task.kwargs {
-            guard case .map(let values) = try value(template) else { throw TemplateError("kwargs must be a map") }
+            guard case .map(let values) = try value(of: template, in: scope) else {
+                throw TemplateError("kwargs must be a map")
+            }
             kwargs = values
         }
-        var order = TaskOrder(
+        let job = scope.job ?? Job("")
+        return TaskOrder(
             call: call,
             job: job,
-            isUndo: result != nil,
+            isUndo: scope.result != nil,
             task: task.task,
             args: args,
             kwargs: kwargs,
             queue: task.queue,
             priority: task.priority,
-            within: within
+            within: within,
+            artifacts: artifacts(of: task, scope.result == nil ? nil : state[job])
         )
-        order.artifacts = artifacts(of: task, done)
-        return order
+    }
+
+    /// The task that compensates a job; nil if its step has none.
+    func undoOrder(of job: Job, _ call: Int) throws(TemplateError) -> TaskOrder? {
+        guard let step = definition[job.step], var undo = step.undo else { return nil }
+        if case .task(let task) = step.work {
+            (undo.queue, undo.priority) = (undo.queue ?? task.queue, undo.priority ?? task.priority)
+        }
+        let scope = Scope(job, item: item(of: job), result: result(of: state[job]), pins: state[job].pins)
+        return try order(undo, call, within: step.within, in: scope)
+    }
+
+    /// Today's values of everything that a job's compensation refers to, except its own result.
+    func undoValues(of job: Job) -> CeleryMap {
+        let scope = Scope(job, item: item(of: job))
+        var values = CeleryMap()
+        for path in definition[job.step]?.undo?.paths ?? [] where path.root != "result" && path.root != job.step {
+            values[path.description] = try? value(of: path, in: scope)
+        }
+        return values
     }
 }

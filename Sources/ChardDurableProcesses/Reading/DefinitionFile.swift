@@ -9,15 +9,20 @@ package enum DefinitionFile {
 
     /// - Parameter file: What the text is called in complaints.
     /// - Throws: All that is wrong with it, with file and line.
-    package static func read(_ yaml: String, file: String) throws(DefinitionProblems) -> ProcessDefinition {
+    package static func read(
+        _ yaml: String,
+        file: String,
+        language: ProcessDefinition.Language = .second
+    ) throws(DefinitionProblems) -> ProcessDefinition {
         let log = ProblemLog(file: file)
         let definition = try compose(yaml, log).flatMap { DefinitionSection($0, "the process", log) }.flatMap {
             read($0)
         }
         try log.check()
-        guard let definition else {
+        guard var definition else {
             throw DefinitionProblems([DefinitionProblem(file: file, line: nil, text: "the file is empty")])
         }
+        definition.language = language
         return definition
     }
 

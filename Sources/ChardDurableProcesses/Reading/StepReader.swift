@@ -39,6 +39,7 @@ enum StepReader {
         guard let (work, within) = work(section, keys[0]) else { return nil }
         var step = StepDefinition(entry.name, work)
         step.after = names(section)
+        step.each = section.template("each").map { .init($0, atOnce: section.integer("at_once", in: 1...10_000)) }
         step.condition = condition(section)
         step.isOptional = section.flag("optional")
         step.retries = section.integer("retries", in: 0...1000) ?? 0
@@ -86,7 +87,7 @@ enum StepReader {
                 if atOnce != nil { section.complain("needs each, the list whose items it is about", "at_once") }
                 return (.task(task), nil)
             }
-            return section.template("each").map { (.map(task, over: $0, atOnce: atOnce), nil) }
+            return (.task(task), nil)
         case "approval":
             guard let node = section["approval"]?.node, case .mapping = node else {
                 return (.approval(role: section.text("approval")), nil)

@@ -1,53 +1,94 @@
 import CeleryProtocol
 import OrderedCollections
 
-/// Something that has happened to a process. Its events, one after the other, are all that is known of it.
+/// Something that has happened to a process. Its events, in order, define its state.
 package struct ProcessEvent: Sendable, Hashable {
     package enum Kind: String, Sendable, Hashable, CaseIterable {
-        /// The process was asked for: `value` has the input.
+        /// `value` is the input, and `until` the deadline.
         case started
-        /// It had waited for its turn.
+        /// It has left its project's queue.
         case admitted
-        /// A try of a job began. `until`: when its time is over.
+        /// An attempt began. `until` is its timeout.
         case began
-        /// A step goes over a list of so many items (`value`).
+        /// The list of a step with `each` (`value`).
+        case listed
+        /// A step begins with so many items (`value`).
         case opened
         case ended
-        /// `until`: when it is tried again; none: it has failed for good.
+        /// `until` is the time of the retry. Without it, the job has failed for good.
         case failed
-        /// As `failed`, but nobody knows whether it has had an effect.
+        /// As `failed`, but the attempt may have taken effect.
         case lapsed
+        /// `text` is a `Note`.
         case skipped
-        /// A signal came (`text`) that no step waited for yet.
+        /// A `call` succeeded after the process had stopped waiting. With `former`, it needs compensation.
+        case late
+        /// A `call` in doubt has definitely failed, or a `former` success had no effect of its own.
+        case dismissed
+        /// The values that the compensation of a job or a `call` refers to, before they change.
+        case pinned
+        /// The job's effect so far becomes a `former` job, with the fate in `text`.
+        case retired
+        /// An operator must decide about a `former` success.
+        case held
+        /// A `former` success gets the fate in `text`. For other jobs: the wait before the next attempt is over.
+        case released
+        /// A loop begins the round `call`. `value` is the result of the previous round.
+        case repeated
+        /// A signal arrived (`text`) that no step was waiting for.
         case signalled
         /// A step took the first of them.
         case received
-        /// From now on all is undone; `status` is what the process becomes then.
+        /// Compensation begins. `status` is what the process becomes afterwards.
         case undoing
         case undoBegan
         case undoFailed
+        /// The `undo` task of a subprocess has run. The subprocess itself is compensated next.
+        case undoHalved
         case undone
-        /// Somebody must decide.
+        /// An operator must act.
         case stuck
-        /// What waited to be tried again is tried at once.
+        /// A retry is due at once.
         case hastened
-        /// A step begins anew.
+        /// A step starts again, not before `until`.
         case reset
-        /// The process goes on after somebody has decided.
+        /// The process continues after an operator's decision.
         case resumed
-        /// The process that this one is a part of undoes it, by another call.
+        /// The parent process compensates this one, by another call.
         case claimed
-        /// Other input: `value`.
+        /// New input: `value`.
         case corrected
-        /// Somebody did something: `text`.
+        /// The process moves to the version in `text`.
+        case migrated
+        /// The new version lacks this step, or has another type of step under its name.
+        case dropped
+        /// What an operator did: `text`.
         case noted
-        /// The process is over: `status`, and `value`, what it returns.
+        /// The steps of `finally` begin. `status` is what the process becomes afterwards.
+        case finishing
+        /// The process has ended with `status`. `value` is its output.
         case finished
+        /// A process that has ended handles a late success.
+        case reopened
+        /// It has its final status again.
+        case closed
+    }
+
+    /// Values of `text` that have a meaning for the state.
+    package enum Note {
+        /// An operator skipped or resolved the step.
+        package static let manual = "by an operator"
+        package static let condition = "its condition is false"
+        package static let branch = "another branch was taken"
+        package static let abandoned = "no longer needed"
+        /// A reset step forgets the rounds of its loop.
+        package static let restart = "from the first round"
     }
 
     package var kind: Kind
     package var step: String?
     package var item: Int?
+    package var former: Int?
     package var call: Int?
     /// Milliseconds since 1970.
     package var until: Int?
@@ -56,6 +97,12 @@ package struct ProcessEvent: Sendable, Hashable {
     /// Where the value is kept instead, when it is large.
     package var artifact: String?
     package var status: ProcessState.Status?
+    /// The type of the error in `text`.
+    package var type: String?
+    /// The ID of the signal that caused it.
+    package var request: String?
+    /// How deeply a subprocess is nested.
+    package var depth: Int?
 
     package init(
         _ kind: Kind,
@@ -63,14 +110,15 @@ package struct ProcessEvent: Sendable, Hashable {
         call: Int? = nil,
         until: Int? = nil,
         text: String? = nil,
+        type: String? = nil,
         value: CeleryValue? = nil,
         status: ProcessState.Status? = nil
     ) {
-        (self.kind, step, item, self.call) = (kind, job?.step, job?.item, call)
-        (self.until, self.text, self.value, self.status) = (until, text, value, status)
+        (self.kind, step, item, former, self.call) = (kind, job?.step, job?.item, job?.former, call)
+        (self.until, self.text, self.type, self.value, self.status) = (until, text, type, value, status)
     }
 
-    package var job: Job? { step.map { Job($0, item: item) } }
+    package var job: Job? { step.map { Job($0, item: item, former: former) } }
 
     // MARK: As it is stored
 
@@ -78,9 +126,13 @@ package struct ProcessEvent: Sendable, Hashable {
         var map: CeleryMap = ["event": .string(ArtifactMark.add(to: kind.rawValue, if: artifact != nil))]
         if let step { map["step"] = .string(step) }
         if let item { map["item"] = .int(item) }
+        if let former { map["former"] = .int(former) }
         if let call { map["call"] = .int(call) }
         if let until { map["until"] = .int(until) }
         if let text { map["text"] = .string(text) }
+        if let type { map["type"] = .string(type) }
+        if let request { map["request"] = .string(request) }
+        if let depth { map["depth"] = .int(depth) }
         if let status { map["status"] = .string(status.rawValue) }
         if let value { map["value"] = value }
         if let artifact { map["artifact"] = .string(artifact) }
@@ -93,7 +145,10 @@ package struct ProcessEvent: Sendable, Hashable {
         self.init(kind)
         (step, item, call) = (json["step"]?.stringValue, json["item"]?.intValue, json["call"]?.intValue)
         (until, text, value) = (json["until"]?.intValue, json["text"]?.stringValue, json["value"])
-        artifact = json["artifact"]?.stringValue
+        (artifact, type, request) = (
+            json["artifact"]?.stringValue, json["type"]?.stringValue, json["request"]?.stringValue
+        )
+        (former, depth) = (json["former"]?.intValue, json["depth"]?.intValue)
         status = json["status"]?.stringValue.flatMap(ProcessState.Status.init)
     }
 }

@@ -11,6 +11,7 @@ extension ProcessState {
         if let inputArtifact { map["input_artifact"] = .string(inputArtifact) }
         if let outputArtifact { map["output_artifact"] = .string(outputArtifact) }
         if let parent { map["parent"] = [.string(parent.process), .int(parent.call)] }
+        if depth > 1 { map["depth"] = .int(depth) }
         if isClaimed { map["claimed"] = true }
         if calls > 0 { map["calls"] = .int(calls) }
         if ends > 0 { map["ends"] = .int(ends) }
@@ -19,6 +20,23 @@ extension ProcessState {
         if !output.isNull { map["output"] = output }
         if let outcome { map["outcome"] = .string(outcome.rawValue) }
         if !signals.isEmpty { map["signals"] = .map(CeleryMap(uniqueKeysWithValues: signals.map { ($0, .array($1)) })) }
+        if let errorType { map["error_type"] = .string(errorType) }
+        if let ending { map["ending"] = .string(ending.rawValue) }
+        if let reopenedFrom { map["reopened_from"] = .string(reopenedFrom.rawValue) }
+        if let deadline { map["deadline"] = .int(deadline) }
+        if let cause { map["cause"] = .string(cause) }
+        if !signalIDs.isEmpty { map["signal_ids"] = .array(signalIDs.map(CeleryValue.string)) }
+        if !earlierClaims.isEmpty { map["claims"] = .array(earlierClaims.map(CeleryValue.int)) }
+        if !formers.isEmpty {
+            map["formers"] = .array(formers.map { [.int($0), $1.job.json, .string($1.fate.rawValue), $1.state.json] })
+        }
+        if !unsettled.isEmpty {
+            map["unsettled"] = .array(
+                unsettled.all.map {
+                    [.int($0), $1.job.json, .bool($1.isInDoubt), $1.pins.map(CeleryValue.map) ?? .null]
+                }
+            )
+        }
         map["steps"] = .map(CeleryMap(uniqueKeysWithValues: steps.map { ($0, $1.json) }))
         return .map(map)
     }
@@ -33,7 +51,7 @@ extension ProcessState {
         if case .array(let pair) = json["parent"], pair.count == 2, let id = pair[0].stringValue,
             let call = pair[1].intValue
         {
-            parent = Parent(process: id, call: call)
+            parent = Parent(process: id, call: call, depth: json["depth"]?.intValue ?? 1)
         }
         isClaimed = json["claimed"] == true
         (inputArtifact, outputArtifact) = (json["input_artifact"]?.stringValue, json["output_artifact"]?.stringValue)
@@ -43,19 +61,57 @@ extension ProcessState {
         for (name, values) in json["signals"]?.mapValue ?? [:] { signals[name] = values.arrayValue ?? [] }
         self.steps.reserveCapacity(steps.count)
         for (name, step) in steps { self.steps[name] = StepState(json: step) }
+        (errorType, cause) = (json["error_type"]?.stringValue, json["cause"]?.stringValue)
+        (ending, deadline) = (json["ending"]?.stringValue.flatMap(Status.init), json["deadline"]?.intValue)
+        reopenedFrom = json["reopened_from"]?.stringValue.flatMap(Status.init)
+        signalIDs = json["signal_ids"]?.arrayValue?.compactMap(\.stringValue) ?? []
+        earlierClaims = json["claims"]?.arrayValue?.compactMap(\.intValue) ?? []
+        for case .array(let row) in json["formers"]?.arrayValue ?? [] where row.count == 4 {
+            guard let number = row[0].intValue, let fate = row[2].stringValue.flatMap(FormerJob.Fate.init) else {
+                return nil
+            }
+            formers[number] = FormerJob(job: Job(json: row[1]), state: JobState(json: row[3]), fate: fate)
+        }
+        for case .array(let row) in json["unsettled"]?.arrayValue ?? [] where row.count == 4 {
+            guard let call = row[0].intValue else { return nil }
+            unsettled[call] = UnsettledCall(job: Job(json: row[1]), isInDoubt: row[2] == true, pins: row[3].mapValue)
+        }
+    }
+}
+
+extension Job {
+    fileprivate var json: CeleryValue { [.string(step), item.map(CeleryValue.int) ?? .null] }
+
+    fileprivate init(json: CeleryValue) {
+        self.init(json.arrayValue?.first?.stringValue ?? "", item: json.arrayValue?.last?.intValue)
+    }
+}
+
+extension KeptValue {
+    fileprivate var json: CeleryValue {
+        switch self {
+        case .value(let value): ["value": value]
+        case .artifact(let id): ["artifact": .string(id)]
+        }
+    }
+
+    fileprivate init(json: CeleryValue) {
+        self = json["artifact"]?.stringValue.map(Self.artifact) ?? .value(json["value"] ?? .null)
     }
 }
 
 extension StepState {
     var json: CeleryValue {
-        guard !items.isEmpty, case .map(var map) = job.json else { return job.json }
-        map["items"] = .array(items.map(\.json))
+        guard !items.isEmpty || list != nil || previous != nil, case .map(var map) = job.json else { return job.json }
+        if !items.isEmpty { map["items"] = .array(items.map(\.json)) }
+        (map["list"], map["previous"]) = (list?.json, previous?.json)
         return .map(map)
     }
 
     init(json: CeleryValue) {
         job = JobState(json: json)
-        items = json["items"]?.arrayValue?.map(JobState.init(json:)) ?? []
+        items = ItemStates(json["items"]?.arrayValue?.map(JobState.init(json:)) ?? [])
+        (list, previous) = (json["list"].map(KeptValue.init(json:)), json["previous"].map(KeptValue.init(json:)))
     }
 }
 
@@ -64,13 +120,20 @@ extension JobState {
         var map: CeleryMap = ["status": .string(status.rawValue)]
         for (key, number) in [
             ("call", call), ("tries", tries), ("rank", rank), ("undo_call", undoCall), ("undo_tries", undoTries),
+            ("doubts", doubts), ("written_off", writtenOff),
         ]
         where number != 0 { map[key] = .int(number) }
         if let began { map["began"] = .int(began) }
         if let ended { map["ended"] = .int(ended) }
         if let due { map["due"] = .int(due) }
         if isDoubtful { map["doubtful"] = true }
+        if isManual { map["manual"] = true }
+        if isBypassed { map["bypassed"] = true }
+        if isHalfUndone { map["half_undone"] = true }
+        if round > 1 { map["round"] = .int(round) }
+        if let pins { map["pins"] = .map(pins) }
         if let error { map["error"] = .string(error) }
+        if let errorType { map["error_type"] = .string(errorType) }
         if !result.isNull { map["result"] = result }
         if let artifact { map["artifact"] = .string(artifact) }
         return .map(map)
@@ -93,6 +156,14 @@ extension JobState {
             case "rank": rank = value.intValue ?? 0
             case "undo_call": undoCall = value.intValue ?? 0
             case "undo_tries": undoTries = value.intValue ?? 0
+            case "error_type": errorType = value.stringValue
+            case "manual": isManual = value == true
+            case "bypassed": isBypassed = value == true
+            case "half_undone": isHalfUndone = value == true
+            case "round": round = value.intValue ?? 1
+            case "pins": pins = value.mapValue
+            case "doubts": doubts = value.intValue ?? 0
+            case "written_off": writtenOff = value.intValue ?? 0
             default: break
             }
         }

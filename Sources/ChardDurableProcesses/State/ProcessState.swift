@@ -21,8 +21,12 @@ package struct ProcessState: Sendable, Hashable {
     package struct Parent: Sendable, Hashable {
         package var process: String
         package var call: Int
+        /// The depth of the subprocess.
+        package var depth: Int
 
-        package init(process: String, call: Int) { (self.process, self.call) = (process, call) }
+        package init(process: String, call: Int, depth: Int = 1) {
+            (self.process, self.call, self.depth) = (process, call, depth)
+        }
     }
 
     package var status = Status.queued
@@ -49,47 +53,83 @@ package struct ProcessState: Sendable, Hashable {
     /// What it becomes when all is undone; nil: nothing is being undone.
     package var outcome: Status?
 
+    package var errorType: String?
+    /// What it becomes after the steps of `finally`; nil: they are not running.
+    package var ending: Status?
+    /// The status that it returns to after handling a late success.
+    package var reopenedFrom: Status?
+    /// When the whole process times out.
+    package var deadline: Int?
+    /// By a number that no call has.
+    package var formers: OrderedDictionary<Int, FormerJob> = [:]
+    var unsettled = UnsettledCalls()
+    /// Why it ends as it does. `reason` has this again when it is no longer stuck.
+    var cause: String?
+    /// The IDs of the latest signals.
+    var signalIDs: [String] = []
+    /// The parent's other calls that wait for this process's compensation.
+    var earlierClaims: [Int] = []
+
     package init() {}
 
-    /// When something happens by itself; nil: only when something is heard.
+    /// How many processes are above this one.
+    package var depth: Int { parent?.depth ?? 0 }
+
+    /// The number of its jobs.
+    package var size: Int { steps.values.reduce(formers.count) { $0 + 1 + $1.items.count } }
+
+    /// When something happens without a report; nil: never.
     package var due: Int? {
-        guard !status.isOver, status != .queued else { return nil }
-        let mayBegin = status != .stuck || outcome != nil
-        var due = Int.max
+        guard !status.isOver else { return nil }
+        var due = formers.values.reduce(deadline ?? .max) { min($0, $1.state.due ?? .max) }
+        let mayBegin = status == .running || outcome != nil
         for step in steps.values {
             if let time = step.job.due, mayBegin || step.job.isActive { due = min(due, time) }
-            for item in step.items { if let time = item.due, mayBegin || item.isActive { due = min(due, time) } }
+            due = min(due, step.items.summary.timeout, mayBegin ? step.items.summary.restart : .max)
         }
         return due == .max ? nil : due
     }
 
     package subscript(job: Job) -> JobState {
         get {
+            if let former = job.former { return formers[former]?.state ?? JobState() }
             guard let step = steps[job.step] else { return JobState() }
             guard let item = job.item else { return step.job }
             return step.items.indices.contains(item) ? step.items[item] : JobState()
         }
         set {
-            guard let item = job.item else {
+            if let former = job.former {
+                formers[former]?.state = newValue
+            } else if let item = job.item {
+                if steps[job.step]?.items.indices.contains(item) == true { steps[job.step]?.items[item] = newValue }
+            } else {
                 steps[job.step, default: StepState()].job = newValue
-                return
             }
-            if steps[job.step]?.items.indices.contains(item) == true { steps[job.step]?.items[item] = newValue }
         }
     }
 
-    /// The job that a report is about; nil when it is over, or was begun anew since.
+    /// The job that waits for a call's report.
     package func job(ofCall call: Int) -> Job? {
         for (name, step) in steps {
-            if step.job.isCalled(call) { return Job(name) }
-            if let item = step.items.firstIndex(where: { $0.isCalled(call) }) { return Job(name, item: item) }
+            if step.items.isEmpty, step.job.awaitedCall == call { return Job(name) }
+            let items = step.items.search(limit: 1) { $0.firstCall <= call && call <= $0.lastCall }
+            if let item = items.first { return Job(name, item: item) }
         }
-        return nil
+        return formerJobs.first { self[$0].awaitedCall == call }
     }
-}
 
-extension JobState {
-    fileprivate func isCalled(_ call: Int) -> Bool {
-        status == .running && self.call == call || status == .undoing && undoCall == call
+    /// The calls without a report. For those that are late, the process has stopped waiting.
+    package var openCalls: [(call: Int, isLate: Bool)] {
+        let jobs = steps.keys.flatMap(jobs(of:)) + formerJobs
+        return jobs.compactMap { self[$0].awaitedCall }.map { ($0, false) }
+            + unsettled.all.filter(\.attempt.isInDoubt).map { ($0.call, true) }
     }
+
+    /// The step's items, or the step itself if it has none.
+    func jobs(of step: String) -> [Job] {
+        guard let items = steps[step]?.items, !items.isEmpty else { return [Job(step)] }
+        return items.indices.map { Job(step, item: $0) }
+    }
+
+    var formerJobs: [Job] { formers.map { Job($1.job.step, item: $1.job.item, former: $0) } }
 }

@@ -1,0 +1,50 @@
+import CeleryProtocol
+import OrderedCollections
+
+/// Moves a process to another version of its definition. Steps are matched by name.
+extension ProcessMachine {
+    mutating func migrate(to other: ProcessDefinition, _ who: String) throws(ProcessRefusal) {
+        guard other.version != definition.version else { return }
+        func impossible(_ why: String) -> ProcessRefusal { refusal("cannot move it to \(other.title): \(why)") }
+        guard other.name == definition.name else { throw impossible("that is another process") }
+        guard endedStatus != .completed else { throw impossible("it has completed") }
+        var dropped: [String] = []
+        for step in definition.steps where state.steps[step.name] != nil {
+            let new = other[step.name].flatMap { $0.isLike(step) ? $0 : nil }
+            if new == nil { dropped.append(step.name) }
+            if let why = obstacle(step, new) { throw impossible(why) }
+        }
+        var given = input.mapValue ?? [:]
+        given.removeAll { name, _ in !other.inputs.contains { $0.name == name } }
+        let checked: CeleryMap
+        do { checked = try other.checked(given) } catch { throw impossible("\(error). Give that input a default") }
+
+        note("migrate from \(definition.version) to \(other.version)", who)
+        let isCorrected = input != .map(checked)
+        if isCorrected { pin(definition.steps.map(\.name)) }
+        for name in dropped { record(ProcessEvent(.dropped, Job(name))) }
+        record(ProcessEvent(.migrated, text: other.version.description))
+        if isCorrected { record(ProcessEvent(.corrected, value: .map(checked))) }
+        definition = other
+    }
+
+    /// Why a step cannot become `new`, or be dropped if that is nil.
+    private func obstacle(_ step: StepDefinition, _ new: StepDefinition?) -> String? {
+        let jobs = (state.jobs(of: step.name) + state.formerJobs.filter { $0.step == step.name }).map { state[$0] }
+        let isRunning = state[Job(step.name)].status == .running || jobs.contains { $0.status == .running }
+        if new == nil, isRunning { return "step \(step.name) is running, so the new version must keep it and its type" }
+        let mayReport = state.unsettled.all.contains { $0.attempt.job.step == step.name && $0.attempt.isInDoubt }
+        guard step.canBeUndone, isRunning || mayReport || jobs.contains(where: \.needsUndoing) else { return nil }
+        guard let new, step.undo == nil || new.undo != nil else {
+            return "step \(step.name) may have taken effect, so the new version must keep it, its type and its undo"
+        }
+        return nil
+    }
+}
+
+extension StepDefinition {
+    /// Whether the state of one fits the other.
+    fileprivate func isLike(_ other: StepDefinition) -> Bool {
+        kind == other.kind && (each == nil) == (other.each == nil) && isFinally == other.isFinally
+    }
+}
