@@ -108,11 +108,12 @@ extension ProcessMachine {
             + state.formerJobs.filter { $0.step == late.step && $0.item == late.item && fate(of: $0) == .kept }
         // An operator who resolves a step may have seen this very success.
         let isResolved = [current, Job(late.step)].contains { state[$0].status == .done && state[$0].isManual }
-        if step.isIdempotent, isResolved || wanted.contains(current) {
+        let isAlike = isResolved || wanted.contains { isCompensatedAlike($0, late) }
+        if step.isIdempotent, isAlike || wanted.contains(current) && state[late].pins == nil {
             record(ProcessEvent(.dismissed, late))
-        } else if isResolved || wanted.contains(where: { isCompensatedAlike($0, late) }) {
-            record(ProcessEvent(step.isIdempotent ? .dismissed : .held, late))
-            if !step.isIdempotent { getStuck(explanation(ofHeld: late)) }
+        } else if isAlike {
+            record(ProcessEvent(.held, late))
+            getStuck(explanation(ofHeld: late))
         } else {
             record(ProcessEvent(.released, late, text: FormerJob.Fate.unwanted.rawValue))
         }

@@ -66,7 +66,7 @@ extension ProcessMachine {
 
     /// Handles everything that is due, the earliest first.
     mutating func look() {
-        guard let due = state.due, due <= now else { return advance() }
+        guard let due = state.due, due <= now else { return }
         let deadline = state.deadline ?? .max
         lapse(until: min(now, deadline))
         advance()

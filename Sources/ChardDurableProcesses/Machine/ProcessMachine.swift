@@ -42,21 +42,39 @@ package struct ProcessMachine {
     /// - Parameters:
     ///   - input: Checked by the definition.
     ///   - isQueued: Whether it must wait for its project's quota.
-    package mutating func start(_ input: CeleryMap, parent: ProcessState.Parent? = nil, isQueued: Bool = false) {
+    ///   - early: Requests that arrived before the start. They count before any step begins.
+    /// - Returns: By their place in `early`, the requests that were rejected.
+    @discardableResult
+    package mutating func start(
+        _ input: CeleryMap,
+        parent: ProcessState.Parent? = nil,
+        isQueued: Bool = false,
+        early: [ProcessCommand] = []
+    ) -> [Int: ProcessRefusal] {
         var event = ProcessEvent(.started, call: parent?.call, text: parent?.process, value: .map(input))
         if isQueued { event.status = .queued } else { event.until = deadline }
         if let depth = parent?.depth, depth > 1 { event.depth = depth }
         record(event)
+        var refusals: [Int: ProcessRefusal] = [:]
+        for (place, command) in early.enumerated() {
+            do { try carryOut(command) } catch { refusals[place] = error }
+        }
         advance()
+        return refusals
     }
 
     /// Carries out a command and all that follows from it. A rejected command changes nothing.
     package mutating func handle(_ command: ProcessCommand) throws(ProcessRefusal) {
+        try carryOut(command)
+        advance()
+    }
+
+    private mutating func carryOut(_ command: ProcessCommand) throws(ProcessRefusal) {
         switch command {
         case .succeeded(let call, let result): succeeded(call, result)
         case .failed(let call, let error, let type, let inDoubt): failed(call, error, type, inDoubt: inDoubt)
         case .signal(let name, let value, let id): try signal(name, value, id: id)
-        case .look: return look()
+        case .look: look()
         case .admit: if state.status == .queued { record(ProcessEvent(.admitted, until: deadline)) }
         case .undo(let call): undo(call)
         case .approve(let step, let who, let comment): try decide(step, isApproved: true, who, comment)
@@ -68,7 +86,6 @@ package struct ProcessMachine {
         case .compensate(let step, let who): try compensate(step, who)
         case .migrate(let other, let who): try migrate(to: other, who)
         }
-        advance()
     }
 
     // MARK: For its extensions
