@@ -4,103 +4,6 @@ import Testing
 
 @testable import ChardDurableProcesses
 
-/// A process in memory, whose calls the test answers.
-struct TrialProcess {
-    let definition: ProcessDefinition
-    var state = ProcessState()
-    var now = 1_000_000
-    var events: [(event: ProcessEvent, time: Int)] = []
-    /// Calls that were made and not answered yet.
-    var calls: OrderedDictionary<Int, ProcessEffect> = [:]
-    var others: [ProcessEffect] = []
-    /// The same process, whose values are all kept elsewhere: what follows must be the same.
-    private var twin = ProcessState()
-    private let shelf = FullShelf()
-
-    init(
-        _ steps: String,
-        head: String = "input: {n: int?}",
-        input: CeleryMap = [:],
-        parent: ProcessState.Parent? = nil
-    ) throws {
-        let lines = steps.split(separator: "\n").map { "  \($0)" }.joined(separator: "\n")
-        definition = try DefinitionFile.read("process: p\nversion: 1.0.0\n\(head)\nsteps:\n\(lines)\n", file: "p.yaml")
-        let input = try definition.checked(input)
-        try change { $0.start(input, parent: parent) }
-    }
-
-    init(_ definition: ProcessDefinition) throws {
-        self.definition = definition
-        try change { $0.start([:]) }
-    }
-
-    mutating func change(_ body: (inout ProcessMachine) throws -> Void) throws {
-        var machine = ProcessMachine(definition, state, id: "p-1", now: now)
-        try body(&machine)
-        var other = ProcessMachine(definition, twin, id: "p-1", now: now, shelf: shelf)
-        try body(&other)
-        #expect(other.effects.map(\.withoutArtifacts) == machine.effects && other.output == machine.state.output)
-        twin = other.state
-        state = machine.state
-        events += machine.events.map { ($0, now) }
-        for effect in machine.effects {
-            switch effect {
-            case .task(let order): calls[order.call] = effect
-            case .start(let call, _, _, _), .undo(_, let call): calls[call] = effect
-            default: others.append(effect)
-            }
-        }
-    }
-
-    mutating func handle(_ command: ProcessCommand) throws { try change { try $0.handle(command) } }
-
-    /// The tasks that wait for an answer, as `shop.charge(7)`.
-    var waiting: [String] {
-        calls.values.map { effect in
-            guard case .task(let order) = effect else { return "\(effect)" }
-            return order.task + "("
-                + order.args.map { String(decoding: JSONWriter.bytes($0), as: UTF8.self) }.joined(separator: ", ") + ")"
-        }
-    }
-
-    /// Answers the first call of that task.
-    mutating func answer(_ task: String, _ value: CeleryValue = .null, error: String? = nil) throws {
-        let call = try #require(
-            calls.first { if case .task(let order) = $1 { order.task == task } else { false } }?.key,
-            "\(waiting)"
-        )
-        calls[call] = nil
-        try handle(error.map { .failed(call: call, $0) } ?? .succeeded(call: call, value))
-    }
-
-    /// Whether the events alone, and the stored form, say the same.
-    var isRebuilt: Bool {
-        let stored = events.compactMap { event, time in ProcessEvent(json: event.json).map { (event: $0, time: time) } }
-        return ProcessState(replaying: stored) == state && ProcessState(json: state.json) == state
-            && ProcessState(json: twin.json) == twin
-    }
-}
-
-extension ProcessEffect {
-    fileprivate var withoutArtifacts: ProcessEffect {
-        guard case .task(var order) = self else { return self }
-        order.artifacts = [:]
-        return .task(order)
-    }
-}
-
-/// Keeps whatever it gets.
-private final class FullShelf: ArtifactShelf {
-    private var values: [CeleryValue] = []
-
-    func keep(_ value: CeleryValue, among count: Int) -> String? {
-        values.append(value)
-        return "\(values.count - 1)"
-    }
-
-    func value(_ id: String) -> CeleryValue { values[Int(id) ?? 0] }
-}
-
 struct ProcessMachineTests {
     @Test func stepsFollowEachOther() throws {
         var process = try TrialProcess(
@@ -146,7 +49,7 @@ struct ProcessMachineTests {
         process.now += 1000
         try process.handle(.look)
         let before = process.state
-        try process.handle(.succeeded(call: first, 1))
+        try process.handle(.failed(call: first, "no"))
         #expect(process.state == before && process.waiting == ["a()"])
         try process.answer("a", 2)
         try process.handle(.succeeded(call: first + 1, 3))
@@ -186,10 +89,10 @@ struct ProcessMachineTests {
             try process.handle(.look)
             try process.answer("undo", error: "down")
         }
-        #expect(process.state.status == .stuck && process.others == [.alert("a can't be undone: down")])
+        #expect(process.state.status == .stuck && process.others == [.alert("cannot compensate a: down")])
         try process.handle(.retry(step: nil, input: nil, by: "ann"))
         try process.answer("undo")
-        #expect(process.state.status == .failed && process.isRebuilt)
+        #expect(process.state.status == .failed && process.state.reason == "step b: no" && process.isRebuilt)
     }
 
     @Test func aListIsDoneSoManyAtOnce() throws {
@@ -229,7 +132,7 @@ struct ProcessMachineTests {
         #expect(other.waiting == ["undo(null)"] && other.state.reason == "step b: rejected by bob: too dear")
         third.now += 3_600_000
         try third.handle(.look)
-        #expect(third.state.reason == "step b: nobody has decided within 1h")
+        #expect(third.state.reason == "step b: no decision within 1h")
     }
 
     @Test func waitsForTimesAndSignals() throws {

@@ -65,7 +65,11 @@ extension ProcessMachine {
         -> Bool
     {
         let jobs = state.jobs(of: step.name) + state.formerJobs.filter { $0.step == step.name }
-        let found = jobs.filter { [.undoing, .undoResting].contains(state[$0].status) }
+        var found = jobs.filter { [.undoing, .undoResting].contains(state[$0].status) }
+        // An operator who deals with a step does not mean a compensation that is going well beside it.
+        if state.outcome == nil, state.status == .stuck || (try? ensureOpen(step, verb)) != nil {
+            found.removeAll { state[$0].undoTries < Self.patience }
+        }
         guard !found.isEmpty else {
             guard state.outcome != nil, !jobs.contains(where: { state[$0].status == .running }) else { return false }
             throw refusal("step \(step.name) is not being compensated. It is \(state[Job(step.name)].status.rawValue)")

@@ -4,8 +4,8 @@ import OrderedCollections
 /// How an attempt ends: by a report or by the clock.
 extension ProcessMachine {
     mutating func succeeded(_ call: Int, _ result: CeleryValue) {
-        guard let job = state.job(ofCall: call) else { return succeededLate(call, result) }
-        if state[job].status == .undoing { undoSucceeded(job) } else { succeed(job, result) }
+        guard let job = state.job(ofCall: call) ?? job(ofLapsedUndo: call) else { return succeededLate(call, result) }
+        if state[job].status == .running { succeed(job, result) } else { undoSucceeded(job, by: call) }
     }
 
     mutating func failed(_ call: Int, _ error: String, _ type: String?, inDoubt: Bool) {
@@ -74,8 +74,8 @@ extension ProcessMachine {
         lapse(until: now)
         advance()
         // What is due but cannot start must not keep the process's timer in the past.
-        for job in dueJobs(until: now) where job.former == nil && !state[job].isActive {
-            record(ProcessEvent(.released, job))
+        for job in dueJobs(until: now) where !state[job].isActive {
+            record(ProcessEvent(job.former == nil ? .released : .hastened, job))
         }
     }
 
@@ -99,8 +99,7 @@ extension ProcessMachine {
     private mutating func lapse(_ step: StepDefinition, _ job: Job) {
         let span = TimeSpan.text(step.within ?? 0)
         if state[job].status == .undoing {
-            cause(.revoke(call: state[job].undoCall))
-            return undoFailed(job, "timed out after \(span)")
+            return undoFailed(job, "timed out after \(span)", lapsed: state[job].undoCall)
         }
         switch step.work {
         case .pause, .until, .first, .fail: succeed(job, .null)

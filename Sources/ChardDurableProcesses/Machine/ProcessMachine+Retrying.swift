@@ -80,7 +80,12 @@ extension ProcessMachine {
         let note = dropsRounds && step.loop != nil ? ProcessEvent.Note.restart : nil
         // Items that are still running keep their calls.
         leave(step)
+        let known = state.steps[step.name] ?? StepState()
         record(ProcessEvent(.reset, Job(step.name), text: note, value: dropsItems ? true : nil))
+        guard note == nil, step.loop != nil, known.job.errorType == ErrorType.loopLimit else { return }
+        // The operator grants one more round of this step.
+        pin(definition.steps.map(\.name).filter { definition.graph.bodies[step.name]?.contains($0) == true })
+        record(ProcessEvent(.repeated, Job(step.name), call: known.job.round + 1, value: known.previous.map(value)))
     }
 
     /// A stuck process repeats what has failed. One that has ended repeats all that is not done, or no longer.

@@ -47,7 +47,17 @@ extension ProcessMachine {
         }
     }
 
-    mutating func undoSucceeded(_ job: Job) {
+    /// A compensation that is slower than its timeout, or waits in a long queue, still counts.
+    func job(ofLapsedUndo call: Int) -> Job? {
+        let current = state.outcome == nil ? nil : lastEnded()
+        return (state.formerJobs + [current].compactMap(\.self)).first { state[$0].lapsedUndos.contains(call) }
+    }
+
+    mutating func undoSucceeded(_ job: Job, by call: Int) {
+        // Another attempt could undo what an operator's retry does later.
+        for other in state[job].lapsedUndos + [state[job].awaitedCall].compactMap(\.self) where other != call {
+            cause(.revoke(call: other))
+        }
         guard let step = definition[job.step], step.isProcess, step.undo != nil, !state[job].isHalfUndone else {
             return markUndone(job)
         }
@@ -60,9 +70,11 @@ extension ProcessMachine {
         if wasStuck { goOn() }
     }
 
-    mutating func undoFailed(_ job: Job, _ error: String) {
+    mutating func undoFailed(_ job: Job, _ error: String, lapsed call: Int? = nil) {
         let tries = state[job].undoTries
-        record(ProcessEvent(.undoFailed, job, until: rest(after: tries, first: Self.firstRest), text: error))
+        record(
+            ProcessEvent(.undoFailed, job, call: call, until: rest(after: tries, first: Self.firstRest), text: error)
+        )
         // It is retried all the same, in the end once an hour.
         if tries == Self.patience { getStuck("cannot compensate \(job): \(error)") }
     }
@@ -101,7 +113,8 @@ extension ProcessMachine {
             }
         }
         // A compensation that has begun is finished first, even if a late success has arrived since.
-        return jobs.first { state[$0].status == .undoing } ?? jobs.max { state[$0].rank < state[$1].rank }
+        return jobs.first { state[$0].status == .undoing || !state[$0].lapsedUndos.isEmpty }
+            ?? jobs.max { state[$0].rank < state[$1].rank }
     }
 
     /// The parent process compensates this one.

@@ -105,7 +105,7 @@ extension ProcessMachine {
             (undo.queue, undo.priority) = (undo.queue ?? task.queue, undo.priority ?? task.priority)
         }
         let scope = Scope(job, item: item(of: job), result: result(of: state[job]), pins: state[job].pins)
-        return try order(undo, call, within: step.within, in: scope)
+        return try order(undo, call, within: nil, in: scope)
     }
 
     /// Today's values of everything that a job's compensation refers to, except its own result.

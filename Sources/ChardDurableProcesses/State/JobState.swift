@@ -62,6 +62,8 @@ package struct JobState: Sendable, Hashable {
     var writtenOff = 0
     /// The values that its compensation refers to, by path. Set before the process's values change.
     var pins: CeleryMap?
+    /// The latest attempts to compensate it that timed out. They may still succeed.
+    var lapsedUndos: [Int] = []
     /// A subprocess: whether its own `undo` task has run.
     var isHalfUndone = false
 

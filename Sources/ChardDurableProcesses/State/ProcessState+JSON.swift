@@ -130,6 +130,7 @@ extension JobState {
         if isManual { map["manual"] = true }
         if isBypassed { map["bypassed"] = true }
         if isHalfUndone { map["half_undone"] = true }
+        if !lapsedUndos.isEmpty { map["lapsed_undos"] = .array(lapsedUndos.map(CeleryValue.int)) }
         if round > 1 { map["round"] = .int(round) }
         if let pins { map["pins"] = .map(pins) }
         if let error { map["error"] = .string(error) }
@@ -160,6 +161,7 @@ extension JobState {
             case "manual": isManual = value == true
             case "bypassed": isBypassed = value == true
             case "half_undone": isHalfUndone = value == true
+            case "lapsed_undos": lapsedUndos = value.arrayValue?.compactMap(\.intValue) ?? []
             case "round": round = value.intValue ?? 1
             case "pins": pins = value.mapValue
             case "doubts": doubts = value.intValue ?? 0

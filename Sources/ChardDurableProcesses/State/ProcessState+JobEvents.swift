@@ -67,9 +67,13 @@ extension ProcessState {
             job.undoTries += 1
             job.writeOff()
             calls = max(calls, job.undoCall)
-        case .undoFailed: (job.status, job.error, job.due) = (.undoResting, event.text, event.until)
-        case .undoHalved: (job.status, job.due, job.undoTries, job.isHalfUndone) = (.undoResting, nil, 0, true)
-        case .undone: (job.status, job.due, job.isDoubtful) = (.undone, nil, false)
+        case .undoFailed:
+            (job.status, job.error, job.due) = (.undoResting, event.text, event.until)
+            if let call = event.call { job.lapsedUndos = job.lapsedUndos.suffix(99) + [call] }
+        case .undoHalved:
+            (job.status, job.due, job.undoTries) = (.undoResting, nil, 0)
+            (job.isHalfUndone, job.lapsedUndos) = (true, [])
+        case .undone: (job.status, job.due, job.isDoubtful, job.lapsedUndos) = (.undone, nil, false, [])
         case .hastened, .released: job.due = nil
         default: break
         }
