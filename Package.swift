@@ -254,7 +254,11 @@ let package = Package(
             dependencies: ["ChardTelemetry", .product(name: "Tracing", package: "swift-distributed-tracing")]
         ),
         .testTarget(name: "ShardingTests", dependencies: ["ChardSharding"]),
-        .testTarget(name: "ProcessesTests", dependencies: ["CeleryProtocol", "ChardDurableProcesses"]),
+        .testTarget(
+            name: "ProcessesTests",
+            dependencies: ["CeleryProtocol", "ChardDurableProcesses"],
+            resources: [.copy("Fixtures")]
+        ),
         .testTarget(name: "ProcessEngineIntegrationTests", dependencies: ["ChardPostgres", "ProcessEngine"]),
         .testTarget(
             name: "TenantStoreTests",

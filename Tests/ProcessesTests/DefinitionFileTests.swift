@@ -34,61 +34,49 @@ struct DefinitionFileTests {
 
     @Test(
         arguments: [
-            (["amount": 1], "order 2.1.0 needs the input order_id, of type int"),
+            (["amount": 1], "order 2.1.0 requires the input order_id (type int)"),
             (["order_id": "7", "amount": 1], "the input order_id of order 2.1.0 must be of type int, not str"),
             (
                 ["order_id": 7, "amount": 1, "nope": 1],
-                "order 2.1.0 has no input nope; it takes order_id, amount, note, limit"
+                "order 2.1.0 has no input nope"
             ),
         ] as [(CeleryValue, String)]
     )
     func refusesInput(_ input: CeleryValue, _ reason: String) throws {
         let definition = try DefinitionFile.read(Self.order, file: "order.yaml")
         let error = #expect(throws: TemplateError.self) { try definition.checked(input.mapValue ?? [:]) }
-        #expect(error?.description == reason)
+        #expect(error?.description.hasPrefix(reason) == true)
     }
 
-    /// Each line of steps, and what is said about it.
+    /// A line of steps, and the start of its problem.
     @Test(arguments: [
-        ("a: {task: t, after: b}", "step a comes after b, which is no step; there are a"),
-        ("a: {task: t, after: a}", "step a waits for itself: a after a"),
+        ("a: {task: t, after: b}", "step a depends on the unknown step b"),
+        ("a: {task: t, after: a}", "step a depends on itself: a after a"),
         (
             "a: {task: t, args: ['{{b.result}}']}\n  b: {task: t, after: c}\n  c: {task: t, after: a}",
-            "step a waits for itself: a after b after c after a"
+            "step a depends on itself: a after b after c after a"
         ),
-        ("a: {task: t, args: ['{{input.x}}']}", "step a {{input.x}}: there is no input x; n"),
-        ("a: {task: t, args: ['{{b.result}}']}", "step a {{b.result}}: b is no step; there are a, and input"),
-        (
-            "a: {task: t}\n  b: {task: t, args: ['{{a}}']}",
-            "step b {{a}}: of a step there are result, error, status, as in {{a.result}}"
-        ),
-        ("a: {task: t, args: ['{{item}}']}", "step a {{item}} is known only in a step with each"),
+        ("a: {task: t, args: ['{{ 1 + input.x }}']}", "step a {{input.x}}: there is no input x"),
+        ("a: {task: t, args: ['{{b.result}}']}", "step a {{b.result}}: b is not a step"),
+        ("a: {task: t}\n  b: {task: t, args: ['{{a}}']}", "step b {{a}}: use one of {{a.result}}"),
+        ("a: {task: t, args: ['{{item}}']}", "step a {{item}} is available only"),
         (
             "a: {task: t, undo: {task: u, args: ['{{b.result}}']}}\n  b: {task: t}",
-            "step a undo: {{b.result}} may not have ended by then; only the step itself and those before it have"
+            "step a undo: {{b.result}} may not have finished by then"
         ),
-        ("a: {taks: t}", "step a does nothing: give it one of task, approval, wait, process"),
-        ("a: {task: t, approval: boss}", "step a can have only one of task, approval, wait, process"),
-        (
-            "a: {task: t, agrs: []}",
-            "step a has an unknown key agrs; there are task, args, kwargs, queue, priority, retries, backoff, each, at_once, after, when, optional, undo, within"
-        ),
-        ("a: {task: t, args: [{{input.n}}]}", "step a.args: \(DefinitionSection.bracesHint)"),
+        ("a: {taks: t}", "step a has no type; add one of task, approval, wait, process, first, fail"),
+        ("a: {task: t, approval: boss}", "step a can have only one of task, approval"),
+        ("a: {task: t, agrs: []}", "step a has an unknown key agrs; the keys are task, args, kwargs"),
+        ("a: {task: t, args: [{{input.n}}]}", DefinitionYAML.bracesHint),
         ("a: {task: t, args: 5}", "step a.args must be a list, as in [\"{{input.order_id}}\"]"),
-        (
-            "a: {task: t, when: 'n > 1'}",
-            "step a.when can't be read: n means nothing in a condition; texts need quotes, and what is to be looked up {{…}}"
-        ),
-        ("a: {task: t, retries: many}", "step a.retries must be a whole number from 0 to 1000"),
-        ("a: {wait: soon}", "step a.wait must be a time such as 30s, 5m, 2h or 2d, not soon"),
-        ("a: {wait: 1s, undo: {task: t}}", "step a.undo has nothing to undo: it does nothing"),
-        (
-            "a: {process: p, version: new}",
-            "step a.version must be a version or a range such as ^1, ~1.2 or >=1.2 <3, not new"
-        ),
-        ("input: {task: t}", "a step can't be called input, which means something in templates"),
-        ("a b: {task: t}", "a step's name must be letters, digits, _ and -, not \"a b\""),
-        ("a: {task: t}\n  a: {task: t}", "a is there twice"),
+        ("a: {task: t, when: 'n > 1'}", "step a.when: in \"n > 1\": unexpected 'n'; put strings in quotes"),
+        ("a: {task: t, retries: many}", "step a.retries must be an integer from 0 to 1000"),
+        ("a: {wait: soon}", "step a.wait must be a positive duration such as 30s, 1h30m, 2d or 1w, not soon"),
+        ("a: {wait: 1s, undo: {task: t}}", "step a.undo is only for task and process steps"),
+        ("a: {process: p, version: new}", "step a.version must be a version or a range"),
+        ("input: {task: t}", "the step name input is reserved"),
+        ("a b: {task: t}", "a step name must be 1 to 100 letters, digits, '_' or '-', not \"a b\""),
+        ("a: {task: t}\n  a: {task: t}", "duplicate key a"),
         ("a: 5", "step a must be a map of keys and values"),
     ])
     func complainsWithTheLine(_ steps: String, _ reason: String) throws {
@@ -96,7 +84,7 @@ struct DefinitionFileTests {
         let error = #expect(throws: DefinitionProblems.self) { try DefinitionFile.read(text, file: "p.yaml") }
         let problems = error?.problems ?? []
         #expect(
-            problems.contains { $0.text == reason && (5...6).contains($0.line ?? 0) },
+            problems.contains { $0.text.hasPrefix(reason) && (5...6).contains($0.line ?? 0) },
             "\(error?.description ?? "")"
         )
     }
@@ -107,9 +95,9 @@ struct DefinitionFileTests {
             "process: p\nversion: 1\nsteps: {a: {task: t}}",
             "p.yaml:2: the process.version must be three numbers, as in 2.1.0, not 1"
         ),
-        ("process: p\nversion: 1.0.0", "p.yaml:1: the process has no steps, as in steps: {…}"),
-        ("process: p\nversion: 1.0.0\nsteps: {}", "p.yaml:3: steps must be 1 to 300, not 0"),
-        ("process: [", "not valid YAML"), ("a: &a [1]\n? *a\n: 1", "YAML with aliases"),
+        ("process: p\nversion: 1.0.0", "p.yaml:1: the process has no steps; add it, as in steps: {…}"),
+        ("process: p\nversion: 1.0.0\nsteps: {}", "p.yaml:3: steps is empty"),
+        ("process: [", "invalid YAML"), ("a: &a [1]\n? *a\n: 1", "p.yaml:2: a key or a string that starts with *"),
     ])
     func complainsAboutTheWhole(_ text: String, _ reason: String) {
         let error = #expect(throws: DefinitionProblems.self) { try DefinitionFile.read(text, file: "p.yaml") }

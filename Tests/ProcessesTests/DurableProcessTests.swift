@@ -58,6 +58,81 @@ struct DurableProcessTests {
         #expect(order.yaml.contains("  approve: {approval: {"))
     }
 
+    @Test func branchesLoopsAndFinally() throws {
+        let yaml = """
+            process: order
+            version: 3.0.0
+            timeout: 1w
+            input: {parts: list}
+            steps:
+              charge:   {task: shop.charge, args: ["{{ input.parts | length * 2 }}"], retries: 3, no_retry: Declined,
+                         idempotent: true, catch: {Declined: invoice, "*": invoice}}
+              invoice:  {task: shop.invoice, args: ["{{charge.error_type}}"]}
+              approve:  {approval: manager}
+              late:     {wait: 2d}
+              decision: {first: [approve, late]}
+              give_up:  {fail: "no decision for {{process.id}}", after: late}
+              draft:    {task: doc.draft, args: ["{{loop.previous['a b']}}", "{{loop.round}}"]}
+              review:   {approval: editor, after: draft, repeat: {from: draft, until: "{{result.approved}} == true", max: 3, every: 1m30s}}
+              parts:    {process: part, each: "{{input.parts}}", at_once: 5, input: {item: "{{item}}"}}
+            finally:
+              unlock:   {task: shop.unlock, args: ["{{process.status}}", "{{process.error}}"]}
+            """
+        let order = try DurableProcess("order", "3.0.0") { process in
+            process.timeout = .seconds(7 * 86_400)
+            let parts = process.input("parts", [String].self)
+            process.finally { process.task("unlock", "shop.unlock", [process.status, process.error]) }
+            let charge = process.task("charge", "shop.charge", [process.expression("input.parts | length * 2")])
+                .retries(3).noRetry("Declined").idempotent()
+            let invoice = process.task("invoice", "shop.invoice", [charge.errorType])
+            charge.catch("Declined", with: invoice).catch(with: invoice)
+            let approve = process.approval("approve", role: "manager")
+            let late = process.wait("late", for: .seconds(2 * 86_400))
+            process.first("decision", of: approve, late)
+            process.fail("give_up", "no decision for \(process.id)").after(late)
+            let draft = process.task("draft", "doc.draft", [process.previous["a b"], process.round])
+            process.approval("review", role: "editor").after(draft)
+                .repeat(from: draft, every: .seconds(90), max: 3) { $0.approved == true }
+            process.start("parts", "part", input: ["item": process.item]).each(parts, atOnce: 5)
+        }
+        let definition = try DefinitionFile.read(yaml, file: "order.yaml")
+        #expect(order.definition == definition)
+        #expect(definition.timeout == 604_800_000)
+        #expect(definition["charge"]?.catches == [.init("Declined", step: "invoice"), .init("*", step: "invoice")])
+        #expect(definition["charge"]?.noRetry == ["Declined"] && definition["charge"]?.isIdempotent == true)
+        #expect(definition["decision"]?.work == .first(["approve", "late"]))
+        let until = try Condition("{{ result.approved == true }}")
+        #expect(definition["review"]?.loop == .init(until: until, limit: 3, every: 90_000, from: "draft"))
+        #expect(definition["parts"]?.each == .init(try Template("{{input.parts}}"), atOnce: 5))
+        #expect(definition.steps.filter(\.isFinally).map(\.name) == ["unlock"])
+    }
+
+    /// A program republishes its definitions at each start, so their text must not change with an upgrade.
+    @Test func releasedProgramsKeepTheirText() throws {
+        let process = try DurableProcess("p", "1.0.0") { process in
+            let n = process.input("n", default: 5)
+            process.task("loop", "t", [n, ["k": [1.5]]]).when(n > 1).retries(0).undo("u") { [$0["a.b"][0]] }
+        }
+        #expect(
+            process.yaml == """
+                process: "p"
+                version: "1.0.0"
+                input: {"n": {"type": "int", "default": 5}}
+                steps:
+                  loop: {task: "t", args: ["{{input.n}}", {"k": [1.5]}], when: "{{input.n}} > 1", retries: 0, backoff: "1s", undo: {"task": "u", "args": ["{{result.a.b.0}}"]}}
+
+                """
+        )
+        #expect(process.definition.language == .first)
+    }
+
+    @Test func datesKeepTheirType() throws {
+        let dates: [CeleryValue] = [.date("2026-03-01"), .datetime("2026-03-01T08:00:00+00:00")]
+        let process = try DurableProcess("p", "1.0.0") { $0.task("a", "t", dates) }
+        #expect(process.definition.language == .second)
+        #expect(process.definition["a"]?.work == .task(TaskDefinition("t", args: .constant(.array(dates)))))
+    }
+
     private static let line = #line
     private static func wrong() throws -> DurableProcess {
         try DurableProcess("p", "1.0.0") { process in
@@ -80,7 +155,7 @@ struct DurableProcessTests {
                 process.task("a", "t")
             }
         }
-        #expect(twice?.description.contains("a is there twice") == true)
+        #expect(twice?.description.contains("duplicate key a") == true)
     }
 
     @Test func oddTextsStayTexts() throws {

@@ -23,9 +23,9 @@ struct TemplateTests {
     }
 
     @Test(arguments: [
-        ("{{input.amuont}}", "there is no amuont; there are amount, name"),
-        ("{{input.tags.2}}", "has 2 items, and no 2"),
-        ("{{input.name.first}}", "no first in a value of type str"),
+        ("{{input.amuont}}", "there is no key 'amuont'; the keys are amount, name"),
+        ("{{input.tags.2}}", "no index 2 in a list of length 2"),
+        ("{{input.name.first}}", "no key 'first' in a value of type str"),
     ])
     func saysWhatIsMissing(_ text: String, _ reason: String) throws {
         let template = try Template(.string(text))
@@ -34,7 +34,7 @@ struct TemplateTests {
     }
 
     @Test(arguments: ["{{", "{{}}", "{{a b}}", "{{a.}}", "{{ {{a}} }}", "x {{a"])
-    func refuses(_ text: String) { #expect(throws: TemplateError.self) { try Template(.string(text)) } }
+    func rejects(_ text: String) { #expect(throws: TemplateError.self) { try Template(.string(text)) } }
 
     @Test(arguments: [
         ("{{input.amount}} > 1000", true), ("{{input.amount}} > 1500", false), ("{{input.amount}} >= 1500.0", true),
@@ -50,12 +50,13 @@ struct TemplateTests {
     }
 
     @Test(arguments: [
-        ("", "ends too early"), ("1 >", "ends too early"), ("amount > 1", "texts need quotes"), ("1 2", "has 2 where"),
-        ("(1", "ends too early"), ("'a", "has no end"), ("1 = 1", "= means nothing"), ("{{a", "has {{ without }}"),
-        ("1 not 2", "has 2 where"),
+        ("", "ends too early"), ("1 >", "ends too early"), ("amount > 1", "put strings in quotes"),
+        ("1 2", "unexpected '2'"),
+        ("(1", "ends too early"), ("'a", "no closing quote"), ("1 = 1", "use == to compare"), ("{{a", "expected '}}'"),
+        ("1 not 2", "unexpected '2'"),
         (String(repeating: "(", count: 200), "nested deeper"), (String(repeating: "1 and ", count: 1000), "too long"),
     ])
-    func refusesCondition(_ text: String, _ reason: String) {
+    func rejectsCondition(_ text: String, _ reason: String) {
         let error = #expect(throws: TemplateError.self) { try Condition(text) }
         #expect(error?.description.contains(reason) == true, "\(error?.description ?? "")")
     }
@@ -63,6 +64,6 @@ struct TemplateTests {
     @Test func typesThatCannotBeComparedAreAnError() throws {
         let condition = try Condition("{{input.name}} > 5")
         let error = #expect(throws: TemplateError.self) { try condition.isTrue(find) }
-        #expect(error?.description == "> can't compare values of types int and str")
+        #expect(error?.description.hasPrefix("cannot compare str with int") == true)
     }
 }

@@ -1,10 +1,10 @@
 import CeleryProtocol
 import OrderedCollections
 
-/// What a builder was told, as a file: a line for each step.
+/// A builder's definition as YAML, with one line per step.
 struct DefinitionText {
     let yaml: String
-    /// By the numbers of its lines.
+    /// By line number.
     private let steps: [Int: ProcessBuilder.Step]
 
     init(_ name: String, _ version: String, _ builder: ProcessBuilder) {
@@ -17,9 +17,12 @@ struct DefinitionText {
         }
         if !builder.undoesOnFailure { lines.append("on_failure: wait") }
         if let output = builder.output { lines.append("output: \(Self.text(output.processArgument))") }
-        lines.append("steps:\(builder.steps.isEmpty ? " {}" : "")")
+        if let timeout = builder.timeout { lines.append("timeout: \(Self.text(ProcessBuilder.span(timeout)))") }
+        let (ordinary, final) = (builder.steps.filter { !$0.isFinally }, builder.steps.filter(\.isFinally))
+        lines.append("steps:\(ordinary.isEmpty ? " {}" : "")")
         var steps: [Int: ProcessBuilder.Step] = [:]
-        for step in builder.steps {
+        for (place, step) in (ordinary + final).enumerated() {
+            if place == ordinary.count { lines.append("finally:") }
             let content = step.content.map { "\($0.key): \(Self.text($0.value))" }.joined(separator: ", ")
             lines.append("  \(Self.key(step.name)): {\(content)}")
             steps[lines.count] = step
@@ -27,7 +30,7 @@ struct DefinitionText {
         (yaml, self.steps) = (lines.joined(separator: "\n") + "\n", steps)
     }
 
-    /// Names stand without quotes, as people write them.
+    /// A name, in quotes only where it needs them.
     private static func key(_ name: String) -> String {
         let isPlain =
             name.first?.isLetter == true
@@ -39,10 +42,17 @@ struct DefinitionText {
     }
 
     private static func text(_ value: CeleryValue) -> String {
-        String(decoding: YAMLEncoder.encode(value).dropLast(), as: UTF8.self)
+        func encoded() -> String { String(decoding: YAMLEncoder.encode(value).dropLast(), as: UTF8.self) }
+        return switch value {
+        case .array(let items): "[\(items.map(text).joined(separator: ", "))]"
+        case .map(let map): "{\(map.map { "\(text(.string($0.key))): \(text($0.value))" }.joined(separator: ", "))}"
+        // Without the tag, YAML 1.2 reads a date as a string.
+        case .date, .datetime: encoded().hasPrefix("\"") ? encoded() : "!!timestamp \(encoded())"
+        default: encoded()
+        }
     }
 
-    /// A complaint about the text, with the place in the program.
+    /// A problem in the YAML, with its location in the Swift source.
     func placed(_ problem: DefinitionProblem, in file: String, _ line: Int) -> DefinitionProblem {
         let step = problem.line.flatMap { steps[$0] }
         return DefinitionProblem(file: step?.file ?? file, line: step?.line ?? line, text: problem.text)

@@ -1,4 +1,4 @@
-/// A process that is defined in code: the same as a file for `chard process publish`, and checked as it is.
+/// A durable process that is defined in Swift. It is equivalent to a file for `chard process publish`.
 ///
 /// ```swift
 /// let order = try DurableProcess("order", "2.1.0") { process in
@@ -10,19 +10,19 @@
 public struct DurableProcess: Sendable {
     public let name: String
     public let version: String
-    /// The definition as a file has it.
+    /// The definition as YAML.
     public let yaml: String
     package let definition: ProcessDefinition
 
-    /// Defines a process, and checks it.
+    /// Defines and checks a process.
     ///
     /// - Parameters:
-    ///   - name: What it is called.
-    ///   - version: As in `2.1.0`: whatever says something else needs another.
-    ///   - file: Named in complaints.
-    ///   - line: Named in complaints.
+    ///   - name: The name of the process.
+    ///   - version: A semantic version such as `2.1.0`. A changed definition needs a new version.
+    ///   - file: Reported in errors.
+    ///   - line: Reported in errors.
     ///   - define: Adds inputs and steps.
-    /// - Throws: What `define` throws, or an error that tells all that is wrong, with file and line.
+    /// - Throws: The error of `define`, or an error that lists every mistake with file and line.
     public init(
         _ name: String,
         _ version: String,
@@ -36,7 +36,11 @@ public struct DurableProcess: Sendable {
         do {
             definition = try DefinitionFile.read(text.yaml, file: file)
         } catch {
-            throw DefinitionProblems(error.problems.map { text.placed($0, in: file, line) })
+            // A program whose definition was published in language 1 must still start. Publishing a new version fails.
+            guard let released = try? DefinitionFile.read(text.yaml, file: file, language: .first) else {
+                throw DefinitionProblems(error.problems.map { text.placed($0, in: file, line) })
+            }
+            definition = released
         }
         (self.name, self.version, yaml) = (name, version, text.yaml)
     }

@@ -2,17 +2,17 @@ public import CeleryProtocol
 import OrderedCollections
 
 extension ProcessBuilder {
-    /// Sends a task and waits for its end.
+    /// Sends a task and waits for it to finish.
     ///
     /// - Parameters:
-    ///   - name: The step's.
-    ///   - task: The name of the task, in whatever language.
+    ///   - name: The name of the step.
+    ///   - task: The name of the task, which can be written in any language.
     ///   - args: Its positional arguments.
     ///   - kwargs: Its keyword arguments.
-    ///   - queue: Where it is sent; nil: as ever.
-    ///   - priority: Of its message.
-    ///   - file: Named in complaints.
-    ///   - line: Named in complaints.
+    ///   - queue: The queue to send it to. By default, the routing settings decide.
+    ///   - priority: The priority of its message.
+    ///   - file: Reported in errors.
+    ///   - line: Reported in errors.
     @discardableResult
     public func task(
         _ name: String,
@@ -29,14 +29,14 @@ extension ProcessBuilder {
         return step(name, content, file, line)
     }
 
-    /// Waits until somebody has decided; returns `approved`, `by` and `comment`. Refused, or late, it has failed.
+    /// Waits for a person's decision and returns `approved`, `by` and `comment`. Fails if it is rejected or times out.
     ///
     /// - Parameters:
-    ///   - name: The step's.
-    ///   - role: Who may decide; nil: anybody.
-    ///   - limit: How long there is time.
-    ///   - file: Named in complaints.
-    ///   - line: Named in complaints.
+    ///   - name: The name of the step.
+    ///   - role: The role that may decide. By default, any operator may.
+    ///   - limit: The step fails after this time.
+    ///   - file: Reported in errors.
+    ///   - line: Reported in errors.
     @discardableResult
     public func approval(
         _ name: String,
@@ -51,14 +51,14 @@ extension ProcessBuilder {
         return step(name, ["approval": .map(content)], file, line)
     }
 
-    /// Waits for a signal and returns its value; one that came earlier counts.
+    /// Waits for a signal and returns its value. A signal that arrived before the step started also counts.
     ///
     /// - Parameters:
-    ///   - name: The step's.
-    ///   - signal: What it is called.
-    ///   - limit: How long there is time; then it has failed.
-    ///   - file: Named in complaints.
-    ///   - line: Named in complaints.
+    ///   - name: The name of the step.
+    ///   - signal: The name of the signal.
+    ///   - limit: The step fails after this time.
+    ///   - file: Reported in errors.
+    ///   - line: Reported in errors.
     @discardableResult
     public func wait(
         _ name: String,
@@ -72,13 +72,13 @@ extension ProcessBuilder {
         return step(name, ["wait": .map(content)], file, line)
     }
 
-    /// Waits for some time.
+    /// Waits for a duration.
     ///
     /// - Parameters:
-    ///   - name: The step's.
-    ///   - time: How long.
-    ///   - file: Named in complaints.
-    ///   - line: Named in complaints.
+    ///   - name: The name of the step.
+    ///   - time: The duration.
+    ///   - file: Reported in errors.
+    ///   - line: Reported in errors.
     @discardableResult
     public func wait(_ name: String, for time: Duration, file: String = #fileID, line: Int = #line) -> ProcessStep<Void>
     {
@@ -88,10 +88,10 @@ extension ProcessBuilder {
     /// Waits until a time.
     ///
     /// - Parameters:
-    ///   - name: The step's.
+    ///   - name: The name of the step.
     ///   - time: ISO 8601, or seconds since 1970.
-    ///   - file: Named in complaints.
-    ///   - line: Named in complaints.
+    ///   - file: Reported in errors.
+    ///   - line: Reported in errors.
     @discardableResult
     public func wait(
         _ name: String,
@@ -102,15 +102,17 @@ extension ProcessBuilder {
         step(name, ["wait": ["until": time.processArgument]], file, line)
     }
 
-    /// Starts another process and waits for its end; returns its output.
+    /// Starts a subprocess, waits for it to finish and returns its output.
+    ///
+    /// Add ``ProcessStep/each(_:atOnce:)`` to start one subprocess per item of a list.
     ///
     /// - Parameters:
-    ///   - name: The step's.
-    ///   - process: What the other is called.
-    ///   - version: One or a range, such as `^1`.
-    ///   - input: What it is started with.
-    ///   - file: Named in complaints.
-    ///   - line: Named in complaints.
+    ///   - name: The name of the step.
+    ///   - process: The name of the subprocess.
+    ///   - version: A version, or a range such as `^1`.
+    ///   - input: The input of the subprocess.
+    ///   - file: Reported in errors.
+    ///   - line: Reported in errors.
     @discardableResult
     public func start(
         _ name: String,
@@ -123,5 +125,42 @@ extension ProcessBuilder {
         var content: CeleryMap = ["process": .string(process), "version": .string(version)]
         if input.count > 0 { content["input"] = .map(Self.map(input)) }
         return step(name, content, file, line)
+    }
+
+    /// Waits for the first of several steps to finish and returns its name. The others and their branches are skipped.
+    ///
+    /// ```swift
+    /// let approve = process.approval("approve", role: "manager")
+    /// let late = process.wait("late", for: .seconds(86_400))
+    /// process.first("decision", of: approve, late)
+    /// process.task("escalate", "mail.escalate").after(late)
+    /// ```
+    ///
+    /// - Parameters:
+    ///   - name: The name of the step.
+    ///   - steps: Two or more approvals, timers or signals.
+    ///   - file: Reported in errors.
+    ///   - line: Reported in errors.
+    @discardableResult
+    public func first(
+        _ name: String,
+        of steps: any ProcessStepReference...,
+        file: String = #fileID,
+        line: Int = #line
+    ) -> ProcessStep<String> {
+        step(name, ["first": .array(steps.map { .string($0.name) })], file, line)
+    }
+
+    /// Fails with the error type `Failed`. Put it in a branch, or give it a condition.
+    ///
+    /// - Parameters:
+    ///   - name: The name of the step.
+    ///   - message: The error message. It can interpolate values, as in `"no stock for \(id)"`.
+    ///   - file: Reported in errors.
+    ///   - line: Reported in errors.
+    @discardableResult
+    public func fail(_ name: String, _ message: String, file: String = #fileID, line: Int = #line) -> ProcessStep<Void>
+    {
+        step(name, ["fail": .string(message)], file, line)
     }
 }

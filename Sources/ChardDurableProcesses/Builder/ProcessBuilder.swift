@@ -1,52 +1,88 @@
 public import CeleryProtocol
 import OrderedCollections
 
-/// Takes the inputs and steps of a ``DurableProcess``, in their order.
+/// Collects the inputs and steps of a ``DurableProcess``.
 public final class ProcessBuilder {
     struct Step {
         var name: String
         var content: CeleryMap
         var file: String
         var line: Int
+        var isFinally: Bool
     }
 
     var inputs: [(name: String, type: CeleryValue)] = []
     var steps: [Step] = []
+    private var isInFinally = false
 
-    /// What the process is about.
+    /// A description of the process.
     public var summary: String?
-    /// What it returns; nil: null.
+    /// The value that the process returns. The default is null.
     public var output: (any ProcessArgument)?
-    /// Whether what was done is undone when a step has failed; else the process waits until somebody decides.
+    /// Whether finished steps are compensated when a step fails. If false, the process is stuck until you intervene.
     public var undoesOnFailure = true
+    /// How long the whole process may run. After that it fails with the error type `Timeout`. The default is no limit.
+    public var timeout: Duration?
 
     /// In steps with ``ProcessStep/each(_:atOnce:)``: the item.
     public let item = ProcessValue<CeleryValue>(path: "item")
-    /// In steps with ``ProcessStep/each(_:atOnce:)``: the item's place.
+    /// In steps with ``ProcessStep/each(_:atOnce:)``: the item's index.
     public let index = ProcessValue<Int>(path: "index")
-    /// The process's own id.
+    /// The ID of the process.
     public let id = ProcessValue<String>(path: "process.id")
-    /// The project that it is for; null: none.
+    /// The project of the process, or null.
     public let project = ProcessValue<String?>(path: "process.project")
+    /// In a loop: the number of the round, from 1.
+    public let round = ProcessValue<Int>(path: "loop.round")
+    /// In a loop: the result of its last step in the previous round, or null in the first round.
+    public let previous = ProcessValue<CeleryValue>(path: "loop.previous")
+    /// In ``finally(_:)``: `completed`, `failed` or `cancelled`.
+    public let status = ProcessValue<String>(path: "process.status")
+    /// In ``finally(_:)``: why the process failed or was cancelled, or null.
+    public let error = ProcessValue<String?>(path: "process.error")
 
     init() {}
 
-    /// A value that the process is started with.
+    /// Adds steps that run once at the end, after completion or after compensation. They cannot have an `undo`.
+    ///
+    /// ```swift
+    /// process.finally { process.task("unlock", "shop.unlock", [id, process.status]) }
+    /// ```
+    ///
+    /// - Parameter define: Adds the steps.
+    public func finally(_ define: () throws -> Void) rethrows {
+        let wasInFinally = isInFinally
+        isInFinally = true
+        defer { isInFinally = wasInFinally }
+        try define()
+    }
+
+    /// A value that is calculated when the process runs, as in `process.expression("input.net * 1.19", as: Double.self)`.
     ///
     /// - Parameters:
-    ///   - name: Its key.
-    ///   - type: `Int`, `Double`, `String`, `Bool`, a list, a dictionary, or `CeleryValue` for any; an optional may be left out.
+    ///   - source: An expression without the surrounding `{{` and `}}`.
+    ///   - type: The type that you expect. It is not checked.
+    public func expression<Value>(_ source: String, as type: Value.Type = CeleryValue.self) -> ProcessValue<Value> {
+        ProcessValue(path: "(\(source))")
+    }
+
+    /// Declares an input of the process.
+    ///
+    /// - Parameters:
+    ///   - name: Its key in the input.
+    ///   - type: `Int`, `Double`, `String`, `Bool`, a list, a dictionary, or `CeleryValue` for any type.
+    ///     An optional type makes the input optional.
     @discardableResult
     public func input<Value: ProcessInputType>(_ name: String, _ type: Value.Type) -> ProcessValue<Value> {
         inputs.append((name, .string(type.processInputType)))
         return ProcessValue(path: "input.\(name)")
     }
 
-    /// A value that the process is started with.
+    /// Declares an input of the process.
     ///
     /// - Parameters:
-    ///   - name: Its key.
-    ///   - standard: What it is when it is left out.
+    ///   - name: Its key in the input.
+    ///   - standard: The value to use if the input is missing or null.
     @discardableResult
     public func input<Value: ProcessInputType & ProcessArgument>(
         _ name: String,
@@ -62,7 +98,7 @@ public final class ProcessBuilder {
         _ file: String,
         _ line: Int
     ) -> ProcessStep<Result> {
-        steps.append(Step(name: name, content: content, file: file, line: line))
+        steps.append(Step(name: name, content: content, file: file, line: line, isFinally: isInFinally))
         return ProcessStep(builder: self, place: steps.count - 1, name: name)
     }
 
@@ -71,9 +107,7 @@ public final class ProcessBuilder {
         return .string(TimeSpan.text(Int(seconds) * 1000 + Int(attoseconds / 1_000_000_000_000_000)))
     }
 
-    /// A task as definitions have it.
-    ///
-    /// - Parameter args: nil: they are not given.
+    /// The keys of a task step or an `undo`.
     package static func call(
         _ task: String,
         _ args: [any ProcessArgument]?,

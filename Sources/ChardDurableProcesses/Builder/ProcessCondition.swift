@@ -1,8 +1,8 @@
 import CeleryProtocol
 
-/// What must be so for a step to run, as in `amount > 1000 && note != nil`.
+/// A condition for a step or a loop, as in `amount > 1000 && note != nil`.
 public struct ProcessCondition: Sendable {
-    /// As definitions have it.
+    /// Its form in a definition.
     let text: String
 
     init(_ text: String) { self.text = text }
@@ -23,13 +23,12 @@ public struct ProcessCondition: Sendable {
         ProcessCondition("not (\(condition.text))")
     }
 
-    /// Texts have no escapes there: one with both kinds of quotes is refused when the definition is read.
+    /// Strings in conditions have no escapes, so one with both kinds of quotes is rejected when the definition is read.
     private static func text(_ value: CeleryValue) -> String {
         switch value {
         case .string(let text) where text.hasPrefix("{{") && text.hasSuffix("}}"): text
         case .string(let text): text.contains("'") ? "\"\(text)\"" : "'\(text)'"
         case .array(let items): "[\(items.map(Self.text).joined(separator: ", "))]"
-        // As people write them.
         case .double(let number): Int(exactly: number).map(String.init) ?? "\(number)"
         default: String(decoding: JSONWriter.bytes(value), as: UTF8.self)
         }

@@ -2,7 +2,7 @@ public import CeleryProtocol
 
 /// A type that inputs of processes can have.
 public protocol ProcessInputType {
-    /// What definitions call it, with a `?` where it may be left out.
+    /// Its name in a definition, followed by `?` if it is optional.
     static var processInputType: String { get }
 }
 

@@ -1,28 +1,32 @@
 public import CeleryProtocol
 import OrderedCollections
 
-/// Something that is known once the process runs: an input, or what a step has returned.
+/// A value that is known when the process runs, such as an input or the result of a step.
 ///
-/// Within a longer text it is put in as in `"order \(id)"`.
+/// You can interpolate it in a string, as in `"order \(id)"`.
 @dynamicMemberLookup
 public struct ProcessValue<Value>: Sendable, CustomStringConvertible {
     let path: String
 
     public var description: String { "{{\(path)}}" }
 
-    /// What lies below a key of it.
+    /// The value of a key.
     public subscript(dynamicMember key: String) -> ProcessValue<CeleryValue> { self[key] }
 
-    /// What lies below a key of it.
-    public subscript(key: String) -> ProcessValue<CeleryValue> { ProcessValue<CeleryValue>(path: "\(path).\(key)") }
+    /// The value of a key.
+    public subscript(key: String) -> ProcessValue<CeleryValue> {
+        let isPath = (try? TemplatePath(key[...])) != nil
+        let quoted = key.replacing("\\", with: "\\\\").replacing("'", with: "\\'")
+        return ProcessValue<CeleryValue>(path: isPath ? "\(path).\(key)" : "\(path)['\(quoted)']")
+    }
 
-    /// An item of a list; the first is 0.
+    /// An item of a list. The first is 0.
     public subscript(place: Int) -> ProcessValue<CeleryValue> { ProcessValue<CeleryValue>(path: "\(path).\(place)") }
 }
 
-/// What steps can be given: a ``ProcessValue`` or a constant.
+/// An argument of a step: a ``ProcessValue`` or a constant.
 public protocol ProcessArgument {
-    /// As definitions have it.
+    /// Its form in a definition.
     var processArgument: CeleryValue { get }
 }
 
@@ -58,7 +62,7 @@ extension Array: ProcessArgument where Element: ProcessArgument {
     public var processArgument: CeleryValue { .array(map(\.processArgument)) }
 }
 
-/// In the order of the keys, so that the same code always makes the same definition.
+/// The keys are sorted, so that the same code always produces the same definition.
 extension Dictionary: ProcessArgument where Key == String, Value: ProcessArgument {
     public var processArgument: CeleryValue {
         .map(CeleryMap(uniqueKeysWithValues: sorted { $0.key < $1.key }.map { ($0.key, $0.value.processArgument) }))

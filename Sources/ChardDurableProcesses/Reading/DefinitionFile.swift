@@ -3,107 +3,84 @@ import Yams
 
 /// Reads definitions from YAML.
 package enum DefinitionFile {
-    static let maxBytes = 256 << 10
     static let maxSteps = 300
-    static let keys = ["process", "version", "description", "input", "steps", "output", "on_failure"]
 
-    /// - Parameter file: What the text is called in complaints.
-    /// - Throws: All that is wrong with it, with file and line.
+    /// Reads and checks a definition.
+    ///
+    /// - Parameters:
+    ///   - yaml: Its source.
+    ///   - file: Named in problems.
+    ///   - language: The language that it was published in.
+    /// - Throws: All of its problems, with file and line.
     package static func read(
         _ yaml: String,
         file: String,
         language: ProcessDefinition.Language = .second
     ) throws(DefinitionProblems) -> ProcessDefinition {
-        let log = ProblemLog(file: file)
-        let definition = try compose(yaml, log).flatMap { DefinitionSection($0, "the process", log) }.flatMap {
-            read($0)
-        }
+        let log = ProblemLog(file: file, language: language)
+        let root = DefinitionYAML.compose(yaml, log).flatMap { DefinitionSection($0, "the process", log) }
+        let definition = root.flatMap(read)
         try log.check()
-        guard var definition else {
+        guard let definition else {
             throw DefinitionProblems([DefinitionProblem(file: file, line: nil, text: "the file is empty")])
         }
-        definition.language = language
         return definition
-    }
-
-    private static func compose(_ yaml: String, _ log: ProblemLog) throws(DefinitionProblems) -> Node? {
-        let bytes = Array(yaml.utf8)
-        do {
-            guard bytes.count <= maxBytes else { throw TemplateError("the file is larger than \(maxBytes >> 10) KiB") }
-            try YAMLAliases.check(bytes, 0..<bytes.count)
-            return try Yams.compose(yaml: yaml)
-        } catch let YamlError.duplicatedKeysInMapping(keys, place) {
-            log.add("\(keys.joined(separator: ", ")) is there twice", line: place.mark.line)
-        } catch let error as YamlError {
-            switch error {
-            case .scanner(_, let problem, let mark, _), .parser(_, let problem, let mark, _),
-                .composer(_, let problem, let mark, _):
-                log.add("not valid YAML: \(problem)", line: mark.line)
-            default: log.add("not valid YAML", line: nil)
-            }
-        } catch {
-            log.add("\(error)", line: nil)
-        }
-        try log.check()
-        return nil
     }
 
     private static func read(_ root: DefinitionSection) -> ProcessDefinition? {
-        root.expect(keys)
+        root.expect(keys: DefinitionKey.root)
+        for (key, example) in [("process", "process: order"), ("version", "version: 1.0.0"), ("steps", "steps: {…}")]
+        where root[key] == nil { root.complain("has no \(key); add it, as in \(example)") }
         let name = root.text("process")
-        if let name { StepReader.check(name, "the process's name", root.log, root["process"]?.line, allowsDots: true) }
+        if let name { StepReader.check(name, "a process name", root.log, root["process"]?.line, allowsDots: true) }
         let text = root.text("version")
         let version = text.flatMap(SemanticVersion.init)
         if let text, version == nil { root.complain("must be three numbers, as in 2.1.0, not \(text)", "version") }
-        for (key, example) in [("process", "process: order"), ("version", "version: 1.0.0"), ("steps", "steps: {…}")]
-        where root[key] == nil { root.complain("has no \(key), as in \(example)") }
-        let section = root["steps"].flatMap { DefinitionSection($0.node, "steps", root.log) }
-        if let section, section.entries.isEmpty || section.entries.count > maxSteps {
-            section.complain("must be 1 to \(maxSteps), not \(section.entries.count)")
-            return nil
-        }
-        let steps = (section?.entries ?? []).compactMap { StepReader.step($0, root.log) }
-        guard let name, let version, let section, steps.count == section.entries.count else { return nil }
+        let (summary, inputs) = (root.text("description"), InputReader.inputs(root))
+        let (output, timeout, policy) = (root.template("output"), root.span("timeout"), failurePolicy(root))
+        let entries = stepEntries(root)
+        let steps = entries.compactMap { StepReader.step($0.entry, isFinally: $0.isFinally, root.log) }
+        guard let name, let version, !steps.isEmpty, steps.count == entries.count else { return nil }
+
         var definition = ProcessDefinition(name, version, steps: DefinitionCheck.linked(steps))
-        definition.summary = root.text("description") ?? ""
-        definition.inputs = inputs(root)
-        definition.output = root.template("output")
-        if let policy = root.text("on_failure") {
-            if let policy = ProcessDefinition.FailurePolicy(rawValue: policy) {
-                definition.onFailure = policy
-            } else {
-                root.complain("must be undo or wait, not \(policy)", "on_failure")
-            }
-        }
+        (definition.language, definition.summary, definition.inputs) = (root.log.language, summary ?? "", inputs)
+        (definition.output, definition.timeout, definition.onFailure) = (output, timeout, policy)
         for finding in DefinitionCheck.findings(definition) {
-            let line = finding.step.map { section[$0]?.line } ?? root["output"]?.line
-            root.log.add((finding.step.map { "step \($0) " } ?? "") + finding.text, line: line ?? nil)
+            let entry = entries.first { $0.entry.name == finding.step }?.entry ?? root["output"]
+            root.log.add((finding.step.map { "step \($0) " } ?? "") + finding.text, line: entry?.line ?? root.line)
         }
         return definition
     }
 
-    /// `order_id: int`, `note: string?`, or `limit: {type: int, default: 5}`.
-    private static func inputs(_ root: DefinitionSection) -> [ProcessInput] {
-        guard let section = root["input"].flatMap({ DefinitionSection($0.node, "input", root.log) }) else { return [] }
-        return section.entries.compactMap { entry in
-            var (name, text, standard) = (entry.name, entry.node.scalar?.string ?? "", CeleryValue?.none)
-            if case .mapping = entry.node, let more = DefinitionSection(entry.node, "input \(name)", root.log) {
-                more.expect(["type", "default"])
-                text = more.text("type") ?? "any"
-                if case .constant(let value) = more.template("default") { standard = value }
+    private static func failurePolicy(_ root: DefinitionSection) -> ProcessDefinition.FailurePolicy {
+        guard let text = root.text("on_failure") else { return .undo }
+        let policy = ProcessDefinition.FailurePolicy(rawValue: text)
+        if policy == nil { root.complain("must be undo or wait, not \(text)", "on_failure") }
+        return policy ?? .undo
+    }
+
+    /// The entries of `steps` and `finally`. Empty if they cannot form a process.
+    private static func stepEntries(_ root: DefinitionSection) -> [(entry: DefinitionSection.Entry, isFinally: Bool)] {
+        var entries: [(entry: DefinitionSection.Entry, isFinally: Bool)] = []
+        for key in ["steps", "finally"] {
+            guard let node = root[key]?.node else { continue }
+            guard let section = DefinitionSection(node, key, root.log) else { return [] }
+            let count = entries.count + section.entries.count
+            if section.entries.isEmpty || count > maxSteps {
+                section.complain(
+                    section.entries.isEmpty
+                        ? "is empty; add a step" : "has too many steps: \(count) in all, and the limit is \(maxSteps)"
+                )
+                return []
             }
-            let isOptional = text.hasSuffix("?")
-            if isOptional { text.removeLast() }
-            guard let type = ProcessInput.Kind(rawValue: text) else {
-                let known = ProcessInput.Kind.allCases.map(\.rawValue).joined(separator: ", ")
-                section.complain("must be one of \(known), with a ? where it may be left out", name)
-                return nil
+            for entry in section.entries {
+                guard !entries.contains(where: { $0.entry.name == entry.name }) else {
+                    root.log.add("there are two steps named \(entry.name); rename one", line: entry.line)
+                    return []
+                }
+                entries.append((entry, key == "finally"))
             }
-            if let value = standard, !type.fits(value) {
-                section.complain("has a default of another type than \(text)", name)
-            }
-            name = entry.name
-            return ProcessInput(name, type, isOptional: isOptional, standard: standard)
         }
+        return entries
     }
 }

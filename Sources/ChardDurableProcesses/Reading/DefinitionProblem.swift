@@ -1,4 +1,4 @@
-/// What is wrong with a file of definitions, and where.
+/// A mistake in a definition file, and its location.
 package struct DefinitionProblem: Sendable, Hashable, CustomStringConvertible {
     package var file: String
     package var line: Int?
@@ -9,7 +9,7 @@ package struct DefinitionProblem: Sendable, Hashable, CustomStringConvertible {
     package var description: String { "\(file):\(line.map { "\($0):" } ?? "") \(text)" }
 }
 
-/// All that is wrong with a file, in the order of its lines.
+/// All mistakes in a file, in the order of their lines.
 package struct DefinitionProblems: Error, Sendable, CustomStringConvertible {
     package var problems: [DefinitionProblem]
 
@@ -18,18 +18,23 @@ package struct DefinitionProblems: Error, Sendable, CustomStringConvertible {
     package var description: String { problems.map(\.description).joined(separator: "\n") }
 }
 
-/// Collects them while a file is read.
+/// Collects problems while a file is read.
 final class ProblemLog {
     let file: String
+    let language: ProcessDefinition.Language
     private(set) var problems: [DefinitionProblem] = []
 
-    init(file: String) { self.file = file }
+    init(file: String, language: ProcessDefinition.Language = .second) { (self.file, self.language) = (file, language) }
+
+    /// Whether the rules of language 2 apply. Language 1 must accept every definition that was ever published in it.
+    var isStrict: Bool { language != .first }
 
     func add(_ text: String, line: Int?) { problems.append(DefinitionProblem(file: file, line: line, text: text)) }
 
     func check() throws(DefinitionProblems) {
         guard problems.isEmpty else {
-            throw DefinitionProblems(problems.sorted { ($0.line ?? 0, $0.text) < ($1.line ?? 0, $1.text) })
+            // An alias repeats the problems of its anchor.
+            throw DefinitionProblems(Set(problems).sorted { ($0.line ?? 0, $0.text) < ($1.line ?? 0, $1.text) })
         }
     }
 }

@@ -2,145 +2,128 @@ import CeleryProtocol
 import Yams
 
 /// Reads one step of a definition.
-enum StepReader {
-    private static let common = ["after", "when", "optional", "undo", "within"]
-    private static let taskKeys = ["task", "args", "kwargs", "queue", "priority"]
-    private static let retryKeys = ["retries", "backoff"]
-    /// What each kind of step takes beside the common keys; the first says the kind.
-    private static let kinds = [
-        taskKeys + retryKeys + ["each", "at_once"], ["approval"], ["wait"],
-        ["process", "version", "input"] + retryKeys,
-    ]
+struct StepReader {
+    let section: DefinitionSection
 
-    /// Names are parts of templates.
+    /// Checks the name of a step or a process.
     static func check(_ name: String, _ what: String, _ log: ProblemLog, _ line: Int?, allowsDots: Bool = false) {
-        let isSound =
+        let isValid =
             (1...100).contains(name.utf8.count)
-            && name.utf8.allSatisfy {
-                (48...57).contains($0) || (65...90).contains($0) || (97...122).contains($0) || $0 == 95 || $0 == 45
-                    || allowsDots && $0 == 46
+            && name.unicodeScalars.allSatisfy {
+                $0.isASCII && TemplatePath.isKeyCharacter($0) || allowsDots && $0 == "."
             }
-        if !isSound { log.add("\(what) must be letters, digits, _ and -, not \"\(name.prefix(100))\"", line: line) }
+        guard !isValid else { return }
+        let signs = allowsDots ? "'.', '_' or '-'" : "'_' or '-'"
+        log.add("\(what) must be 1 to 100 letters, digits, \(signs), not \"\(name.prefix(100))\"", line: line)
     }
 
-    static func step(_ entry: DefinitionSection.Entry, _ log: ProblemLog) -> StepDefinition? {
-        check(entry.name, "a step's name", log, entry.line)
-        if TemplatePath.roots.contains(entry.name) {
-            log.add("a step can't be called \(entry.name), which means something in templates", line: entry.line)
+    static func step(_ entry: DefinitionSection.Entry, isFinally: Bool, _ log: ProblemLog) -> StepDefinition? {
+        check(entry.name, "a step name", log, entry.line)
+        if TemplatePath.roots.contains(entry.name) || log.isStrict && entry.name == "loop" {
+            log.add("the step name \(entry.name) is reserved for expressions; rename the step", line: entry.line)
+        } else if log.isStrict, entry.name.hasPrefix("-") {
+            log.add("the step name \(entry.name) starts with a minus sign; rename the step", line: entry.line)
         }
         guard let section = DefinitionSection(entry.node, "step \(entry.name)", log) else { return nil }
-        let found = kinds.filter { section[$0[0]] != nil }
-        guard found.count == 1, let keys = found.first else {
-            let names = kinds.map { $0[0] }.joined(separator: ", ")
-            section.complain(found.isEmpty ? "does nothing: give it one of \(names)" : "can have only one of \(names)")
+        let found = StepKind.allCases.filter { section[$0.rawValue] != nil }
+        guard found.count == 1, let kind = found.first else {
+            let names = (found.isEmpty ? StepKind.allCases : found).map(\.rawValue).joined(separator: ", ")
+            section.complain(found.isEmpty ? "has no type; add one of \(names)" : "can have only one of \(names)")
             return nil
         }
-        section.expect(keys + common)
-        guard let (work, within) = work(section, keys[0]) else { return nil }
-        var step = StepDefinition(entry.name, work)
-        step.after = names(section)
-        step.each = section.template("each").map { .init($0, atOnce: section.integer("at_once", in: 1...10_000)) }
-        step.condition = condition(section)
+        // Misplaced `undo` and `within` are reported with a reason instead of as unknown keys.
+        let explained = [DefinitionKey.undo, .within].filter { key in
+            section[key.name] != nil && !kind.keys.contains { $0.name == key.name }
+        }
+        section.expect(keys: kind.keys + explained)
+        return StepReader(section: section).step(entry.name, kind, isFinally: isFinally)
+    }
+
+    private func step(_ name: String, _ kind: StepKind, isFinally: Bool) -> StepDefinition? {
+        guard let (work, within) = work(kind) else { return nil }
+        var step = StepDefinition(name, work)
+        step.isFinally = isFinally
+        step.after = section.names("after", of: "a step")
+        step.condition = section.condition("when")
         step.isOptional = section.flag("optional")
-        step.retries = section.integer("retries", in: 0...1000) ?? 0
-        step.backoff = section.span("backoff") ?? step.backoff
         step.within = section.span("within") ?? within
-        step.undo = section["undo"].flatMap { DefinitionSection($0.node, "step \(entry.name).undo", log) }.flatMap {
-            undo in
-            undo.expect(taskKeys)
-            return task(undo)
+        step.catches = catches()
+        step.loop = loop()
+        if step.isOptional, step.catches.contains(where: { $0.pattern == "*" }) {
+            section.complain("has no effect, because catch handles every error; remove one of them", "optional")
         }
-        if step.undo != nil, ["approval", "wait"].contains(keys[0]) {
-            section.complain("has nothing to undo: it does nothing", "undo")
+        switch work {
+        case .pause, .until, .first, .fail:
+            section.reject("within", "has no effect on this type of step; remove it")
+        case .approval, .signal:
+            if within != nil { section.reject("within", "is also set inside \(kind.rawValue); remove one of them") }
+        case .task, .process:
+            readCallOptions(into: &step)
+            return step
         }
+        if section["undo"] != nil { section.complain("is only for task and process steps; remove it", "undo") }
         return step
     }
 
-    private static func names(_ section: DefinitionSection) -> [String] {
-        guard let entry = section["after"] else { return [] }
-        if let name = entry.node.scalar?.string { return [name] }
-        let items = entry.node.sequence.map(Array.init)
-        let names = (items ?? []).compactMap(\.scalar?.string)
-        if names.count != items?.count { section.complain("must be a step or a list of steps", "after") }
-        return names
+    /// The options of steps that run a task or a subprocess.
+    private func readCallOptions(into step: inout StepDefinition) {
+        step.each = fanOut()
+        step.retries = section.integer("retries", in: DefinitionKey.retryCounts) ?? 0
+        step.backoff = section.span("backoff") ?? step.backoff
+        step.noRetry = section.names("no_retry", of: "an error")
+        step.isIdempotent = section.flag("idempotent")
+        step.undo = section.section("undo", keys: DefinitionKey.task).flatMap(Self.task)
+        for pattern in step.noRetry { check(pattern: pattern, in: "no_retry") }
+        if step.noRetry.contains("*") { section.complain("cannot be \"*\"; remove retries instead", "no_retry") }
+        if section["retries"] == nil {
+            for key in ["backoff", "no_retry"] { section.reject(key, "has no effect without retries; add retries") }
+        }
+        if step.isFinally { section.reject("undo", "would never run, because finally is not compensated; remove it") }
     }
 
-    private static func condition(_ section: DefinitionSection) -> Condition? {
-        guard let entry = section["when"] else { return nil }
-        guard let text = entry.node.scalar?.string else {
-            section.complain("must be a condition in quotes, as in \"{{input.amount}} > 1000\"", "when")
-            return nil
+    private func fanOut() -> StepDefinition.FanOut? {
+        let atOnce = section.integer("at_once", in: DefinitionKey.counts)
+        if atOnce != nil, section["each"] == nil { section.complain("has no effect without each", "at_once") }
+        let limit = DefinitionKey.counts.upperBound
+        let list = section.template("each", mustBe: "a list of at most \(limit) items, as in \"{{input.items}}\"") {
+            $0.arrayValue.map { $0.count <= limit } ?? false
         }
-        do { return try Condition(text) } catch {
-            section.complain("can't be read: \(error)", "when")
-            return nil
-        }
+        return list.map { StepDefinition.FanOut($0, atOnce: atOnce) }
     }
 
-    /// And how long it may take, where that stands in it.
-    private static func work(_ section: DefinitionSection, _ kind: String) -> (StepDefinition.Work, within: Int?)? {
-        switch kind {
-        case "task":
-            guard let task = task(section) else { return nil }
-            let atOnce = section.integer("at_once", in: 1...10_000)
-            guard section["each"] != nil else {
-                if atOnce != nil { section.complain("needs each, the list whose items it is about", "at_once") }
-                return (.task(task), nil)
-            }
-            return (.task(task), nil)
-        case "approval":
-            guard let node = section["approval"]?.node, case .mapping = node else {
-                return (.approval(role: section.text("approval")), nil)
-            }
-            guard let more = DefinitionSection(node, "\(section.title).approval", section.log) else { return nil }
-            more.expect(["role", "within"])
-            return (.approval(role: more.text("role")), more.span("within"))
-        case "wait": return wait(section)
-        default:
-            guard let name = section.text("process") else { return nil }
-            let text = section.text("version") ?? "*"
-            guard let range = VersionRange(text) else {
-                section.complain("must be a version or a range such as ^1, ~1.2 or >=1.2 <3, not \(text)", "version")
-                return nil
-            }
-            return (.process(name, range, input: section.template("input") ?? .constant([:])), nil)
+    private func catches() -> [StepDefinition.Catch] {
+        guard let entry = section["catch"] else { return [] }
+        guard entry.node.mapping != nil, let map = DefinitionSection(entry.node, "\(section.title).catch", section.log)
+        else {
+            section.complain("must map errors to steps, as in {CardDeclined: invoice, \"*\": page}", "catch")
+            return []
+        }
+        return map.entries.compactMap { entry in
+            check(pattern: entry.name, in: "catch")
+            return map.name(entry.name).map { StepDefinition.Catch(entry.name, step: $0) }
         }
     }
 
-    private static func wait(_ section: DefinitionSection) -> (StepDefinition.Work, within: Int?)? {
-        guard let node = section["wait"]?.node, case .mapping = node else {
-            return section.span("wait").map { (.pause($0), nil) }
+    private func check(pattern: String, in key: String) {
+        let isClass = pattern.split(separator: ".", omittingEmptySubsequences: false).allSatisfy {
+            TemplatePath.isKey(String($0))
         }
-        guard let more = DefinitionSection(node, "\(section.title).wait", section.log) else { return nil }
-        more.expect(["until", "signal", "within"])
-        switch (more.text("signal"), more.template("until")) {
-        case (let signal?, nil): return (.signal(signal), more.span("within"))
-        case (nil, let time?): return (.until(time), nil)
-        default:
-            more.complain("must be a time such as 2h, {until: …} or {signal: …}")
-            return nil
-        }
+        guard !isClass, pattern != "*" else { return }
+        section.complain("has the invalid error \"\(pattern.prefix(80))\"; write Class, module.Class or \"*\"", key)
     }
 
-    private static func task(_ section: DefinitionSection) -> TaskDefinition? {
-        guard section["task"] != nil else {
-            section.complain("has no task")
-            return nil
+    private func loop() -> StepDefinition.Loop? {
+        guard let more = section.section("repeat", keys: DefinitionKey.loop) else { return nil }
+        for (key, example) in [("until", "\"{{ result.ready }}\""), ("max", "10")] where more[key] == nil {
+            more.complain("has no \(key); add it, as in \(key): \(example)")
         }
-        guard let name = section.text("task") else { return nil }
-        let (args, kwargs) = (section.template("args"), section.template("kwargs"))
-        if let node = section["args"]?.node, node.sequence == nil, node.scalar?.string.hasPrefix("{{") != true {
-            section.complain("must be a list, as in [\"{{input.order_id}}\"]", "args")
-        }
-        if let node = section["kwargs"]?.node, node.mapping == nil, node.scalar?.string.hasPrefix("{{") != true {
-            section.complain("must be a map, as in {order: \"{{input.order_id}}\"}", "kwargs")
-        }
-        return TaskDefinition(
-            name,
-            args: args,
-            kwargs: kwargs,
-            queue: section.text("queue"),
-            priority: section.integer("priority", in: 0...255)
+        let (until, limit) = (more.condition("until"), more.integer("max", in: DefinitionKey.counts))
+        // A loop with a problem is still returned, so that `{{loop.round}}` is not reported too.
+        return StepDefinition.Loop(
+            until: until ?? .expression(.constant(true)),
+            limit: limit ?? 1,
+            every: more.span("every") ?? 0,
+            from: more.name("from")
         )
     }
 }

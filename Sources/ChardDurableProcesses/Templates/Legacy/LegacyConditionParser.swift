@@ -1,17 +1,17 @@
 import CeleryProtocol
 
-extension Condition {
-    package init(_ text: String) throws(TemplateError) {
+extension LegacyCondition {
+    init(_ text: String) throws(TemplateError) {
         guard text.utf8.count <= 10_000 else {
             throw TemplateError("a condition of \(text.utf8.count) bytes is too long")
         }
-        var parser = ConditionParser(tokens: try ConditionParser.tokens(text), text: text)
+        var parser = LegacyConditionParser(tokens: try LegacyConditionParser.tokens(text), text: text)
         self = try parser.whole()
     }
 }
 
-/// Reads conditions by Python's precedence: comparisons, not, and, or.
-struct ConditionParser {
+/// Parses conditions in language 1 with Python's precedence: comparisons, not, and, or.
+struct LegacyConditionParser {
     enum Token: Hashable {
         case value(Template)
         case word(String)
@@ -42,7 +42,7 @@ struct ConditionParser {
             } else if first == "'" || first == "\"" {
                 let content = rest.dropFirst()
                 guard let end = content.firstIndex(of: first) else {
-                    throw TemplateError("a text in \"\(text.prefix(80))\" has no end")
+                    throw TemplateError("a string in \"\(text.prefix(80))\" has no closing quote")
                 }
                 tokens.append(.value(.constant(.string(String(content[..<end])))))
                 rest = content[content.index(after: end)...]
@@ -51,13 +51,13 @@ struct ConditionParser {
                 rest = rest.dropFirst(sign.count)
             } else {
                 let word = rest.prefix { $0.isLetter || $0.isNumber || "_.+-".contains($0) }
-                guard !word.isEmpty else { throw TemplateError("\(first) means nothing in a condition") }
+                guard !word.isEmpty else { throw TemplateError("\(first) is not valid in a condition") }
                 tokens.append(try token(String(word)))
                 rest = rest.dropFirst(word.count)
             }
             rest = rest.trimmed
             guard tokens.count <= maxTokens else {
-                throw TemplateError("a condition of more than \(maxTokens) words is too long")
+                throw TemplateError("a condition of more than \(maxTokens) tokens is too long")
             }
         }
         return tokens
@@ -76,18 +76,18 @@ struct ConditionParser {
                 return .value(.constant(.double(number)))
             }
             throw TemplateError(
-                "\(word) means nothing in a condition; texts need quotes, and what is to be looked up {{…}}"
+                "\(word) is not valid in a condition; put strings in quotes and references in {{…}}"
             )
         }
     }
 
-    mutating func whole() throws(TemplateError) -> Condition {
+    mutating func whole() throws(TemplateError) -> LegacyCondition {
         let condition = try either()
         guard next == tokens.count else { throw surprise() }
         return condition
     }
 
-    private mutating func either() throws(TemplateError) -> Condition {
+    private mutating func either() throws(TemplateError) -> LegacyCondition {
         depth += 1
         defer { depth -= 1 }
         guard depth <= Self.maxDepth else { throw TemplateError("a condition is nested deeper than \(Self.maxDepth)") }
@@ -96,20 +96,20 @@ struct ConditionParser {
         return condition
     }
 
-    private mutating func both() throws(TemplateError) -> Condition {
+    private mutating func both() throws(TemplateError) -> LegacyCondition {
         var condition = try negation()
         while take("and") { condition = .both(condition, try negation()) }
         return condition
     }
 
-    private mutating func negation() throws(TemplateError) -> Condition {
+    private mutating func negation() throws(TemplateError) -> LegacyCondition {
         var isNegated = false
         while take("not") { isNegated.toggle() }
         let condition = try comparison()
         return isNegated ? .not(condition) : condition
     }
 
-    private mutating func comparison() throws(TemplateError) -> Condition {
+    private mutating func comparison() throws(TemplateError) -> LegacyCondition {
         let left = try operand()
         if take("not") {
             guard take("in") else { throw surprise() }
@@ -121,9 +121,9 @@ struct ConditionParser {
         return .compare(left, comparison, try operand())
     }
 
-    private typealias Comparison = Condition.Comparison
+    private typealias Comparison = LegacyCondition.Comparison
 
-    private mutating func operand() throws(TemplateError) -> Condition {
+    private mutating func operand() throws(TemplateError) -> LegacyCondition {
         if take("(") {
             let condition = try either()
             guard take(")") else { throw surprise() }
@@ -156,10 +156,10 @@ struct ConditionParser {
         let what =
             switch next < tokens.count ? tokens[next] : nil {
             case nil: "ends too early"
-            case .word(let word): "has \(word) where it makes no sense"
+            case .word(let word): "has an unexpected \(word)"
             case .value(.constant(let value)):
-                "has \(String(decoding: JSONWriter.bytes(value), as: UTF8.self)) where it makes no sense"
-            case .value: "has a {{…}} where it makes no sense"
+                "has an unexpected \(String(decoding: JSONWriter.bytes(value), as: UTF8.self))"
+            case .value: "has an unexpected {{…}}"
             }
         return TemplateError("the condition \"\(text.prefix(80))\" \(what)")
     }

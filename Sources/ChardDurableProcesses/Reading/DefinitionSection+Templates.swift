@@ -1,0 +1,85 @@
+import CeleryProtocol
+import OrderedCollections
+import Yams
+
+/// Values that can contain expressions.
+extension DefinitionSection {
+    func condition(_ key: String) -> Condition? {
+        guard let entry = self[key] else { return nil }
+        guard let text = entry.node.scalar?.string else {
+            complain("must be a condition in quotes, as in \"{{ input.amount > 1000 }}\"", key)
+            return nil
+        }
+        do { return log.isStrict ? try Condition(text) : try Condition(legacy: text) } catch {
+            log.add("\(title).\(key): \(error)", line: entry.line)
+            return nil
+        }
+    }
+
+    func template(_ key: String) -> Template? { self[key].flatMap { template($0.node, key) } }
+
+    /// A template whose value must have a certain type. It is rejected if it can never have that type.
+    ///
+    /// - Parameters:
+    ///   - key: Its key.
+    ///   - what: Describes the type in the problem.
+    ///   - fits: Whether a value has the type.
+    func template(_ key: String, mustBe what: String, _ fits: (CeleryValue) -> Bool) -> Template? {
+        guard let template = template(key) else { return nil }
+        let example: CeleryValue? =
+            switch template {
+            case .list, .expression(.list): .array([])
+            case .map, .expression(.map): .map([:])
+            // Any string will do, so this one is also a valid time.
+            case .expression(.concatenation): template.fixedValue ?? "2000-01-01"
+            default: template.fixedValue
+            }
+        if log.isStrict, let example, !fits(example) { complain("must be \(what)", key) }
+        return template
+    }
+
+    /// - Parameters:
+    ///   - node: The value.
+    ///   - key: Named in problems.
+    func template(_ node: Node, _ key: String) -> Template? {
+        do {
+            guard log.isStrict else { return try Template(legacy: try CeleryValue(yaml: node)) }
+            switch node {
+            case .sequence(let nodes):
+                let items = nodes.compactMap { template($0, key) }
+                return items.count == nodes.count ? Template(items: items) : nil
+            case .mapping(let pairs):
+                let keys = pairs.compactMap { mapKey($0.key, key) }
+                let items = pairs.compactMap { template($0.value, key) }
+                return keys.count == pairs.count && items.count == pairs.count
+                    ? Template(keys: keys, items: items) : nil
+            default: return try Self.scalarTemplate(node)
+            }
+        } catch {
+            log.add("\(title).\(key): \(error)", line: node.mark?.line ?? line)
+            return nil
+        }
+    }
+
+    private static func scalarTemplate(_ node: Node) throws(TemplateError) -> Template {
+        let template = try Template(try DefinitionYAML.value(node))
+        if case .expression(.concatenation(let parts)) = template, parts.count == 2, parts[1] == .constant("\n"),
+            node.scalar?.style == .literal || node.scalar?.style == .folded
+        {
+            throw TemplateError("the block's final line break would turn the value into a string; use >- or |-")
+        }
+        return template
+    }
+
+    private func mapKey(_ node: Node, _ key: String) -> String? {
+        guard let name = node.scalar?.string, !name.contains("{{"), !name.contains("{%") else {
+            log.add(
+                "\(title).\(key): a key cannot contain a template; build the map in one expression, "
+                    + "as in \"{{ {input.name: 1} }}\"",
+                line: node.mark?.line
+            )
+            return nil
+        }
+        return name
+    }
+}

@@ -1,0 +1,80 @@
+import CeleryProtocol
+import OrderedCollections
+
+/// A JSON Schema (draft 7) of definition files, for completion and validation in editors.
+///
+/// It covers keys and types. Expressions and references between steps are checked only by `DefinitionFile.read`.
+package enum ProcessSchema {
+    /// The schema as indented JSON, with a final newline.
+    package static var json: String { text(document, indent: "") + "\n" }
+
+    package static var document: CeleryValue {
+        var document: CeleryMap = [
+            "$schema": "http://json-schema.org/draft-07/schema#", "title": "Chard durable process",
+        ]
+        document.merge(schema(.section(DefinitionKey.root))) { $1 }
+        let kinds = StepKind.allCases.map { ($0.rawValue, CeleryValue.map(schema(.section($0.keys)))) }
+        document["definitions"] = .map(CeleryMap(uniqueKeysWithValues: kinds))
+        return .map(document)
+    }
+
+    private static func schema(_ shape: DefinitionKey.Shape) -> CeleryMap {
+        switch shape {
+        case .anything: [:]
+        case .flag: ["type": "boolean"]
+        case .number: ["type": "number"]
+        case .string(nil): ["type": "string"]
+        case .string(let pattern?): ["type": "string", "pattern": .string(pattern)]
+        case .integer(let range):
+            ["type": "integer", "minimum": .int(range.lowerBound), "maximum": .int(range.upperBound)]
+        case .word(let words): ["enum": strings(words)]
+        case .list(let item, let least): ["type": "array", "items": .map(schema(item)), "minItems": .int(least)]
+        case .map(let value): ["type": "object", "additionalProperties": .map(schema(value))]
+        case .either(let shapes): ["anyOf": .array(shapes.map { .map(schema($0)) })]
+        case .section(let keys): section(keys)
+        case .steps(let isFinally): steps(isFinally: isFinally)
+        }
+    }
+
+    private static func section(_ keys: [DefinitionKey]) -> CeleryMap {
+        var properties = CeleryMap()
+        for key in keys {
+            properties[key.name] = .map(
+                (["description": .string(key.summary)] as CeleryMap).merging(schema(key.shape)) { $1 }
+            )
+        }
+        var section: CeleryMap = ["type": "object", "properties": .map(properties), "additionalProperties": false]
+        let required = keys.filter(\.isRequired).map(\.name)
+        if !required.isEmpty { section["required"] = strings(required) }
+        return section
+    }
+
+    private static func steps(isFinally: Bool) -> CeleryMap {
+        var step: CeleryMap = ["anyOf": .array(StepKind.allCases.map { ["$ref": .string("#/definitions/\($0)")] })]
+        if isFinally {
+            step["not"] = ["anyOf": .array(["undo", "catch", "first"].map { ["required": [.string($0)]] })]
+        }
+        let names: CeleryValue = [
+            "pattern": "^[A-Za-z0-9_][A-Za-z0-9_-]{0,99}$",
+            "not": ["enum": strings(TemplatePath.roots.union(["loop"]).sorted())],
+        ]
+        return [
+            "type": "object", "minProperties": 1, "maxProperties": .int(DefinitionFile.maxSteps),
+            "propertyNames": names, "additionalProperties": .map(step),
+        ]
+    }
+
+    private static func strings(_ texts: [String]) -> CeleryValue { .array(texts.map(CeleryValue.string)) }
+
+    private static func text(_ value: CeleryValue, indent: String) -> String {
+        let inner = indent + "  "
+        switch value {
+        case .map(let map) where !map.isEmpty:
+            let lines = map.map { "\(inner)\(text(.string($0.key), indent: "")): \(text($0.value, indent: inner))" }
+            return "{\n\(lines.joined(separator: ",\n"))\n\(indent)}"
+        case .array(let items) where items.contains { $0.mapValue != nil }:
+            return "[\n\(items.map { inner + text($0, indent: inner) }.joined(separator: ",\n"))\n\(indent)]"
+        default: return String(decoding: JSONWriter.bytes(value), as: UTF8.self)
+        }
+    }
+}

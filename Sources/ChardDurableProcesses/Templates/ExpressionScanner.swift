@@ -1,0 +1,153 @@
+import CeleryProtocol
+
+/// Reads the words, signs, numbers and strings of an expression. Whitespace before each of them is skipped.
+struct ExpressionScanner {
+    private let source: [Unicode.Scalar]
+    var position = 0
+
+    init(_ text: String) { source = Array(text.unicodeScalars) }
+
+    /// The character at this distance from the position.
+    subscript(offset: Int) -> Unicode.Scalar? {
+        source.indices.contains(position + offset) ? source[position + offset] : nil
+    }
+
+    func isAt(_ text: String) -> Bool { source[position...].starts(with: text.unicodeScalars) }
+
+    mutating func skipSpace() {
+        while self[0]?.properties.isWhitespace == true { position += 1 }
+    }
+
+    mutating func take(_ sign: String) -> Bool {
+        skipSpace()
+        guard isAt(sign) else { return false }
+        position += sign.unicodeScalars.count
+        return true
+    }
+
+    mutating func take(word: String) -> Bool {
+        skipSpace()
+        guard isAt(word), self[word.utf8.count].map(TemplatePath.isKeyCharacter) != true else { return false }
+        position += word.utf8.count
+        return true
+    }
+
+    private mutating func take(while belongs: (Unicode.Scalar) -> Bool) -> String {
+        var text = ""
+        while let scalar = self[0], belongs(scalar) {
+            text.unicodeScalars.append(scalar)
+            position += 1
+        }
+        return text
+    }
+
+    /// The name of a step or a key, which can contain hyphens and start with a digit. Empty if there is none.
+    mutating func name() -> String {
+        skipSpace()
+        return take(while: TemplatePath.isKeyCharacter)
+    }
+
+    /// The name of a filter, a test or a parameter. It ends at a hyphen, as in `length-1`.
+    mutating func identifier() -> String {
+        skipSpace()
+        return take { $0 != "-" && TemplatePath.isKeyCharacter($0) }
+    }
+
+    /// Whether a reference to a step follows. A step's name can look like a number or a keyword: `2fa`, `none`.
+    var isAtStep: Bool {
+        var ahead = self
+        let name = ahead.name()
+        return !name.isEmpty && !name.hasPrefix("-") && ahead.take(".")
+            && ["result", "status", "error", "error_type"].contains(ahead.name())
+    }
+
+    private static func isDigit(_ scalar: Unicode.Scalar) -> Bool { ("0"..."9").contains(scalar) }
+
+    private func isDigit(at offset: Int) -> Bool { self[offset].map(Self.isDigit) ?? false }
+
+    /// nil if no number follows.
+    mutating func number() throws(TemplateError) -> CeleryValue? {
+        guard isDigit(at: 0) || self[0] == "." && isDigit(at: 1) else { return .none }
+        let whole = digits()
+        var text = whole
+        if self[0] == "." {
+            position += 1
+            text += "." + digits()
+        }
+        let hasSign = self[1] == "+" || self[1] == "-"
+        if self[0] == "e" || self[0] == "E", isDigit(at: hasSign ? 2 : 1) {
+            text += self[1] == "-" ? "e-" : "e"
+            position += hasSign ? 2 : 1
+            text += digits()
+        }
+        guard whole.count < 2 || !whole.hasPrefix("0") else {
+            throw error("the number \(text) has a leading zero; remove it, or use quotes for a string")
+        }
+        guard self[0] == "-" || self[0].map(TemplatePath.isKeyCharacter) != true else { throw unexpected() }
+        if text == whole { return Int(text).map(CeleryValue.int) ?? .bigInt(text) }
+        guard let number = Double(text), number.isFinite else { throw error("the number \(text) is too large") }
+        return .double(number)
+    }
+
+    private mutating func digits() -> String {
+        var text = take(while: Self.isDigit)
+        while !text.isEmpty, self[0] == "_", isDigit(at: 1) {
+            position += 1
+            text += take(while: Self.isDigit)
+        }
+        return text
+    }
+
+    /// The rest of a string after its opening quote.
+    mutating func string(until quote: Unicode.Scalar) throws(TemplateError) -> String {
+        var text = ""
+        while true {
+            text += take { $0 != quote && $0 != "\\" }
+            guard let scalar = self[0] else { throw error("a string has no closing quote") }
+            position += 1
+            if scalar == quote { return text }
+            text.unicodeScalars.append(try escape())
+        }
+    }
+
+    private mutating func escape() throws(TemplateError) -> Unicode.Scalar {
+        let simple: [Unicode.Scalar: Unicode.Scalar] = [
+            "n": "\n", "r": "\r", "t": "\t", "\\": "\\", "'": "'", "\"": "\"",
+        ]
+        if let scalar = self[0].flatMap({ simple[$0] }) {
+            position += 1
+            return scalar
+        }
+        let hex = (1...4).compactMap { self[$0] }.filter(\.properties.isASCIIHexDigit)
+        guard self[0] == "u", hex.count == 4,
+            let scalar = UInt32(String(String.UnicodeScalarView(hex)), radix: 16).flatMap(Unicode.Scalar.init)
+        else { throw error(#"a string has an unknown escape; use \n, \r, \t, \uXXXX, \', \" or \\"#) }
+        position += 5
+        return scalar
+    }
+
+    /// An error that quotes the source around the position.
+    func error(_ reason: String) -> TemplateError {
+        let shown = max(0, position - 60)..<min(source.count, position + 40)
+        let text = String(String.UnicodeScalarView(source[shown].map { $0.properties.isWhitespace ? " " : $0 }))
+        let (before, after) = (shown.lowerBound > 0 ? "…" : "", shown.upperBound < source.count ? "…" : "")
+        return TemplateError("in \"\(before)\(text)\(after)\": \(reason)")
+    }
+
+    /// An error for the token at the position.
+    func unexpected(expected: String? = nil) -> TemplateError {
+        var ahead = self
+        ahead.skipSpace()
+        let hints = [
+            ("&&", "use 'and'"), ("||", "use 'or'"), ("!", "use 'not'"), ("**", "powers are not supported"),
+            ("=", "use == to compare"), ("?", "use 'a if condition else b' or '| default(…)'"),
+            ("(", "function calls are not supported; use a filter, such as '| length'"),
+            ("{{", "expressions cannot be nested or follow each other without an operator"),
+        ]
+        if let (sign, hint) = hints.first(where: { ahead.isAt($0.0) }) { return error("unexpected '\(sign)'; \(hint)") }
+        let suffix = expected.map { "; expected \($0)" } ?? ""
+        guard let scalar = ahead[0] else { return error("the expression ends too early\(suffix)") }
+        let word = ahead.isAt("}}") ? "}}" : ahead.name()
+        return error("unexpected '\(word.isEmpty ? String(scalar) : String(word.prefix(40)))'\(suffix)")
+    }
+}

@@ -1,0 +1,97 @@
+import CeleryProtocol
+import OrderedCollections
+
+/// A comparison operator.
+package enum Comparison: String, Sendable, Hashable {
+    case equal = "=="
+    case unequal = "!="
+    case atMost = "<="
+    case atLeast = ">="
+    case less = "<"
+    case greater = ">"
+    case isIn = "in"
+    case isNotIn = "not in"
+
+    func holds(_ left: CeleryValue, _ right: CeleryValue) throws(TemplateError) -> Bool {
+        switch self {
+        case .equal: left.equals(right)
+        case .unequal: !left.equals(right)
+        case .less: try left.order(right) == .ascending
+        case .greater: try left.order(right) == .descending
+        case .atMost: [.ascending, .same].contains(try left.order(right))
+        case .atLeast: [.descending, .same].contains(try left.order(right))
+        case .isIn: try right.contains(left)
+        case .isNotIn: try !right.contains(left)
+        }
+    }
+}
+
+/// How two values compare.
+enum ValueOrder {
+    case ascending, same, descending
+    /// One of them is NaN.
+    case unordered
+
+    init<Value: Comparable>(_ left: Value, _ right: Value) {
+        self = left < right ? .ascending : left > right ? .descending : left == right ? .same : .unordered
+    }
+}
+
+extension CeleryValue {
+    func order(_ other: CeleryValue) throws(TemplateError) -> ValueOrder {
+        if let order = orderIfComparable(other) { return order }
+        let hint =
+            if isNull || other.isNull {
+                "; replace null with '| default(…)'"
+            } else if approximation != nil && other.text != nil || text != nil && other.approximation != nil {
+                "; convert the string with '| decimal' or '| int'"
+            } else { "" }
+        throw TemplateError("cannot compare \(pythonTypeName) with \(other.pythonTypeName)\(hint)")
+    }
+
+    fileprivate func equals(_ other: CeleryValue) -> Bool {
+        switch (self, other) {
+        case (.array(let left), .array(let right)):
+            left.count == right.count && zip(left, right).allSatisfy { $0.equals($1) }
+        case (.map(let left), .map(let right)):
+            left.count == right.count && left.allSatisfy { key, value in right[key].map(value.equals) ?? false }
+        default: orderIfComparable(other).map { $0 == .same } ?? (self == other)
+        }
+    }
+
+    fileprivate func contains(_ part: CeleryValue) throws(TemplateError) -> Bool {
+        switch self {
+        case .null: return false
+        case .array(let items): return items.contains { $0.equals(part) }
+        case .map(let map): if let key = part.text ?? part.intValue.map(String.init) { return map[key] != nil }
+        default: if let text, let part = part.text { return part.isEmpty || text.contains(part) }
+        }
+        if part.isNull, mapValue != nil { return false }
+        throw TemplateError("'in' cannot search for \(part.pythonTypeName) in \(pythonTypeName)")
+    }
+
+    private func orderIfComparable(_ other: CeleryValue) -> ValueOrder? {
+        func order<Key: Comparable>(by key: (CeleryValue) -> Key?) -> ValueOrder? {
+            key(self).flatMap { left in key(other).map { ValueOrder(left, $0) } }
+        }
+        switch (self, other) {
+        case (.int(let left), .int(let right)): return ValueOrder(left, right)
+        case (.double(let left), .double(let right)): return ValueOrder(left, right)
+        case (.string(let left), .string(let right)): return ValueOrder(left, right)
+        case (.datetime, _), (.date, _), (_, .datetime), (_, .date): return order(by: \.instant)
+        case (.time, _), (_, .time): return order { $0.text.flatMap { Timestamp(iso: "1970-01-01T" + $0) } }
+        case (.uuid, _), (_, .uuid): return order { $0.text?.lowercased().filter { $0 != "-" } }
+        default:
+            // Beside NaN or an infinity, the size of a finite number does not matter.
+            return order(by: ExactNumber.init) ?? order { ExactNumber($0) == nil ? $0.approximation : 0 }
+        }
+    }
+
+    /// A date is midnight, and a time without a zone is UTC.
+    var instant: Timestamp? {
+        switch self {
+        case .datetime(let iso), .date(let iso), .string(let iso): Timestamp(iso: iso)
+        default: nil
+        }
+    }
+}
