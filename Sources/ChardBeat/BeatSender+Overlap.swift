@@ -14,6 +14,13 @@ extension BeatSender {
 
     /// Keeps the run of that time from going on, or from beginning.
     func stop(_ entry: BeatEntry, at time: Timestamp) async throws {
-        try await celery.control.revoke(id(of: entry.name, at: time), terminate: true)
+        let run = id(of: entry.name, at: time)
+        // A durable process outlives the task that started it.
+        guard !["chard.process.start", "chard.process.run"].contains(entry.task) else {
+            let reason = "replaced by the next run of the schedule \(entry.name)"
+            _ = try await celery.send("chard.process.cancel", args: [.string(run), .string(reason)])
+            return
+        }
+        try await celery.control.revoke(run, terminate: true)
     }
 }

@@ -58,12 +58,24 @@ public struct QueueCatalogue: Sendable {
     }
 
     /// The queue a task is sent to: its own `queue` in ``tasks``, else the route that is its very name, else the first
-    /// pattern of the file that matches (`celery/app/routes.py` MapRoute), else ``defaultQueue``.
+    /// pattern of the file that matches (`celery/app/routes.py` MapRoute), else ``defaultQueue``. The tasks of durable
+    /// processes go to `chard.process`, unless a pattern names them.
     public func queue(forTask name: String) -> QueueSettings {
+        if goesToProcessQueue(name) { return queue(named: Self.processQueue) }
         if let chosen = settings(forTask: name)?.queue {
             return self[chosen] ?? queue(named: chosen)
         }
         return route(forTask: name) ?? defaultQueue
+    }
+
+    /// The queue of the tasks `chard.process.*`.
+    package static let processQueue = "chard.process"
+
+    /// Whether it is a task of durable processes that no setting names. A catch-all pattern does not count.
+    func goesToProcessQueue(_ task: String) -> Bool {
+        guard task.utf8.starts(with: "chard.process.".utf8) else { return false }
+        let patterns = queues.flatMap(\.routes) + tasks.filter { $0.queue != nil }.map(\.pattern)
+        return !patterns.contains { $0.text.hasPrefix(Self.processQueue) && $0.matches(task) }
     }
 
     /// The queue that a route names, or nil.

@@ -15,49 +15,58 @@ package struct PublishedDefinition: Sendable {
 }
 
 extension ProcessEngine {
-    /// Makes a definition known; all workers have it at once.
-    ///
-    /// - Parameters:
-    ///   - yaml: Its text.
-    ///   - file: What the text is called in complaints.
-    ///   - publisher: Who does it.
-    /// - Returns: What it is, and whether it is new: a version that is there already stays as it is.
-    /// - Throws: `DefinitionProblems`; `ProcessRefusal` when that version says something else.
+    /// Publishes one definition.
     package func publish(
         _ yaml: String,
         file: String,
         by publisher: String
     ) async throws -> (ProcessDefinition, isNew: Bool) {
-        let definition = try DefinitionFile.read(yaml, file: file)
-        try await prepare()
-        let rows = try await pool.query(
-            """
-            INSERT INTO chard.process_definitions (name, version, source, publisher) VALUES ($1, $2, $3, $4)
-            ON CONFLICT DO NOTHING RETURNING 1
-            """,
-            [.text(definition.name), .text(definition.version.description), .text(yaml), .text(publisher)]
-        )
-        if !rows.isEmpty { return (definition, true) }
-        guard let known = try await self.definition(definition.name, definition.version), known.0 == definition else {
-            throw ProcessRefusal(
-                "\(definition.title) is published already and says something else; give \(file) a new version"
-            )
-        }
-        return (definition, false)
+        try await publish([(yaml, file)], by: publisher)[0]
     }
 
-    /// One definition with its text; nil when there is none.
+    /// Publishes all of the definitions or none. Every worker can use them at once.
+    ///
+    /// - Returns: Each definition, and whether it is new. Publishing the same definition again changes nothing.
+    /// - Throws: `DefinitionProblems`, or `ProcessRefusal` if a version is published with different content.
+    package func publish(
+        _ files: [(yaml: String, file: String)],
+        by publisher: String
+    ) async throws -> [(ProcessDefinition, isNew: Bool)] {
+        let candidates = try files.map { try Candidate($0.yaml, file: $0.file) }
+        try await prepare()
+        return try await pool.transaction { connection in
+            var results = candidates.map { ($0.definition, isNew: false) }
+            // In one order, so that concurrent transactions cannot deadlock.
+            for place in candidates.indices.sorted(by: { results[$0].0.title < results[$1].0.title }) {
+                results[place] = try await candidates[place].publish(by: publisher, connection)
+            }
+            return results
+        }
+    }
+
+    /// One definition with its text, or nil if it is not published.
     package func definition(
         _ name: String,
         _ version: SemanticVersion
     ) async throws -> (ProcessDefinition, yaml: String)? {
-        let rows = try await pool.query(
-            "SELECT source FROM chard.process_definitions WHERE name = $1 AND version = $2",
-            [.text(name), .text(version.description)]
-        )
-        guard let row = rows.first else { return nil }
+        try await prepare(makes: false)
+        guard let row = try await readers.query(Candidate.select, [.text(name), .text(version.description)]).first
+        else { return nil }
         let yaml = try row.text(0)
-        return (try DefinitionFile.read(yaml, file: "\(name) \(version)"), yaml)
+        return (try DefinitionStore.read(yaml, language: try row.int(1), title: "\(name) \(version)"), yaml)
+    }
+
+    /// Moves an unfinished process to another published version of its definition.
+    ///
+    /// - Returns: Its status afterwards.
+    @discardableResult
+    package func migrate(_ id: String, to version: SemanticVersion, by user: String) async throws -> ProcessState.Status
+    {
+        guard let name = try await summary(of: id)?.name else { throw ProcessMissing(id: id) }
+        guard let (definition, _) = try await definition(name, version) else {
+            throw ProcessRefusal("there is no version \(version) of \(name); publish it first")
+        }
+        return try await perform(.migrate(definition, by: user), on: id)
     }
 
     /// All that were published, by name, the latest version first.
@@ -99,5 +108,54 @@ extension ProcessEngine {
             [.text(name), .text(version.description), .bool(isRetired)]
         )
         if rows.isEmpty { throw ProcessRefusal("there is no version \(version) of \(name)") }
+    }
+}
+
+/// A definition that is about to be published.
+private struct Candidate {
+    static let select = "SELECT source, language FROM chard.process_definitions WHERE name = $1 AND version = $2"
+
+    let yaml: String
+    let file: String
+    let definition: ProcessDefinition
+    /// Set if only the first language accepts the text. It is then valid only if it is already published.
+    private var problems: (any Error)?
+
+    init(_ yaml: String, file: String) throws {
+        (self.yaml, self.file) = (yaml, file)
+        do {
+            definition = try DefinitionFile.read(yaml, file: file)
+        } catch {
+            guard let earlier = try? DefinitionFile.read(yaml, file: file, language: .first) else { throw error }
+            (definition, problems) = (earlier, error)
+        }
+    }
+
+    func publish(
+        by publisher: String,
+        _ connection: PostgresConnection
+    ) async throws -> (ProcessDefinition, isNew: Bool) {
+        let key: [PostgresValue] = [.text(definition.name), .text(definition.version.description)]
+        if problems == nil {
+            let rows = try await connection.query(
+                """
+                INSERT INTO chard.process_definitions (name, version, source, publisher, language)
+                VALUES ($1, $2, $3, $4, $5) ON CONFLICT DO NOTHING RETURNING 1
+                """,
+                key + [.text(yaml), .text(publisher), .int(definition.language.rawValue)]
+            )
+            if !rows.isEmpty { return (definition, true) }
+        }
+        if let row = try await connection.query(Self.select, key).first {
+            let (source, language) = (try row.text(0), try row.int(1))
+            let known = try DefinitionStore.read(source, language: language, title: definition.title)
+            if source == yaml || (try? DefinitionStore.read(yaml, language: language, title: file)) == known {
+                return (known, false)
+            }
+        }
+        throw problems
+            ?? ProcessRefusal(
+                "\(definition.title) is already published with different content; give \(file) a new version"
+            )
     }
 }

@@ -1,15 +1,15 @@
 import CeleryWorker
 
 extension ProcessEngine {
-    /// Where processes are told what concerns them.
+    /// The queue of requests and reports.
     package static let queue = ProcessMessage.queue
 
-    /// The engine of a worker that is about to run with these settings, its tasks registered; nil when they name no database.
+    /// The engine of a worker, with its tasks registered. nil without a database, or if the worker does not consume `queue`.
     package static func driving(_ celery: Celery) -> ProcessEngine? {
         guard let url = celery.configuration.section(ProcessSettings.self).url, !celery.isPoolChild,
             celery.configuration.consumedQueues.contains(where: { $0.name == queue })
         else { return nil }
-        let engine = ProcessEngine(celery, url)
+        let engine = ProcessEngine(celery, url, sendsMessages: true)
         engine.register(in: celery)
         engine.beginKeeping()
         return engine

@@ -18,6 +18,7 @@ extension ProcessEngine {
         projects: Set<String> = [],
         limit: Int
     ) async throws -> [ProcessSummary] {
+        try await prepare(makes: false)
         let patterns = names.map { name in
             name.replacing("\\", with: "\\\\").replacing("%", with: "\\%").replacing("_", with: "\\_")
                 .replacing("*", with: "%")

@@ -1,16 +1,24 @@
 import CeleryWorker
+import ChardDurableProcesses
 
-/// Names of processes and of what they call: the same for a repetition.
+/// The keys of processes and the IDs of their calls. A repetition gets the same ones.
 package enum ProcessID {
-    /// The id of a process that a task with that id has started. Ids of tasks are UUIDs as a rule; others are made into one.
+    /// The row key of the process with this ID. A key maps to itself.
     package static func of(task id: String) -> String { isUUID(id) ? id.lowercased() : TaskID.named("process.\(id)") }
 
-    /// The id of what a process has called: a task, or another process.
+    /// The ID of a task or subprocess that a process has called.
     static func of(call: Int, by process: String) -> String { TaskID.named("\(process).\(call)") }
 
-    /// Before all others, and nobody's.
+    /// Sorts before every key.
     static let least = "00000000-0000-0000-0000-000000000000"
 
     /// With its hyphens.
     package static func isUUID(_ text: String) -> Bool { text.utf8.count == 36 && TaskID.isUnique(text) }
+
+    /// Rejects an ID that cannot be stored, or sent as a task ID.
+    package static func check(_ id: String) throws(TemplateError) {
+        guard (1...255).contains(id.utf8.count), !id.utf8.contains(0) else {
+            throw TemplateError("a process ID must have 1 to 255 bytes and no NUL character")
+        }
+    }
 }

@@ -74,7 +74,7 @@ struct CallCommand: AsyncParsableCommand {
         let catalogue = configuration.catalogue
         guard let file = configuration.file, agent == nil, !catalogue.isPartitioned(name) else { return nil }
         let target = queue ?? catalogue.queue(forTask: name).name
-        guard catalogue[target] == nil else { return nil }
+        guard catalogue[target] == nil, target != QueueCatalogue.processQueue else { return nil }
         let why = queue == nil ? "no route of \(file) matches \(name), so it goes to queue \(target)" : "it goes to queue \(target)"
         return "\(why), which is not in \(file); does a worker consume it?"
     }

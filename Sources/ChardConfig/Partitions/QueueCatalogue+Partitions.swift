@@ -8,7 +8,7 @@ extension QueueCatalogue {
     /// Whether the task goes to the partition of its agent. The task's own `queue`, and a queue's route that is its
     /// very name, win over patterns of `partitions.routes`.
     public func isPartitioned(_ task: String) -> Bool {
-        guard let partitions else { return false }
+        guard let partitions, !goesToProcessQueue(task) else { return false }
         if let chosen = settings(forTask: task)?.queue { return chosen == partitions.exchange }
         if partitions.routes.contains(where: { $0.isExact && $0.text == task }) { return true }
         return partitions.routes.contains { !$0.isExact && $0.matches(task) } && !hasExactRoute(task)

@@ -26,7 +26,7 @@ final class ArtifactDesk: ArtifactShelf, Sendable {
     func keep(_ value: CeleryValue, among count: Int) -> String? {
         let limit = max(min(store.limit, Self.least), store.limit / max(1, count))
         guard value.mayExceed(limit) else { return nil }
-        let json = JSONWriter.bytes(value)
+        let json = StoredJSON.bytes(value)
         guard json.count > limit else { return nil }
         let id = Digest.hex(Digest.sha256(json))
         state.withLock { ($0.known[id], $0.new[id]) = (value, json) }

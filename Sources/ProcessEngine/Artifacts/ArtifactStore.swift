@@ -2,48 +2,22 @@ import CeleryProtocol
 import ChardCompression
 import ChardDurableProcesses
 import ChardPostgres
-import Synchronization
 
 /// Large values of processes. One never changes, so what was read or written lately is still known.
 final class ArtifactStore: Sendable {
-    /// Bytes of JSON that stay in memory, where they take some times as much.
-    private static let most = 8 << 20
-    /// What nobody has asked for in that time is forgotten.
-    private static let memory = Duration.seconds(60)
-
-    private struct Entry {
-        let value: CeleryValue
-        let size: Int
-        var used: ContinuousClock.Instant
-    }
-
-    /// Bytes of JSON from which on a value is one.
+    /// A value with more bytes of JSON is an artifact.
     let limit: Int
-    private let known = Mutex<[String: Entry]>([:])
+    /// The size counts bytes of JSON. Parsed values take several times as much.
+    private let known = RecentCache<CeleryValue>(size: 16 << 20)
 
     init(above limit: Int) { self.limit = limit }
 
-    subscript(id: String) -> CeleryValue? {
-        known.withLock { known in
-            known[id]?.used = .now
-            return known[id]?.value
-        }
-    }
+    subscript(id: String) -> CeleryValue? { known[id] }
 
-    func remember(_ id: String, _ value: CeleryValue, size: Int) {
-        known.withLock { known in
-            known[id] = Entry(value: value, size: size, used: .now)
-            while known.count > 1, known.values.reduce(0, { $0 + $1.size }) > Self.most {
-                guard let oldest = known.min(by: { $0.value.used < $1.value.used }) else { return }
-                known[oldest.key] = nil
-            }
-        }
-    }
+    func remember(_ id: String, _ value: CeleryValue, size: Int) { known.insert(value, size: size, for: id) }
 
-    func forgetUnused() {
-        let time = ContinuousClock.now - Self.memory
-        known.withLock { known in known = known.filter { $0.value.used > time } }
-    }
+    /// Forgets what has not been used since the previous call.
+    func forgetUnused() { known.age() }
 
     /// - Parameter ask: Asks the database.
     /// - Throws: `ProcessRefusal` when one is not there.
@@ -59,12 +33,12 @@ final class ArtifactStore: Sendable {
         for row in try await ask(PostgresStatement(sql, [ArrayText.of(missing)])) {
             let (id, packed) = (try row.text(0), try row.bytes(1))
             let json = try Compression.decompress(.zstd, packed[...], maxBytes: .max)
-            let value = try JSONParser.parse(json)
+            let value = try StoredJSON.parse(json)
             found[id] = value
             remember(id, value, size: json.count)
         }
         if let id = missing.first(where: { found[$0] == nil }) {
-            throw ProcessRefusal("the artifact \(id) is not in chard.process_artifacts any more")
+            throw ProcessRefusal("the artifact \(id) is missing from chard.process_artifacts")
         }
         return found
     }

@@ -18,12 +18,12 @@ public final class ProcessClient: Sendable {
     /// Connects when it is first needed.
     ///
     /// - Parameters:
-    ///   - celery: The way to the broker, by which steps are sent.
+    ///   - celery: Supplies the settings and the logger. Workers send the steps, not this client.
     ///   - database: As in `postgres://user@host:5432/database`; nil: what `CHARD_PROCESSES_URL` says.
     /// - Throws: An error that says what is wrong with the address.
     public init(_ celery: Celery, database: String? = nil) throws {
         guard let url = database ?? ProcessInfo.processInfo.environment[Self.variable], !url.isEmpty else {
-            throw ProcessRefusal("no database for processes is named; give one, or set \(Self.variable)")
+            throw ProcessRefusal("no database is configured for processes; pass its URL, or set \(Self.variable)")
         }
         engine = ProcessEngine(celery, try PostgresURL(url))
     }
@@ -47,16 +47,19 @@ public final class ProcessClient: Sendable {
     ///   - process: What was published.
     ///   - input: Its input.
     ///   - project: Whose it is.
-    ///   - id: A UUID: of several starts with one id only the first counts. Nil: a new one.
+    ///   - id: Any string of 1 to 255 bytes, or nil for a new UUID. Repeating a start with the same ID returns the same
+    ///     process. With a different name, project or input it throws ``ProcessConflict``.
+    ///   - signal: Sent atomically with the start. If the process exists, it gets the signal, whatever its input is.
     /// - Throws: An error when the input is wrong, or the database does not answer.
     @discardableResult
     public func start(
         _ process: DurableProcess,
         _ input: CeleryMap = [:],
         project: String? = nil,
-        id: String? = nil
+        id: String? = nil,
+        signal: ProcessSignalRequest? = nil
     ) async throws -> ProcessRun {
-        try await start(process.name, version: process.version, input, project: project, id: id)
+        try await start(process.name, version: process.version, input, project: project, id: id, signal: signal)
     }
 
     /// Starts a process that somebody has published.
@@ -66,7 +69,9 @@ public final class ProcessClient: Sendable {
     ///   - version: One or a range, such as `^2`; nil: the latest release.
     ///   - input: Its input.
     ///   - project: Whose it is.
-    ///   - id: A UUID: of several starts with one id only the first counts. Nil: a new one.
+    ///   - id: Any string of 1 to 255 bytes, or nil for a new UUID. Repeating a start with the same ID returns the same
+    ///     process. With a different name, project or input it throws ``ProcessConflict``.
+    ///   - signal: Sent atomically with the start. If the process exists, it gets the signal, whatever its input is.
     /// - Throws: An error when there is none, the input is wrong, or the database does not answer.
     @discardableResult
     public func start(
@@ -74,23 +79,19 @@ public final class ProcessClient: Sendable {
         version: String? = nil,
         _ input: CeleryMap = [:],
         project: String? = nil,
-        id: String? = nil
+        id: String? = nil,
+        signal: ProcessSignalRequest? = nil
     ) async throws -> ProcessRun {
-        var start = ProcessStart(name, input: input, project: project)
-        if let version {
-            guard let range = VersionRange(version) else {
-                throw ProcessRefusal("\"\(version)\" is no version; write 2.1.0, ^2 or ~2.1")
-            }
-            start.version = range
-        }
+        var start = ProcessStart(name, version: try ProcessStart.range(version), input: input, project: project)
+        start.signal = signal.map { ($0.name, $0.value, $0.id) }
         return ProcessRun(id: try await engine.start(start, id: id), engine: engine)
     }
 
     /// A process that was started before, by whomever.
     ///
     /// - Parameter id: As ``ProcessRun/id`` was, or that of the task `chard.process.start`.
-    public func run(_ id: String) -> ProcessRun { ProcessRun(id: id.lowercased(), engine: engine) }
+    public func run(_ id: String) -> ProcessRun { ProcessRun(id: id, engine: engine) }
 
-    /// Sends what is still to be sent, for some seconds at most, and closes the connections to the database.
+    /// Closes the connections to the database.
     public func close() async { await engine.close() }
 }

@@ -12,14 +12,32 @@ public struct ProcessRun: Sendable {
     /// - Throws: An error when there is no such process, or the database does not answer.
     public func status() async throws -> String { try await summary().status.rawValue }
 
-    /// Tells it something that it waits for, or will wait for.
+    /// Sends a signal that a step waits for, or will wait for.
     ///
     /// - Parameters:
-    ///   - name: Of the signal.
-    ///   - value: What the step that waits for it returns.
-    /// - Throws: An error when the process is over or not there, or the database does not answer.
-    public func signal(_ name: String, _ value: CeleryValue = .null) async throws {
-        try await engine.perform(.signal(name, value), on: id)
+    ///   - name: The signal's name.
+    ///   - value: The result of the step that receives it.
+    ///   - id: Of several signals with the same ID, only the first counts.
+    /// - Throws: An error if no step waits for this name, the process has ended or does not exist, or the database is
+    ///   unavailable.
+    public func signal(_ name: String, _ value: CeleryValue = .null, id: String? = nil) async throws {
+        try await engine.perform(.signal(name, value, id: id), on: self.id)
+    }
+
+    /// Approves a step that waits for a decision.
+    ///
+    /// - Parameters:
+    ///   - step: The step's name.
+    ///   - user: Who decides. The caller must check that this user has the step's role.
+    ///   - comment: Recorded with the decision.
+    /// - Throws: An error if the step does not wait for a decision, or the database is unavailable.
+    public func approve(_ step: String, by user: String, comment: String? = nil) async throws {
+        try await engine.perform(.approve(step: step, by: user, comment: comment), on: id)
+    }
+
+    /// Rejects a step that waits for a decision. The parameters and errors are those of ``approve(_:by:comment:)``.
+    public func reject(_ step: String, by user: String, comment: String? = nil) async throws {
+        try await engine.perform(.reject(step: step, by: user, comment: comment), on: id)
     }
 
     /// Ends it; what it has done is undone.
@@ -42,8 +60,16 @@ public struct ProcessRun: Sendable {
         while true {
             do {
                 let process = try await summary()
-                if process.status == .completed { return try await engine.process(id)?.state.output ?? .null }
-                guard !process.status.isOver, ContinuousClock.now < end else {
+                if process.status.isOver, let state = try await engine.process(id)?.state, state.status.isOver {
+                    if state.status == .completed, !state.completedWithoutOutput { return state.output }
+                    throw ProcessFailure(
+                        id: id,
+                        status: state.status.rawValue,
+                        reason: state.reason,
+                        errorType: state.errorType
+                    )
+                }
+                guard ContinuousClock.now < end else {
                     throw ProcessFailure(id: id, status: process.status.rawValue, reason: process.reason)
                 }
             } catch let error as PostgresError {
@@ -79,6 +105,8 @@ public struct ProcessFailure: Error, Sendable, Hashable, CustomStringConvertible
     /// `failed`, `cancelled`, `undone`; or what it was when the time was up.
     public var status: String
     public var reason: String?
+    /// The type of the error that failed it, such as `Timeout` or an exception's class.
+    public var errorType: String?
 
     public var description: String { "process \(id) is \(status)\(reason.map { ": \($0)" } ?? "")" }
 }

@@ -88,6 +88,7 @@ extension ProcessEngine {
                     "DELETE FROM chard.process_artifact_uses WHERE process = ANY ($1::uuid[]) RETURNING artifact",
                     those
                 ),
+                PostgresStatement("DELETE FROM chard.process_requests WHERE process = ANY ($1::uuid[])", those),
                 PostgresStatement("DELETE FROM chard.processes WHERE id = ANY ($1::uuid[])", those),
             ])
             let artifacts = Set(try answers[2].map { try $0.text(0) })

@@ -15,10 +15,9 @@ extension ProcessEngine {
         after last: ProcessSummary? = nil,
         limit: Int = 50
     ) async throws -> [ProcessSummary] {
+        try await prepare(makes: false)
         var (names, counts) = ([String](), [Int]())
         if !filter.inputs.isEmpty {
-            // Databases of earlier versions have no index for them.
-            try await prepare(makes: false)
             if filter.name == nil { names = try await self.names(limit: .max) }
             if let counting = ProcessQuery.counting(filter, names: names) {
                 counts = try await readers.query(counting.sql, counting.parameters).map { try $0.int(0) }
@@ -32,14 +31,16 @@ extension ProcessEngine {
 
     /// How one process is; nil when there is none of that id.
     package func summary(of id: String) async throws -> ProcessSummary? {
-        guard ProcessID.isUUID(id) else { return nil }
+        try await prepare(makes: false)
+        let id = ProcessID.of(task: id)
         let sql = "SELECT \(ProcessSummary.columns) FROM chard.processes WHERE id = $1::uuid"
         return try await readers.query(sql, [.text(id)]).first.map(ProcessSummary.init)
     }
 
     /// One process with all that has happened to it; nil when there is none of that id.
     package func process(_ id: String) async throws -> ProcessDetails? {
-        guard ProcessID.isUUID(id) else { return nil }
+        try await prepare(makes: false)
+        let id = ProcessID.of(task: id)
         // Both belong to the same moment.
         let answers = try await readers.pipeline([
             "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY",
@@ -62,7 +63,7 @@ extension ProcessEngine {
             return ProcessDetails.Change(
                 number: try row.int(0),
                 time: Timestamp(microsecondsSince1970: Int64(time) * 1000),
-                events: try StoredProcess.events(try row.bytes(2), at: time).map(\.event)
+                events: try StoredProcess.events(try row.bytes(2))
             )
         }
         try await fillIn(&changes)
@@ -93,6 +94,7 @@ extension ProcessEngine {
     ///   - roles: Those that one of these may take; nil: all.
     ///   - limit: How many at most.
     package func approvals(for roles: Set<String>? = nil, limit: Int = 100) async throws -> [WaitingApproval] {
+        try await prepare(makes: false)
         let rows = try await readers.query(
             """
             SELECT \(ProcessSummary.columns), a.step, a.role, (extract(epoch FROM a.since) * 1000000)::bigint,

@@ -4,7 +4,10 @@ import ChardPostgres
 
 /// A process as lists have it.
 package struct ProcessSummary: Sendable {
+    /// The row key, a UUID.
     package var id: String
+    /// The ID that the user gave, or the key.
+    package var displayID: String
     package var name: String
     package var version: String
     package var project: String?
@@ -20,14 +23,15 @@ package struct ProcessSummary: Sendable {
 
     static let columns = """
         id::text, name, version, project, parent::text, status, reason, (extract(epoch FROM started) * 1000000)::bigint,
-          (extract(epoch FROM changed) * 1000000)::bigint, (extract(epoch FROM ended) * 1000000)::bigint
+          (extract(epoch FROM changed) * 1000000)::bigint, (extract(epoch FROM ended) * 1000000)::bigint, label
         """
     /// How many there are.
-    static let width = 10
+    static let width = 11
 
     init(_ row: PostgresRow) throws {
         (id, name, version) = (try row.text(0), try row.text(1), try row.text(2))
         (project, parent, reason) = (try row.nullableText(3), try row.nullableText(4), try row.nullableText(6))
+        displayID = try row.nullableText(10) ?? id
         status = ProcessState.Status(rawValue: try row.text(5)) ?? .stuck
         (started, changed, ended) = (try row.time(7), try row.time(8), try row.nullableTime(9))
     }

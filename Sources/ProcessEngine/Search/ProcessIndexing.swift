@@ -31,7 +31,7 @@ extension ProcessEngine {
             )
             let found = try rows.map { row in
                 // PostgreSQL itself can't look into JSON with a \u0000 in it.
-                let input = try JSONParser.parse(try row.bytes(3))["input"]?.mapValue ?? [:]
+                let input = try StoredJSON.parse(try row.bytes(3))["input"]?.mapValue ?? [:]
                 let keys = ArrayText.text(InputKeys.of(input, of: try row.text(1), in: try row.nullableText(5)))
                 return (id: try row.text(0), started: try row.int(2), keys: keys)
             }

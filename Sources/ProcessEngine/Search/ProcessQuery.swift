@@ -106,7 +106,7 @@ struct ProcessQuery {
         if let version = filter.version { conditions.append("p.version = \(parameter(.text(version)))") }
         if let project = filter.project { conditions.append("p.project = \(parameter(.text(project)))") }
         if let parent = filter.parent {
-            let parent = ProcessID.isUUID(parent) ? parent : ProcessID.least
+            let parent = ProcessID.of(task: parent)
             conditions.append("p.parent = \(parameter(.text(parent)))::uuid")
         }
         if !filter.statuses.isEmpty {

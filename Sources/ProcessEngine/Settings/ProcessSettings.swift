@@ -4,21 +4,25 @@ import ChardPostgres
 
 /// Where processes are kept (`processes:` in queues.yaml).
 package struct ProcessSettings: SettingsSection {
-    package static let key = ConfigKey("processes", "Workflows with versions, undoing and decisions.", isScalar: false)
+    package static let key = ConfigKey(
+        "processes",
+        "Durable processes: workflows with versions, compensation and approvals.",
+        isScalar: false
+    )
     package static let known: [ConfigKey]? = [Keys.url, Keys.artifactsAbove, Keys.keep]
 
     enum Keys {
         static let url = ConfigKey(
             "url",
-            "The PostgreSQL database that keeps processes, postgres://user@host:5432/database. Workers with it drive them."
+            "The PostgreSQL database for durable processes, postgres://user@host:5432/database. Workers with this setting run them."
         )
         static let keep = ConfigKey(
             "keep",
-            "How long processes that are over stay in the history, e.g. 90d; default: for ever."
+            "How long to keep processes that have ended, e.g. 90d. Default: forever."
         )
         static let artifactsAbove = ConfigKey(
             "artifacts_above",
-            "Inputs, results and outputs above this size are kept apart from their process, and once for all; default 64KiB."
+            "Inputs, results and outputs above this size are stored separately and deduplicated. Default: 64KiB."
         )
     }
 
@@ -51,8 +55,9 @@ extension WorkerConfiguration {
         var queue = catalogue[ProcessEngine.queue] ?? QueueSettings(name: ProcessEngine.queue)
         if catalogue[queue.name] == nil {
             (queue.concurrency, queue.prefetch) = (Self.reportsAtOnce, Self.reportsAtOnce)
-            queue.routes = [GlobPattern("chard.process.*")]
         }
+        // Reports are published to the exchange of this name, whatever a Python app binds the queue to.
+        queue.bindings?.append(QueueBinding(exchange: queue.name, routingKey: queue.name))
         var configuration = self
         configuration.catalogue = QueueCatalogue(
             queues: catalogue.queues.filter { $0.name != queue.name } + [queue],

@@ -22,6 +22,10 @@ struct ArrayText {
         bytes.append(UInt8(ascii: "\""))
     }
 
+    mutating func append(json: [UInt8]?) {
+        if let json { append(json) } else { appendPlain("NULL") }
+    }
+
     mutating func append(_ number: Int?) { appendPlain(number.map(String.init) ?? "NULL") }
 
     mutating func append(_ flag: Bool) { appendPlain(flag ? "t" : "f") }

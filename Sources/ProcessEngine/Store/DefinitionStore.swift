@@ -22,15 +22,27 @@ final class DefinitionStore: Sendable {
         guard !missing.isEmpty else { return }
         let rows = try await connection.query(
             """
-            SELECT d.name, d.version, d.source FROM chard.process_definitions d
+            SELECT d.name, d.version, d.source, d.language FROM chard.process_definitions d
             JOIN unnest($1::text[], $2::text[]) AS r (name, version) ON d.name = r.name AND d.version = r.version
             """,
             [ArrayText.of(missing.map(\.name)), ArrayText.of(missing.map(\.version.description))]
         )
         for row in rows {
-            let definition = try DefinitionFile.read(try row.text(2), file: "\(try row.text(0)) \(try row.text(1))")
+            let definition = try Self.read(
+                try row.text(2),
+                language: try row.int(3),
+                title: "\(try row.text(0)) \(try row.text(1))"
+            )
             known.withLock { $0[Key(name: definition.name, version: definition.version)] = definition }
         }
+    }
+
+    /// Reads a published text by the rules that applied when it was published.
+    static func read(_ source: String, language: Int, title: String) throws -> ProcessDefinition {
+        guard let language = ProcessDefinition.Language(rawValue: language) else {
+            throw ProcessRefusal.laterVersion("the definition \(title)")
+        }
+        return try DefinitionFile.read(source, file: title, language: language)
     }
 
     /// The versions that may be started, by the names of their processes.

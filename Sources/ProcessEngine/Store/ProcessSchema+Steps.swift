@@ -1,11 +1,9 @@
 /// The steps from an empty database to today's. None is ever changed, since databases stand at any of them.
 extension ProcessSchema {
-    static let steps = [tables, search, artifacts, quotas, ends]
+    static let steps = [tables, search, artifacts, quotas, ends, requests]
 
     /// May be run again: databases from before there were steps have these tables.
     private static let tables = """
-        CREATE SCHEMA IF NOT EXISTS chard;
-
         CREATE TABLE IF NOT EXISTS chard.process_definitions (
           name text NOT NULL,
           version text NOT NULL,
@@ -121,5 +119,25 @@ extension ProcessSchema {
     /// What has ended lately, for those who are told.
     private static let ends = """
         CREATE INDEX processes_ended ON chard.processes (ended) WHERE ended IS NOT NULL AND parent IS NULL;
+        """
+
+    /// Users' own IDs, the second definition language, canvases, early requests, and the polling of stored results.
+    private static let requests = """
+        ALTER TABLE chard.process_definitions ADD COLUMN language integer NOT NULL DEFAULT 1;
+        ALTER TABLE chard.processes ADD COLUMN label text, ADD COLUMN callers json, ADD COLUMN poll_at timestamptz;
+        UPDATE chard.processes SET poll_at = now() WHERE status <> 'completed' AND status IN ('running', 'undoing', 'stuck');
+        CREATE INDEX processes_poll ON chard.processes (poll_at) WHERE poll_at IS NOT NULL;
+        CREATE INDEX process_messages_unowned ON chard.process_messages (id) WHERE driver = 0;
+
+        CREATE TABLE chard.process_requests (
+          process uuid NOT NULL,
+          task text NOT NULL,
+          number bigint GENERATED ALWAYS AS IDENTITY,
+          label text NOT NULL,
+          received timestamptz NOT NULL DEFAULT now(),
+          request json,
+          PRIMARY KEY (process, task)
+        );
+        CREATE INDEX process_requests_received ON chard.process_requests (received);
         """
 }

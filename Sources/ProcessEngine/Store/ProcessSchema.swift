@@ -17,12 +17,11 @@ enum ProcessSchema {
         try await pool.transaction { connection in
             // Two at a time would get into each other's way.
             _ = try await connection.query("SELECT pg_advisory_xact_lock(7235412)", timeout: patience)
-            try await connection.script(
-                """
-                CREATE SCHEMA IF NOT EXISTS chard;
-                CREATE TABLE IF NOT EXISTS chard.process_schema (version integer NOT NULL);
-                """
-            )
+            // CREATE SCHEMA IF NOT EXISTS needs the CREATE permission on the database even if the schema exists.
+            if try await connection.query("SELECT 1 FROM pg_namespace WHERE nspname = 'chard'").isEmpty {
+                try await connection.script("CREATE SCHEMA chard")
+            }
+            try await connection.script("CREATE TABLE IF NOT EXISTS chard.process_schema (version integer NOT NULL)")
             let version = try await connection.query("SELECT version FROM chard.process_schema").first?.int(0) ?? 0
             guard version < steps.count else { return }
             for step in steps[version...] { try await connection.script(step, timeout: patience) }

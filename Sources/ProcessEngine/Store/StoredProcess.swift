@@ -2,66 +2,80 @@ import CeleryProtocol
 import ChardDurableProcesses
 import ChardPostgres
 
-/// A process as its row has it, and what a transition makes of it.
+/// A process as its row and its events describe it.
 struct StoredProcess: Sendable {
-    /// States up to this size are stored with each transition; of larger ones the events tell what came since.
-    private static let smallState = 16 << 10
-    private static let snapshotEvery = 16
+    /// The state after one row of events, and what decides when the next snapshot is due.
+    struct Progress: Sendable {
+        var state = ProcessState()
+        /// The number and the time of the last row of events.
+        var events = 0
+        var time = 0
+        /// The number of the last row that the snapshot includes.
+        var snapshot = 0
+        /// Bytes of the snapshot, and of the events since.
+        var snapshotSize = 0
+        var backlogSize = 0
+    }
 
-    let id: String
+    /// A process with fewer bytes of events keeps its first snapshot.
+    private static let smallBacklog = 4 << 10
+
+    let key: String
+    /// The user's ID, if it differs from the key.
+    let label: String?
     let name: String
-    let version: SemanticVersion
+    var version: SemanticVersion
     var project: String?
-    /// Whether somebody waits for the result under the process's id.
+    /// Whether its end is stored in the result backend under `displayID`.
     var replies = false
-    var state = ProcessState()
-    /// The number of the last row of events, and of the one that the stored state is up to.
-    var events = 0
-    var snapshot = 0
-    var isNew = false
+    /// The JSON of its `ProcessCaller`s, which only a start and the end need.
+    var callers: [UInt8]?
+    var progress = Progress()
 
-    static let columns = "id::text, name, version, project, replies, events, snapshot, state::text"
+    var displayID: String { label ?? key }
+    var state: ProcessState { progress.state }
+    var isNew: Bool { progress.events == 0 }
 
-    init(id: String, name: String, version: SemanticVersion) {
-        (self.id, self.name, self.version) = (id, name, version)
-        isNew = true
+    init(key: String, id: String, name: String, version: SemanticVersion) {
+        (self.key, label, self.name, self.version) = (key, id == key ? nil : id, name, version)
     }
 
-    init(_ row: PostgresRow) throws {
-        id = try row.text(0)
-        name = try row.text(1)
-        let text = try row.text(2)
-        guard let version = SemanticVersion(text),
-            let state = ProcessState(json: try JSONParser.parse(try row.bytes(7)))
-        else {
-            throw ProcessRefusal("process \(id) was stored by a later version of Chard")
-        }
-        (self.version, self.state) = (version, state)
-        (project, replies, events, snapshot) = (
-            try row.nullableText(3), try row.bool(4), try row.int(5), try row.int(6)
-        )
-    }
-
-    /// Counts one more transition.
+    /// Counts one more row of events.
     ///
-    /// - Returns: The state's text, when it is to be stored with it.
-    mutating func advance() -> [UInt8]? {
-        events += 1
-        let text = JSONWriter.bytes(state.json)
-        guard isNew || text.count <= Self.smallState || events - snapshot >= Self.snapshotEvery || state.status.isOver
-        else { return nil }
-        snapshot = events
+    /// A snapshot is taken when the events since the last one are as large as it is. Its cost for each event is then
+    /// constant, however large the state is.
+    /// - Returns: The snapshot, if one is due.
+    mutating func advance(by bytes: Int, at time: Int) -> [UInt8]? {
+        let isFirst = isNew
+        (progress.events, progress.time) = (progress.events + 1, time)
+        progress.backlogSize += bytes
+        guard isFirst || progress.backlogSize >= max(progress.snapshotSize, Self.smallBacklog) else { return nil }
+        let text = StoredJSON.bytes(state.json)
+        (progress.snapshot, progress.snapshotSize, progress.backlogSize) = (progress.events, text.count, 0)
         return text
     }
 
     /// Reads a row of events.
-    static func events(_ bytes: [UInt8], at time: Int) throws -> [(event: ProcessEvent, time: Int)] {
-        let items = try JSONParser.parse(bytes).arrayValue ?? []
-        return try items.map { item in
-            guard let event = ProcessEvent(json: item) else {
-                throw ProcessRefusal("an event was stored by a later version of Chard")
-            }
-            return (event, time)
+    static func events(_ bytes: [UInt8]) throws -> [ProcessEvent] {
+        try (StoredJSON.parse(bytes).arrayValue ?? []).map { item in
+            guard let event = ProcessEvent(json: item) else { throw ProcessRefusal.laterVersion("an event") }
+            return event
         }
+    }
+}
+
+extension ProcessRefusal {
+    static func laterVersion(_ what: String) -> ProcessRefusal {
+        ProcessRefusal("\(what) was stored by a later version of Chard; upgrade this program")
+    }
+}
+
+extension ProcessState {
+    /// Release a8a5932 stored a process without its start if a signal overtook it.
+    var hasLostItsStart: Bool { started == 0 }
+
+    /// Whether a definition of the first language has completed although its output could not be evaluated.
+    package var completedWithoutOutput: Bool {
+        status == .completed && reason != nil && output.isNull && outputArtifact == nil
     }
 }

@@ -1,65 +1,56 @@
 import CeleryProtocol
-import ChardDurableProcesses
+import CeleryWorker
 import OrderedCollections
 
-/// Something that a transition causes: a task to be sent, or the end of a process that somebody waits for as for a task's.
+/// What a transition sends. It is stored with the transition, and deleted once it has been delivered.
 struct ProcessMessage: Sendable {
-    /// The queue of what processes are told.
-    static let queue = "chard.process"
+    /// The queue of requests and reports, and the exchange that it is bound to.
+    static let queue = QueueCatalogue.processQueue
 
     enum Content: Sendable {
-        /// `call`: the task reports its end to it; nil: to nobody.
+        /// `call`: the number under which the task reports its end; nil: it does not report.
         case task(Signature, call: Int?)
+        /// Stored in the result backend.
         case end(Result<CeleryValue, ExceptionRecord>)
+        /// The ID of a task that should not start.
+        case revoke(String)
     }
 
-    /// Which process it is from.
+    /// The key of its process. For an end, the task ID to store it under.
     let process: String
     let content: Content
-    /// By place or name, the arguments that are not stored again, since they are artifacts.
+    /// By position or name, the arguments that are artifacts and so are not stored again.
     let artifacts: [String: String]
 
     init(_ process: String, _ content: Content, artifacts: [String: String] = [:]) {
         (self.process, self.content, self.artifacts) = (process, content, artifacts)
     }
 
-    init(_ process: String, _ order: TaskOrder) {
-        var options: CeleryMap = [
-            "task_id": .string(ProcessID.of(call: order.call, by: process)), "root_id": .string(process),
-        ]
-        if let queue = order.queue { options["queue"] = .string(queue) }
-        if let priority = order.priority { options["priority"] = .int(priority) }
-        // Nobody waits for it any more, and its effect would not be undone.
-        if let within = order.within { options["expires"] = .double(Double(within) / 1000) }
-        self.init(
-            process,
-            .task(Signature(order.task, args: order.args, kwargs: order.kwargs, options: options), call: order.call),
-            artifacts: order.artifacts
-        )
-    }
-
-    /// A message to a process's own task.
+    /// Options that make a report independent of the settings of the Python app that sends it (`celery/app/amqp.py`).
     ///
-    /// - Parameter id: The same for a repetition.
-    init(_ process: String, tell task: String, _ args: [CeleryValue], id: String) {
-        let options: CeleryMap = ["task_id": .string(id), "queue": .string(Self.queue), "root_id": .string(process)]
-        self.init(process, .task(Signature(task, args: args, options: options), call: nil))
-    }
+    /// A `queue` would have to be in `task_queues`, and would be declared with the app's arguments. An exchange with a
+    /// routing key wins over `task_routes`, and the empty `declare` keeps the app from declaring its default queue.
+    private static let reportOptions: CeleryMap = [
+        "exchange": .string(queue), "routing_key": .string(queue), "declare": [], "serializer": "json",
+        "ignore_result": true,
+    ]
 
     /// The signature as it is sent: with callbacks that report its end.
     static func linked(_ signature: Signature, _ process: String, _ call: Int) -> Signature {
         var signature = signature
-        let options: CeleryMap = ["queue": .string(queue)]
         let args: [CeleryValue] = [.string(process), .int(call)]
-        signature.options["link"] = [Signature(ProcessDone.name, args: args, options: options).celeryValue]
-        signature.options["link_error"] = [Signature(ProcessFailed.name, args: args, options: options).celeryValue]
+        signature.options["link"] = [Signature(ProcessDone.name, args: args, options: reportOptions).celeryValue]
+        signature.options["link_error"] = [
+            Signature(ProcessFailed.name, args: args, options: reportOptions).celeryValue
+        ]
         return signature
     }
 
-    // MARK: As it is stored
+    // MARK: Stored form
 
     var json: CeleryValue {
-        // Versions that know no artifacts must not send it without them.
+        // Earlier versions skip a message without "process", and would misread revokes and artifacts.
+        if case .revoke(let task) = content { return ["revoker": .string(process), "revoke": .string(task)] }
         var map: CeleryMap = [artifacts.isEmpty ? "process" : "owner": .string(process)]
         if !artifacts.isEmpty {
             map["artifacts"] = .map(CeleryMap(uniqueKeysWithValues: artifacts.map { ($0, .string($1)) }))
@@ -74,13 +65,16 @@ struct ProcessMessage: Sendable {
             if let call { map["call"] = .int(call) }
         case .end(.success(let value)): map["result"] = value
         case .end(.failure(let error)): map["error"] = error.value
+        case .revoke: break
         }
         return .map(map)
     }
 
     init?(json: CeleryValue) {
-        guard let process = (json["process"] ?? json["owner"])?.stringValue else { return nil }
-        if let task = json["task"]?.stringValue {
+        guard let process = (json["process"] ?? json["owner"] ?? json["revoker"])?.stringValue else { return nil }
+        if let task = json["revoke"]?.stringValue {
+            self.init(process, .revoke(task))
+        } else if let task = json["task"]?.stringValue {
             let options = json["options"]?.mapValue ?? [:]
             let signature = Signature(
                 task,

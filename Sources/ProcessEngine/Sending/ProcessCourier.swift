@@ -5,9 +5,10 @@ import ChardPostgres
 import Logging
 import Synchronization
 
-/// Sends what transitions have caused, and then forgets it. It stays in the database until the broker has it.
+/// Delivers the messages of committed transitions, and then deletes them from the database.
 final class ProcessCourier: Sendable {
     typealias Item = (id: Int, message: ProcessMessage)
+    typealias Refusal = @Sendable (ProcessMessage, _ error: String) async throws -> Void
 
     private struct State {
         /// Batches on their way.
@@ -18,15 +19,13 @@ final class ProcessCourier: Sendable {
     }
 
     private let celery: Celery
-    /// What was sent is forgotten without waiting for the disk: after a crash of the server it would be sent again.
+    /// Deletes without waiting for the disk. After a crash of the server, those messages are sent again.
     private let pool: PostgresPool
     private let state = Mutex(State())
-    private let refusal = Mutex<(@Sendable (_ process: String, _ call: Int, _ error: String) async throws -> Void)?>(
-        nil
-    )
+    private let refusal = Mutex<Refusal?>(nil)
 
-    /// Is told of tasks that can never be sent.
-    var refused: (@Sendable (_ process: String, _ call: Int, _ error: String) async throws -> Void)? {
+    /// Called with a message that can never be sent.
+    var refused: Refusal? {
         get { refusal.withLock { $0 } }
         set { refusal.withLock { $0 = newValue } }
     }
@@ -41,15 +40,17 @@ final class ProcessCourier: Sendable {
     ///
     /// - Parameter mayRepeat: Whether they may have been sent before.
     func send(_ items: [Item], mayRepeat: Bool = false) {
-        guard !items.isEmpty else { return }
-        state.withLock { $0.flying += 1 }
-        Task {
-            await deliver(items, mayRepeat)
-            state.withLock { $0.flying -= 1 }
+        // Each kind has its own connection. Tasks must not wait for a result backend that is down.
+        for items in Dictionary(grouping: items, by: \.message.content.route).values {
+            state.withLock { $0.flying += 1 }
+            Task {
+                await deliver(items, mayRepeat)
+                state.withLock { $0.flying -= 1 }
+            }
         }
     }
 
-    /// Goes on until the broker has all; while it is away, they are safe where they are.
+    /// Retries until all are delivered.
     private func deliver(_ items: [Item], _ mayRepeat: Bool) async {
         var (items, mayRepeat) = (items, mayRepeat)
         var backoff = Backoff(from: .milliseconds(200), to: .seconds(10))
@@ -63,7 +64,7 @@ final class ProcessCourier: Sendable {
                 rest.append(items[place])
             }
             if let error = failures.values.first(where: { !$0.isFinal }) {
-                celery.logger.warning("processes: \(failures.count) messages can't be sent yet: \(error)")
+                celery.logger.warning("processes: \(failures.count) messages could not be sent: \(error); retrying")
             }
             (items, mayRepeat) = (rest, true)
             if state.withLock(\.isClosed) { return }
@@ -72,35 +73,51 @@ final class ProcessCourier: Sendable {
         }
     }
 
+    /// - Parameter items: Of one route.
+    /// - Returns: By position, why a message was not delivered.
     private func attempt(_ items: [Item], _ mayRepeat: Bool) async -> [Int: Celery.Undelivered] {
-        var signatures: [(place: Int, signature: Signature)] = []
-        var failures: [Int: Celery.Undelivered] = [:]
-        for (place, item) in items.enumerated() {
-            switch item.message.content {
+        var signatures: [Signature] = []
+        var ends: [(id: String, result: Result<CeleryValue, ExceptionRecord>)] = []
+        var revoked: [String] = []
+        for (_, message) in items {
+            switch message.content {
             case .task(let signature, let call):
-                signatures.append(
-                    (place, call.map { ProcessMessage.linked(signature, item.message.process, $0) } ?? signature)
-                )
-            case .end(let result):
-                do { try await celery.storeEnd(of: item.message.process, result) } catch {
-                    failures[place] = Celery.Undelivered(description: "\(error)", isFinal: false)
-                }
+                signatures.append(call.map { ProcessMessage.linked(signature, message.process, $0) } ?? signature)
+            case .end(let result): ends.append((message.process, result))
+            case .revoke(let task): revoked.append(task)
             }
         }
-        guard !signatures.isEmpty else { return failures }
-        for (place, error) in await celery.deliver(signatures.map(\.signature), mayRepeat: mayRepeat) {
-            failures[signatures[place].place] = error
+        if !signatures.isEmpty { return await celery.deliver(signatures, mayRepeat: mayRepeat) }
+        if !ends.isEmpty { return await store(ends) }
+        do {
+            try await celery.control.revoke(revoked)
+            return [:]
+        } catch {
+            return Dictionary(uniqueKeysWithValues: items.indices.map { ($0, Celery.Undelivered(reason: error)) })
         }
-        return failures
     }
 
-    /// - Returns: Whether its process knows that it will never be sent.
-    private func giveUp(_ item: Item, _ error: Celery.Undelivered) async -> Bool {
-        celery.logger.error("processes: a message of \(item.message.process) can't be sent: \(error)")
-        do {
-            if case .task(_, let call?) = item.message.content {
-                try await refused?(item.message.process, call, "it can't be sent: \(error)")
+    private func store(
+        _ ends: [(id: String, result: Result<CeleryValue, ExceptionRecord>)]
+    ) async -> [Int: Celery.Undelivered] {
+        await withTaskGroup(of: (Int, Celery.Undelivered?).self) { [celery] group in
+            for (place, end) in ends.enumerated() {
+                group.addTask {
+                    do { try await celery.storeEnd(of: end.id, end.result) } catch {
+                        return (place, Celery.Undelivered(reason: error))
+                    }
+                    return (place, nil)
+                }
             }
+            return await group.reduce(into: [:]) { $0[$1.0] = $1.1 }
+        }
+    }
+
+    /// - Returns: Whether its process has been told.
+    private func giveUp(_ item: Item, _ error: Celery.Undelivered) async -> Bool {
+        celery.logger.error("processes: a message of process \(item.message.process) cannot be sent: \(error)")
+        do {
+            try await refused?(item.message, error.description)
             forget([item.id])
             return true
         } catch {
@@ -141,7 +158,7 @@ final class ProcessCourier: Sendable {
         }
     }
 
-    /// Waits some seconds for what is on its way.
+    /// Waits up to five seconds for deliveries in progress.
     func close() async {
         for _ in 0..<1000 where state.withLock({ $0.flying > 0 || $0.isSweeping }) {
             try? await Task.sleep(for: .milliseconds(5))
@@ -149,4 +166,22 @@ final class ProcessCourier: Sendable {
         state.withLock { $0.isClosed = true }
         await pool.close()
     }
+}
+
+extension ProcessMessage.Content {
+    fileprivate enum Route {
+        case broker, resultBackend, remoteControl
+    }
+
+    fileprivate var route: Route {
+        switch self {
+        case .task: .broker
+        case .end: .resultBackend
+        case .revoke: .remoteControl
+        }
+    }
+}
+
+extension Celery.Undelivered {
+    fileprivate init(reason: any Error) { self.init(description: "\(reason)", isFinal: ErrorKind(reason) == .final) }
 }

@@ -2,9 +2,11 @@ import CeleryWorker
 import ChardPostgres
 import Synchronization
 
-/// This engine among those that drive processes: as long as it is seen, nobody else sends its messages.
+/// The registration of this engine. While its heartbeat continues, no other engine sends its messages.
 actor ProcessDriver {
-    /// After that much silence others take over.
+    /// The owner of messages that clients leave for any worker to send.
+    static let anyWorker = 0
+    /// Others take over after this time without a heartbeat.
     static let patience = "5 s"
 
     private let pool: PostgresPool
@@ -43,8 +45,8 @@ actor ProcessDriver {
         }
     }
 
-    /// Works on under another number. What a transaction has left whose COMMIT nobody answered is then sent by whoever finds it,
-    /// as that of a dead worker.
+    /// Continues under a new number. The messages of a transaction whose COMMIT got no answer are then taken over
+    /// like those of a dead worker.
     func renew() {
         signs?.cancel()
         (signs, registration) = (nil, nil)

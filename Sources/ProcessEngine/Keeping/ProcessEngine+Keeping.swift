@@ -1,0 +1,111 @@
+import CeleryProtocol
+import CeleryWorker
+import ChardDurableProcesses
+import ChardPostgres
+import Logging
+import Synchronization
+
+/// A worker's background loops. Each has its own task, and only the polling of results uses Redis.
+extension ProcessEngine {
+    var loops: [BackgroundLoop] {
+        let nextClearing = Mutex(ContinuousClock.now)
+        var loops = [
+            loop("running the timers of durable processes", every: .milliseconds(100)) { [self] _ in
+                try await wakeDue()
+            },
+            loop("admitting queued durable processes", every: .milliseconds(500)) { [self] _ in
+                try await admit()
+                return nil
+            },
+            loop("recovering the messages of durable processes", every: .seconds(1)) { [self] round in
+                try await takeOverFromDead()
+                if round.isMultiple(of: 5) { try await reviewKeptRequests() }
+                if round.isMultiple(of: 30) { try await forgetUnused() }
+                return nil
+            },
+            loop("pruning the history of durable processes", every: .seconds(5)) { [self] _ in
+                let isBusy = try await indexEarlier()
+                if let age = settings.keep, nextClearing.withLock({ $0 <= .now }) {
+                    let count = try await clear(HistoryFilter(olderThan: age), share: 0.2, isAlone: true)
+                    if count > 0 { celery.logger.info("processes: deleted \(count) old processes from the history") }
+                    nextClearing.withLock { $0 = .now + min(max(age / 100, .seconds(1)), .seconds(600)) }
+                }
+                return isBusy ? .milliseconds(50) : nil
+            },
+        ]
+        if celery.results != nil {
+            loops.append(
+                loop("polling the results of process steps", every: .milliseconds(500)) { [self] _ in
+                    try await pollResults()
+                }
+            )
+        }
+        return loops
+    }
+
+    /// An outage of the database passes, but a missing permission makes the worker unready.
+    private func loop(_ what: String, every interval: Duration, _ job: @escaping BackgroundLoop.Job) -> BackgroundLoop {
+        BackgroundLoop(
+            what,
+            every: interval,
+            for: celery,
+            stopsWork: { $0 is PostgresError && ErrorKind($0).isMending }
+        ) {
+            [self] round in
+            try await prepare()
+            return try await job(round)
+        }
+    }
+
+    /// One query finds everything that must not wait: due timers, requests that raced their start, and messages that
+    /// clients have left. It postpones the timers, so that other workers skip them. The transition sets the right time.
+    private func wakeDue() async throws -> Duration? {
+        let rows = try await pool.query(
+            """
+            WITH due AS (
+              UPDATE chard.processes SET wake_at = now() + interval '10 s' WHERE id = ANY (ARRAY(
+                SELECT id FROM chard.processes WHERE wake_at <= now() ORDER BY wake_at LIMIT 500 FOR UPDATE SKIP LOCKED
+              )) RETURNING id
+            ) SELECT id::text FROM due UNION ALL (\(KeptRequest.overlooked(within: "3 s")))
+            UNION ALL (SELECT NULL FROM chard.process_messages WHERE driver = \(ProcessDriver.anyWorker) LIMIT 1)
+            """
+        )
+        let keys = try rows.compactMap { try $0.nullableText(0) }
+        let requests = keys.map { ProcessRequest($0, .command(.look), isPatient: true) }
+        enqueue(requests)
+        let hasMoreMessages = keys.count < rows.count ? try await takeOverFromClients() : false
+        guard keys.count >= 500 else { return hasMoreMessages ? .zero : nil }
+        _ = try? await requests.last?.wait()
+        return .zero
+    }
+
+    /// Applies early requests that the timer loop has missed, and drops those whose process never started.
+    private func reviewKeptRequests() async throws {
+        await tell(try await pool.query(KeptRequest.overlooked(within: "100 years")).map { try $0.text(0) }, .look)
+        while !Task.isCancelled {
+            let rows = try await pool.query(
+                """
+                DELETE FROM chard.process_requests WHERE (process, task) IN (
+                  SELECT process, task FROM chard.process_requests WHERE received < now() - interval '\(KeptRequest.lifetime)'
+                  ORDER BY received LIMIT 500 FOR UPDATE SKIP LOCKED
+                ) RETURNING label, task, request::text
+                """
+            )
+            for row in rows {
+                let (id, task) = (try row.text(0), try row.text(1))
+                guard !task.isEmpty, let request = try row.nullableBytes(2).map(StoredJSON.parse) else { continue }
+                let what = [request["kind"], request["name"]].compactMap { $0?.stringValue }.joined(separator: " ")
+                celery.logger.warning(
+                    "processes: dropped the \(what) (task \(task)), because process \(id) did not start within \(KeptRequest.lifetime)"
+                )
+            }
+            if rows.count < 500 { return }
+        }
+    }
+
+    private func forgetUnused() async throws {
+        artifacts.forgetUnused()
+        states.age()
+        _ = try await pool.query("DELETE FROM chard.process_drivers WHERE seen < now() - interval '1 h'")
+    }
+}

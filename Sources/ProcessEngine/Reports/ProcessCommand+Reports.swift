@@ -1,0 +1,43 @@
+import CeleryProtocol
+import ChardDurableProcesses
+
+/// Turns what the result backend holds about a task into a report.
+extension ProcessCommand {
+    /// The task was interrupted, or its result was lost after it had returned.
+    private static let doubtfulClasses: Set = [
+        "WorkerLostError", "Terminated", "TimeLimitExceeded", "SoftTimeLimitExceeded", "TaskRevokedError",
+        "EncodeError", "EncodingError", "QueueNotFound", "BackendStoreError",
+    ]
+    /// Their errors usually mean that the callback could not be published.
+    private static let brokerPackages: Set<Substring> = ["kombu", "amqp"]
+    /// Frames that Celery runs after a task has returned (`celery/app/trace.py`, versions 4 and 5).
+    private static let lateFrames = ["_dispatch_callbacks_and_chain", "signature(callbacks[0]", "in mark_as_done"]
+
+    /// - Parameter meta: A final state.
+    init(call: Int, _ meta: ResultMeta) {
+        if meta.status == .success {
+            self = .succeeded(call: call, meta.result)
+        } else if let exception = meta.exception {
+            let text = exception.pythonString
+            self = .failed(
+                call: call,
+                text.isEmpty ? exception.className : "\(exception.className): \(text)",
+                type: exception.module.map { "\($0).\(exception.type)" } ?? exception.type,
+                inDoubt: meta.status != .failure || Self.isDoubtful(exception, traceback: meta.traceback ?? "")
+            )
+        } else {
+            self = .unexplained(call: call, "the task ended as \(meta.status) without a reason")
+        }
+    }
+
+    /// A failure whose reason is unknown may have come after the task took effect.
+    static func unexplained(call: Int, _ text: String) -> ProcessCommand { .failed(call: call, text, inDoubt: true) }
+
+    private static func isDoubtful(_ exception: ExceptionRecord, traceback: String) -> Bool {
+        doubtfulClasses.contains(exception.className)
+            || brokerPackages.contains(exception.module?.prefix { $0 != "." } ?? "")
+            || lateFrames.contains { traceback.contains($0) }
+            // A Chard worker raises a ValueError that names the exchange if the broker rejects the callback.
+            || exception.type == "ValueError" && exception.pythonString.contains(ProcessMessage.queue)
+    }
+}

@@ -1,0 +1,115 @@
+import CeleryProtocol
+import CeleryWorker
+import ChardDurableProcesses
+import ChardPostgres
+
+/// Finds tasks that ended without a report: Celery calls no errback for revoked, expired and unknown tasks.
+///
+/// A process with open calls has a time in `poll_at`. Workers take the most overdue first, so none starves.
+extension ProcessEngine {
+    /// The time from sending a task to the first poll.
+    static let firstPoll = "3 s"
+    private static let pollSize = 200
+    /// Milliseconds. After this time without a change, an ended process stops waiting for late results.
+    private static let latestResult = 86_400_000
+    /// Milliseconds by which a worker's clock may be behind the database's.
+    private static let clockSkew: Int64 = 60_000
+
+    private struct OpenCall {
+        let process: String
+        let call: Int
+        let isLate: Bool
+        /// When the process started, in milliseconds since 1970.
+        let started: Int
+    }
+
+    /// - Returns: The pause before the next round. A backlog takes at most a tenth of the time.
+    func pollResults() async throws -> Duration? {
+        let began = ContinuousClock.now
+        // The interval grows with the time since the last change.
+        let rows = try await pool.query(
+            """
+            UPDATE chard.processes SET poll_at = now() + greatest(interval '2 s', least(
+              (now() - changed) / 4, CASE WHEN ended IS NULL THEN interval '10 s' ELSE interval '5 min' END
+            )) WHERE id = ANY (ARRAY(
+              SELECT id FROM chard.processes WHERE poll_at <= now() ORDER BY poll_at LIMIT \(Self.pollSize)
+              FOR UPDATE SKIP LOCKED
+            )) RETURNING id::text, (extract(epoch FROM now()) * 1000)::bigint
+            """
+        )
+        guard let now = try rows.first?.int(1) else { return nil }
+        let processes = try await load(try rows.map { try $0.text(0) })
+        var calls: [String: OpenCall] = [:]
+        var delays: [(process: StoredProcess, delay: Int?)] = []
+        for process in processes {
+            let state = process.state
+            let open = state.status.isOver && now - process.progress.time > Self.latestResult ? [] : state.openCalls
+            for (call, isLate) in open {
+                calls[ProcessID.of(call: call, by: process.key)] =
+                    OpenCall(process: process.key, call: call, isLate: isLate, started: state.started)
+            }
+            // A poll takes time in proportion to the number of jobs, so large processes are polled less often.
+            if open.isEmpty || state.size > 100 { delays.append((process, open.isEmpty ? nil : state.size)) }
+        }
+        try await postpone(delays)
+        let ids = Array(calls.keys)
+        for start in stride(from: 0, to: ids.count, by: Self.pollSize) {
+            let ends = try await celery.storedEnds(of: Array(ids[start..<min(ids.count, start + Self.pollSize)]))
+            await withDiscardingTaskGroup { group in
+                for (id, end) in ends {
+                    guard let call = calls[id], let report = Self.report(end, of: call) else { continue }
+                    group.addTask { try? await self.report(report, to: call.process) }
+                }
+            }
+        }
+        return rows.count == Self.pollSize ? min((ContinuousClock.now - began) * 9, .seconds(5)) : nil
+    }
+
+    private static func report(_ end: StoredEnd, of open: OpenCall) -> ProcessCommand? {
+        switch end {
+        case .unreadable(let why): return .unexplained(call: open.call, "its result could not be read: \(why)")
+        case .readable(let meta):
+            // A revoke marks a task even if it is running, so its real end may still come.
+            if open.isLate, meta.status == .revoked { return nil }
+            // The result belongs to a deleted process that had the same ID.
+            if let done = meta.doneAt, done.microsecondsSince1970 / 1000 < Int64(open.started) - clockSkew {
+                return nil
+            }
+            return ProcessCommand(call: open.call, meta)
+        }
+    }
+
+    /// Reads states without locking them. A process that cannot be read does not hide the others.
+    private func load(_ keys: [String]) async throws -> [StoredProcess] {
+        let loader = ProcessLoader(keys, states)
+        do {
+            return try await pool.withConnection { connection in
+                let select = loader.select(locks: false)
+                return Array(try await loader.load(connection.query(select.sql, select.parameters), connection).values)
+            }
+        } catch let error where !(error is PostgresError) {
+            guard keys.count > 1 else { return [] }
+            return try await load(Array(keys[..<(keys.count / 2)])) + load(Array(keys[(keys.count / 2)...]))
+        }
+    }
+
+    /// - Parameter delays: Milliseconds. nil ends the polling, unless the process has changed since it was read.
+    private func postpone(_ delays: [(process: StoredProcess, delay: Int?)]) async throws {
+        guard !delays.isEmpty else { return }
+        var milliseconds = ArrayText()
+        for (_, delay) in delays { milliseconds.append(delay) }
+        _ = try await pool.query(
+            """
+            UPDATE chard.processes p SET poll_at = p.poll_at + l.delay * interval '1 ms' FROM (
+              SELECT r.id, r.delay FROM unnest($1::uuid[], $2::int[], $3::int[]) AS r (id, events, delay)
+              JOIN chard.processes o ON o.id = r.id WHERE r.delay IS NOT NULL OR o.events = r.events
+              FOR UPDATE OF o SKIP LOCKED
+            ) l WHERE p.id = l.id
+            """,
+            [
+                ArrayText.of(delays.map(\.process.key)), ArrayText.of(delays.map(\.process.progress.events)),
+                milliseconds.value,
+            ]
+        )
+    }
+}

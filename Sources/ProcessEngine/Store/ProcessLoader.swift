@@ -1,0 +1,116 @@
+import CeleryProtocol
+import ChardDurableProcesses
+import ChardPostgres
+
+typealias StateCache = RecentCache<StoredProcess.Progress>
+
+/// Loads the current states of processes: from the cache or the snapshot, plus the events since.
+struct ProcessLoader {
+    private let keys: [String]
+    private let cache: StateCache
+    private var cached: [String: StoredProcess.Progress] = [:]
+
+    init(_ keys: [String], _ cache: StateCache) {
+        (self.keys, self.cache) = (keys, cache)
+        for key in keys { cached[key] = cache[key] }
+    }
+
+    func select(locks: Bool) -> PostgresStatement {
+        var flags = ArrayText()
+        for key in keys { flags.append(cached[key] != nil) }
+        return PostgresStatement(locks ? Self.lockingSelect : Self.select, [ArrayText.of(keys), flags.value])
+    }
+
+    private static let select = """
+        SELECT p.id::text, label, name, version, project, replies, callers::text, events,
+          (extract(epoch FROM changed) * 1000)::bigint, snapshot, CASE WHEN NOT r.cached THEN state::text END
+        FROM unnest($1::uuid[], $2::boolean[]) AS r (id, cached) JOIN chard.processes p ON p.id = r.id
+        """
+    private static let lockingSelect = select + " ORDER BY p.id FOR UPDATE OF p"
+
+    /// - Parameter rows: The answer to `select`.
+    func load(_ rows: PostgresRows, _ connection: PostgresConnection) async throws -> [String: StoredProcess] {
+        var processes = [String: StoredProcess](minimumCapacity: rows.count)
+        var behind: [(key: String, first: Int, last: Int)] = []
+        for row in rows {
+            var process = try Self.process(row)
+            let (key, last, snapshot) = (process.key, try row.int(7), try row.int(9))
+            if let known = cached[key] {
+                // The ID was reused, or the database was restored from a backup.
+                guard try known.events < last || known.events == last && known.time == row.int(8) else {
+                    throw outdated(key)
+                }
+                process.progress = known
+                if known.events < last { behind.append((key, known.events, last)) }
+            } else {
+                let text = try row.bytes(10)
+                guard let state = ProcessState(json: try StoredJSON.parse(text)) else {
+                    throw ProcessRefusal.laterVersion("process \(process.displayID)")
+                }
+                process.progress = .init(state: state, events: snapshot, time: try row.int(8), snapshotSize: text.count)
+                if snapshot < last { behind.append((key, snapshot + 1, last)) }
+            }
+            process.progress.snapshot = snapshot
+            processes[key] = process
+        }
+        guard !behind.isEmpty else { return processes }
+        let later = try await connection.query(
+            """
+            SELECT e.process::text, e.number, (extract(epoch FROM e.time) * 1000)::bigint, e.events::text
+            FROM unnest($1::uuid[], $2::int[], $3::int[]) AS r (process, first, last)
+            JOIN chard.process_events e ON e.process = r.process AND e.number BETWEEN r.first AND r.last
+            ORDER BY e.process, e.number
+            """,
+            [ArrayText.of(behind.map(\.key)), ArrayText.of(behind.map(\.first)), ArrayText.of(behind.map(\.last))]
+        )
+        for row in later {
+            let key = try row.text(0)
+            guard try processes[key]?.progress.replay(row) == true else { throw outdated(key) }
+        }
+        return processes
+    }
+
+    /// Keeps a committed state for the next transaction.
+    func remember(_ process: StoredProcess) {
+        let size = process.progress.snapshotSize + process.progress.backlogSize
+        // A large one that has ended may still get a late report for each of its items.
+        guard !process.state.status.isOver || size > 16 << 10 else { return cache.remove(process.key) }
+        cache.insert(process.progress, size: max(size, 2 << 10), for: process.key)
+    }
+
+    private static func process(_ row: PostgresRow) throws -> StoredProcess {
+        let key = try row.text(0)
+        guard let version = SemanticVersion(try row.text(3)) else {
+            throw ProcessRefusal.laterVersion("process \(key)")
+        }
+        var process = StoredProcess(
+            key: key,
+            id: try row.nullableText(1) ?? key,
+            name: try row.text(2),
+            version: version
+        )
+        (process.project, process.replies) = (try row.nullableText(4), try row.bool(5))
+        process.callers = try row.nullableBytes(6)
+        return process
+    }
+
+    /// Forgets a cached state. The error makes the transaction start again.
+    private func outdated(_ key: String) -> PostgresError {
+        cache.remove(key)
+        return PostgresError(.server(sqlState: "40001"), "the cached state of process \(key) is out of date")
+    }
+}
+
+extension StoredProcess.Progress {
+    /// - Returns: False if the row shows that this state belongs to another history.
+    fileprivate mutating func replay(_ row: PostgresRow) throws -> Bool {
+        let (number, time) = (try row.int(1), try row.int(2))
+        guard number > events else { return time == self.time }
+        let bytes = try row.bytes(3)
+        for event in try StoredProcess.events(bytes) { state.apply(event, at: time) }
+        (events, self.time, backlogSize) = (number, time, backlogSize + bytes.count)
+        // Another worker took a snapshot here. This is an upper bound for its size.
+        if number == snapshot { (snapshotSize, backlogSize) = (snapshotSize + backlogSize, 0) }
+        return true
+    }
+}

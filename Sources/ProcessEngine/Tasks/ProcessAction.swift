@@ -1,0 +1,114 @@
+import CeleryProtocol
+import CeleryWorker
+import ChardDurableProcesses
+import OrderedCollections
+
+/// A request with an answer, for clients without access to the database. The answer is this task's own result.
+struct ProcessAction: CeleryTask {
+    typealias Output = CeleryValue
+
+    static let name = "chard.process.request"
+    static let options = TaskOptions(queue: ProcessMessage.queue, ignoreResult: false)
+
+    var action: String
+    /// The process ID.
+    var process: String
+    var name: String?
+    var input: CeleryValue?
+    var version: String?
+    var project: String?
+    var signal: CeleryValue?
+    var value: CeleryValue?
+    var signalID: String?
+    var step: String?
+    var by: String?
+    var comment: String?
+    var reason: String?
+
+    private enum CodingKeys: String, CodingKey {
+        case action, process, name, input, version, project, signal, value
+        case signalID = "signal_id"
+        case step, by, comment, reason
+    }
+
+    func run(_ engine: ProcessEngine, _ context: TaskContext) async throws -> CeleryValue {
+        do {
+            try ProcessID.check(process)
+            if action == "state" { return try await state(engine) }
+            let origin = ProcessRequest.Origin(task: context.id, expires: context.message.expires)
+            let request = ProcessRequest(process, try wish(task: context.id), origin: origin, isPatient: true)
+            guard let standing = try await engine.submit(request) else { throw ProcessMissing(id: process) }
+            return .map(standing.fields)
+        } catch {
+            throw ExceptionRecord(rejection: error) ?? error
+        }
+    }
+
+    private func wish(task: String) throws -> ProcessRequest.Wish {
+        switch action {
+        case "start": .start(try start(task: task))
+        case "signal": .command(.signal(try required(name, "name"), value ?? .null, id: signalID ?? task))
+        case "approve":
+            .command(.approve(step: try required(step, "step"), by: try required(by, "by"), comment: comment))
+        case "reject": .command(.reject(step: try required(step, "step"), by: try required(by, "by"), comment: comment))
+        case "cancel": .command(.cancel(by: by ?? "a client", reason: reason))
+        default:
+            throw ProcessRefusal("unknown action \"\(action)\"; use start, signal, approve, reject, cancel or state")
+        }
+    }
+
+    private func start(task: String) throws -> ProcessStart {
+        if let input, !input.isNull, input.mapValue == nil {
+            throw ProcessRefusal("the input of a process must be a dict, not \(input.pythonTypeName)")
+        }
+        var start = try ProcessStart(required(name, "name"), version: version, input: input, project: project)
+        start.replies = true
+        if let signal, !signal.isNull {
+            let name = try required(signal["name"]?.stringValue, "signal.name")
+            start.signal = (name, signal["value"] ?? .null, signal["id"]?.stringValue ?? signalID ?? task)
+        }
+        return start
+    }
+
+    private func required(_ text: String?, _ field: String) throws -> String {
+        guard let text, !text.isEmpty else { throw ProcessRefusal("the action \(action) requires \(field)") }
+        return text
+    }
+
+    private func state(_ engine: ProcessEngine) async throws -> CeleryValue {
+        try await engine.prepare()
+        guard let details = try await engine.process(process) else { throw ProcessMissing(id: process) }
+        let (summary, state) = (details.summary, details.state)
+        var fields = ProcessStanding(
+            id: summary.displayID,
+            name: summary.name,
+            version: summary.version,
+            project: summary.project,
+            status: state.status,
+            reason: state.reason,
+            errorType: state.errorType
+        ).fields
+        var steps = CeleryMap()
+        for name in details.definition.steps.map(\.name) {
+            let step = state.steps[name] ?? StepState()
+            steps[name] = [
+                "status": .string(step.job.status.rawValue), "result": step.result, "error": .text(step.job.error),
+            ]
+        }
+        (fields["input"], fields["output"], fields["steps"]) = (.map(state.input), state.output, .map(steps))
+        return .map(fields)
+    }
+}
+
+extension ProcessStanding {
+    fileprivate var fields: CeleryMap {
+        [
+            "id": .string(id), "name": .string(name), "version": .string(version), "project": .text(project),
+            "status": .string(status.rawValue), "reason": .text(reason), "error_type": .text(errorType),
+        ]
+    }
+}
+
+extension CeleryValue {
+    fileprivate static func text(_ text: String?) -> CeleryValue { text.map(CeleryValue.string) ?? .null }
+}

@@ -1,0 +1,106 @@
+import CeleryProtocol
+import CeleryWorker
+import ChardDurableProcesses
+import Logging
+import OrderedCollections
+
+/// Starts a process. The task ID is the process ID, and the task's result is the process's output.
+struct ProcessBegin: CeleryTask {
+    static let name = "chard.process.start"
+    static let options = TaskOptions(queue: ProcessMessage.queue)
+
+    var process: String
+    var input: CeleryValue?
+    var version: String?
+    var project: String?
+    /// The key of the parent process and the number of its call.
+    var parent: CeleryValue?
+
+    func run(_ engine: ProcessEngine, _ context: TaskContext) async throws {
+        try await engine.start(for: context) {
+            var start = try ProcessStart(process, version: version, input: input, project: project)
+            if case .array(let pair)? = parent, pair.count == 2, let key = pair[0].stringValue,
+                let call = pair[1].intValue
+            {
+                let depth = context.message.customHeaders?[ProcessMessage.depthHeader]?.intValue ?? 1
+                start.parent = ProcessState.Parent(process: key, call: call, depth: depth)
+            }
+            return start
+        }
+    }
+}
+
+/// `ProcessBegin` with the input first, where a chain or chord puts the previous result.
+struct ProcessBeginWithInput: CeleryTask {
+    static let name = "chard.process.run"
+    static let options = TaskOptions(queue: ProcessMessage.queue)
+
+    var input: CeleryValue?
+    var process: String
+    var version: String?
+    var project: String?
+
+    func run(_ engine: ProcessEngine, _ context: TaskContext) async throws {
+        try await engine.start(for: context) {
+            let isSole = input.map { !$0.isNull && $0.mapValue == nil } ?? false
+            var start = try ProcessStart(process, version: version, input: isSole ? nil : input, project: project)
+            start.soleInput = isSole ? input : nil
+            return start
+        }
+    }
+}
+
+/// Ends as a process has ended. It has the ID and the canvas of the task that started the process.
+struct ProcessEnd: CeleryTask {
+    typealias Output = CeleryValue
+
+    static let name = "chard.process.end"
+    static let options = TaskOptions(queue: ProcessMessage.queue)
+
+    var output: CeleryValue?
+    var error: CeleryValue?
+
+    func run() throws -> CeleryValue {
+        if let exception = error.flatMap(ExceptionRecord.init) { throw exception }
+        return output ?? .null
+    }
+}
+
+extension ProcessStart {
+    /// From the arguments of a task.
+    init(_ name: String, version: String?, input: CeleryValue?, project: String?) throws {
+        let input = input ?? .null
+        guard let map = input.isNull ? [:] : input.mapValue else {
+            throw ExceptionRecord.typeError("the input of a process must be a dict, not \(input.pythonTypeName)")
+        }
+        self.init(name, version: try Self.range(version), input: map, project: project)
+    }
+}
+
+extension ProcessEngine {
+    /// Starts the process that a task asks for. The task stores nothing, because its result is the end of the process.
+    fileprivate func start(for context: TaskContext, _ request: () throws -> ProcessStart) async throws {
+        let message = context.message
+        let storesResult = message.ignoreResult != true
+        var caller: ProcessCaller?
+        do {
+            try ProcessID.check(context.id)
+            let isRPC = storesResult && celery.configuration.resultBackend.isRPC
+            caller = try ProcessCaller(message, needsReply: isRPC)
+            var start = try request()
+            if start.parent == nil { (start.caller, start.replies) = (caller, storesResult && caller == nil) }
+            try await submit(ProcessRequest(context.id, .start(start), isPatient: true))
+        } catch {
+            guard let exception = ExceptionRecord(rejection: error) else { throw error }
+            // A failure stored under the ID of an existing process would replace the result of its first start.
+            guard await error is ProcessConflict ? true : (try? summary(of: context.id)) != nil else { throw exception }
+            context.logger.error("rejected a start: \(exception.pythonString)")
+            if let signature = caller?.continuation(.failure(exception), storesResult: false),
+                let failure = await celery.deliver([signature]).values.first, !failure.isFinal
+            {
+                throw TaskRejected("its canvas could not be notified: \(failure)", requeue: true)
+            }
+        }
+        throw TaskIgnored()
+    }
+}
