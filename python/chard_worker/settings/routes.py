@@ -18,6 +18,8 @@ from .queues import is_valid_name, name_of
 from .report import Report
 
 _ADDRESS = ("queue", "exchange", "exchange_type", "routing_key")
+#: The exchange, key and queue of durable processes, which Chard declares and the app does not know.
+_PROCESSES = "chard.process"
 
 
 @dataclass
@@ -82,6 +84,8 @@ class Router:
         if exchange is None:
             exchange, key = queue.exchange, key or queue.routing_key  # type: ignore[union-attr]
         exchange = getattr(exchange, "name", exchange)
+        if exchange == key == _PROCESSES:
+            return Destination(key, True, others)
         answers = [
             (name_of(one, self.queues), binding.matches(key or ""))
             for one in self.queues.values()

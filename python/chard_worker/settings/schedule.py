@@ -19,7 +19,7 @@ from .worker import SERIALIZERS
 _SCHEDULERS = ("celery.beat.PersistentScheduler", "celery.beat.Scheduler")
 _ENTRY_KEYS = {"task", "schedule", "args", "kwargs", "options", "relative", "last_run_at", "total_run_count"}
 #: Options that change how a message travels, but not what the worker does with it.
-_WITHOUT_EFFECT = {"compression", "delivery_mode", "retry", "retry_policy", "mandatory", "immediate"}
+_WITHOUT_EFFECT = {"compression", "declare", "delivery_mode", "retry", "retry_policy", "mandatory", "immediate"}
 _RANGES = {
     "expires": (0, 3650 * DAY),
     "countdown": (0, 3650 * DAY),
