@@ -59,6 +59,18 @@ def test_settings_are_taken_as_they_stand(page: Path, tmp_path: Path) -> None:
         assert not [line for line in done.stderr.splitlines() if not secrets.search(line)]
 
 
+@pytest.mark.parametrize("page", sorted((ROOT / "docs").glob("process*.md")), ids=lambda page: page.name)
+def test_process_definitions_are_valid(page: Path, tmp_path: Path) -> None:
+    blocks = [text for _, text in EXAMPLE.findall(page.read_text("utf-8"))
+              if re.search(r"^process: ", text, re.M) and re.search(r"^steps:", text, re.M)]
+    for number, text in enumerate(blocks):
+        (tmp_path / f"{number}.yaml").write_text(text, "utf-8")
+        done = subprocess.run([CHARD, "process", "publish", "--check", f"{number}.yaml"], cwd=tmp_path,
+                              capture_output=True, text=True, check=False, env=clean_environment(), timeout=60)
+        assert done.returncode == 0, text + done.stderr
+    assert blocks or page.name != "processes.md"
+
+
 def test_every_page_is_found_from_the_first() -> None:
     readme = (ROOT / "README.md").read_text("utf-8")
     assert not [page.name for page in MANUAL if f"(docs/{page.name}" not in readme]
