@@ -115,6 +115,20 @@ struct MachineDoubtTests {
         #expect(process.waiting == ["release(5)"] && process.isRebuilt)
     }
 
+    @Test func aKeyThatItsStepLackedStaysMissingForTheCompensation() throws {
+        var process = try TrialProcess(
+            "a: {task: a, undo: {task: undo, args: ['{{input.n.k | default(1)}}']}}\nb: {task: b, after: a}",
+            head: "on_failure: wait\ninput: {n: map}",
+            input: ["n": [:]]
+        )
+        try process.answer("a")
+        try process.answer("b", error: "no")
+        try process.handle(.retry(step: nil, input: ["n": ["k": 2]], by: "ann"))
+        try process.answer("b", error: "no")
+        try process.handle(.cancel(by: "ann", reason: nil))
+        #expect(process.waiting == ["undo(1)"] && process.isRebuilt)
+    }
+
     @Test func aSubprocessGetsItsOwnUndoAndIsThenCompensated() throws {
         var process = try TrialProcess("a: {process: ship, undo: {task: recall}}\nb: {task: b, after: a}")
         process.calls = [:]

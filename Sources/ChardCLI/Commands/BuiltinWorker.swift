@@ -1,5 +1,6 @@
 import CeleryWorker
 import Cluster
+import Logging
 import ProcessEngine
 
 /// `chard worker`: the library's worker command with the tasks of ``Tasks``.
@@ -12,6 +13,14 @@ enum BuiltinWorker {
         if !celery.configuration.isOnlyPythonApp { Tasks.register(in: celery, stores) }
         let companion = try ClusterMember.member(of: celery, targets: stores.targets(celery.configuration))
         let processes = ProcessEngine.driving(celery)
+        // Reports would wait behind the app's tasks for the same few slots, so such a worker does not drive by default.
+        if processes == nil, celery.configuration.python != nil, options.overrides.queues == nil, !celery.isPoolChild,
+            celery.configuration.section(ProcessSettings.self).url != nil
+        {
+            celery.logger.notice(
+                "a worker with -A does not drive durable processes. Also run `chard worker -Q \(ProcessEngine.queue)`"
+            )
+        }
         try await options.run(celery, companion: companion)
         await processes?.close()
         await stores.close()

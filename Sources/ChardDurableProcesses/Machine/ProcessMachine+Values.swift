@@ -28,6 +28,7 @@ extension ProcessMachine {
 
     private func value(of path: TemplatePath, in scope: Scope) throws(TemplateError) -> CeleryValue {
         if let pinned = scope.pins?[path.description] { return pinned }
+        if let error = scope.pins?["missing \(path)"]?.stringValue { throw TemplateError(undefined: error) }
         switch path.root {
         case "input": return try input.value(at: path.keys, of: path)
         case "process": return about(path.keys.first)
@@ -113,7 +114,9 @@ extension ProcessMachine {
         let scope = Scope(job, item: item(of: job))
         var values = CeleryMap()
         for path in definition[job.step]?.undo?.paths ?? [] where path.root != "result" && path.root != job.step {
-            values[path.description] = try? value(of: path, in: scope)
+            do { values[path.description] = try value(of: path, in: scope) } catch {
+                if error.isUndefined { values["missing \(path)"] = .string(error.description) }
+            }
         }
         return values
     }
