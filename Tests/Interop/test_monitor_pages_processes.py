@@ -5,6 +5,7 @@ import uuid
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
 import psycopg
 import pytest
@@ -86,7 +87,7 @@ def test_a_process_is_approved_there(house: Thing, browser: Thing, command: Thin
     assert rows["charge"]["Result"] == "42"
     assert rows["charge"]["State"] == "done"
     assert browser.evaluate("document.querySelectorAll('.graph .node.success').length") == 3
-    browser.wait_text("main", "has ended")
+    browser.wait_text("main", "done: 42")
 
 
 def test_others_see_who_may_decide(house: Thing, browser: Thing, command: Thing, new_monitor: Thing) -> None:
@@ -123,11 +124,11 @@ def test_what_fails_is_told_tried_again_and_undone(house: Thing, browser: Thing,
     browser.open(f"{house.url}/alerts")
     browser.wait_text("main", "broken 1.0.0 is stuck")
     browser.open(f"{house.url}/processes/{process}")
-    submit(browser, "button[aria-label='Retry second']", "tried again")
+    submit(browser, "button[aria-label='Retry second']", "Retrying")
     browser.wait_text("h1", "stuck")
     browser.click("#cancel > summary")
     browser.fill("#cancel [name=reason]", "it can't be had")
-    submit(browser, "#cancel button.danger", "undone")
+    submit(browser, "#cancel button.danger", "compensated")
     browser.wait_text("h1", "cancelled")
     browser.wait_text("main", "it can't be had")
     browser.open(f"{house.url}/processes?status=cancelled")
@@ -146,20 +147,51 @@ def test_versions_stand_beside_each_other(house: Thing, browser: Thing, command:
         found = flaws(browser, house.url, {"process-versions": "/process-versions"}, look)
         assert not found, json.dumps(found, indent=1)
     browser.open(f"{house.url}/process-versions")
-    submit(browser, "button[aria-label='Retire sides 1.0.0']", "No more of sides 1.0.0 start")
+    submit(browser, "button[aria-label='Retire sides 1.0.0']", "sides 1.0.0 is retired")
     assert "retired" in cells(browser)["sides 1.0.0"]["Version"]
 
 
-def test_a_process_is_started_by_http(house: Thing, command: Thing, new_monitor: Thing) -> None:
-    url = yaml.safe_load(Path(house.monitor.config).read_text())["processes"]["url"]
-    monitor = new_monitor(broker=house.broker, top={"processes": {"url": url}},
-                          env={"FLOWER_UNAUTHENTICATED_API": "true"})
-    command.publish({"process": "sum", "version": "1.0.0", "input": {"n": "int"},
-                     "steps": {"add": step("add", "{{input.n}}", 1)}})
-    started = monitor.post("/api/v1/processes", data={"name": "sum", "input": {"n": 1}})
-    process = json.loads(started.text)["id"]
+def test_branches_loops_and_two_successes(house: Thing, browser: Thing, command: Thing) -> None:
+    command.publish({"process": "twice", "version": "1.0.0", "steps": {
+        "poll": step("add", "{{loop.round}}", 0, repeat={"until": "{{result}} == 2", "max": 5}),
+        "risky": step("fail", "no stock", after="poll", catch={"*": "handler"}),
+        "handler": step("echo", "{{risky.error_type}}"),
+        "normal": step("echo", "ok", after="risky"),
+        # Its first attempt stays in a queue without consumers, and the test reports for it.
+        "charge": step("echo", 1, after=["handler", "normal"], queue="unconsumed", undo=step("echo", "refund")),
+        "yes": {"approval": "manager", "after": "charge"},
+        "late": {"wait": "2d", "after": "charge"},
+        "decision": {"first": ["yes", "late"]},
+    }, "finally": {"unlock": step("echo", "{{process.status}}")}})
+    name = "order 7/<b>ä?#%41"
+    command("start", "twice", "--id", name)
+    shown = {}
 
-    def over() -> bool:
-        found = monitor.json("/api/v1/processes")["processes"]
-        return any(one["id"] == process and one["status"] == "completed" for one in found)
-    house.eventually(over, "its end")
+    def is_charging() -> bool:
+        shown.update(json.loads(command("show", name, "--json")))
+        return shown["steps"]["charge"]["status"] == "running"
+
+    house.eventually(is_charging, "the step charge")
+    command("resolve", name, "charge", "1")
+    call = shown["state"]["steps"]["charge"]["call"]
+    house.app.send_task("chard.process.done", [1, name, call], queue="chard.process")
+    browser.open(f"{house.url}/processes?name=twice")
+    path = browser.evaluate("document.querySelector('tbody[data-hold] a').getAttribute('href')")
+    assert path == "/processes/" + quote(name, safe="")
+    browser.open(house.url + path)
+    browser.wait_text("h1", "stuck")
+    rows = cells(browser)
+    assert "round 2" in rows["poll"]["State"] and "branch not taken" in rows["normal"]["State"]
+    assert "handles any error from risky" in rows["handler"]["Does"] and "finally" in rows["unlock"]["Does"]
+    assert "1 attempt succeeded late" in rows["charge"]["State"]
+    assert "succeeded twice" in command("show", name)
+    found = flaws(browser, house.url, {"process-branches": path}, next(iter(LOOKS)))
+    assert not found, json.dumps(found, indent=1)
+    browser.open(house.url + path)
+    assert browser.evaluate("!!document.querySelector('[aria-label=\"Keep both successes of charge\"]')")
+    submit(browser, "button[aria-label='Compensate one success of charge']", "Compensating the extra success")
+    submit(browser, "button[aria-label='Approve yes']", "yes is approved")
+    browser.wait_text("h1", "completed")
+    assert cells(browser)["decision"]["Result"] == '"yes"'
+    attempts = json.loads(command("show", name, "--json"))["steps"]["charge"]["attempts"]
+    assert [(one["outcome"], one["compensated"]) for one in attempts] == [("succeeded_late", True)]

@@ -44,7 +44,7 @@ def test_each_hears_of_what_he_has_subscribed_to(processes: Processes, new_monit
     top = {"processes": {"url": processes.url}}
     monitor = new_monitor(settings, top=top)
     processes.driver()
-    late = "has failed: step go: no signal go has come within 1s"
+    late = "has failed: step go: no signal go within 1s"
     paid = processes.start("payment", "--project", "b")
     processes("signal", paid, "go")
     processes.start("order", "--project", "acme")

@@ -13,10 +13,17 @@ protocol API: Sendable {
     static var isPublic: Bool { get }
     static var description: APIDescription { get }
 
+    /// The subject and details of its audit log entry. They never contain argument values or secrets.
+    static func auditNote(_ request: APIRequest) -> (subject: String, details: String)
+
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer
 }
 
 extension API {
     static var role: Role { method == .get ? .viewer : .operator_ }
     static var isPublic: Bool { false }
+
+    static func auditNote(_ request: APIRequest) -> (subject: String, details: String) {
+        (request.parameters["name"] ?? request.parameters["id"] ?? "", "")
+    }
 }

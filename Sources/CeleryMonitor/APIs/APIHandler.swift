@@ -22,26 +22,28 @@ struct APIHandler: Sendable {
     func answer<A: API>(_ api: A.Type, _ request: Request, _ context: WebContext) async throws -> Response {
         let identity = context.identity ?? Identity(name: "", role: .viewer, method: .loopback)
         let isChange = A.method != .get
+        var asked = APIRequest(parameters: context.parameters.strings, identity: identity)
         do {
             if isChange, monitor.settings.isReadOnly { throw APIError(.forbidden, "Read only mode is enabled") }
-            let asked = try await read(request, context, identity)
+            try await read(request, into: &asked)
             let answer = try await A.answer(asked, monitor)
-            if isChange { await audit(A.self, context, "\(answer.status.code)", isError: answer.status.code > 299) }
+            if isChange {
+                await audit(A.self, asked, context, "\(answer.status.code)", isError: answer.status.code > 299)
+            }
             if let stream = answer.stream { return try streams.response(request, context, stream) }
             return answer.response
         } catch let error as HTTPError {
             throw error
         } catch {
             let refusal = Self.refusal(error)
-            if isChange { await audit(A.self, context, refusal.text, isError: true) }
+            if isChange { await audit(A.self, asked, context, refusal.text, isError: true) }
             return Self.answer(refusal, A.path).response
         }
     }
 
-    private func read(_ request: Request, _ context: WebContext, _ identity: Identity) async throws -> APIRequest {
-        var asked = APIRequest(parameters: context.parameters.strings, identity: identity)
+    private func read(_ request: Request, into asked: inout APIRequest) async throws {
         asked.arguments = FormFields.decode(request.uri.query ?? "")
-        guard request.method != .get else { return asked }
+        guard request.method != .get else { return }
         do {
             asked.body = Array(buffer: try await request.body.collect(upTo: APIRequest.maxBody))
         } catch is NIOTooManyBytesError {
@@ -53,19 +55,21 @@ struct APIHandler: Sendable {
             asked.arguments += FormFields.decode(String(decoding: asked.body, as: UTF8.self))
             asked.body = []
         }
-        return asked
     }
 
     private func audit<A: API>(
         _ api: A.Type,
+        _ request: APIRequest,
         _ context: WebContext,
         _ outcome: String,
         isError: Bool
     ) async {
+        let note = A.auditNote(request)
         await Audit(monitor: monitor).note(
             context,
             action: A.path.split(separator: "/").filter { !$0.hasPrefix(":") }.joined(separator: "-"),
-            subject: context.parameters.strings["name"] ?? context.parameters.strings["id"] ?? "",
+            subject: note.subject,
+            details: note.details,
             outcome: outcome,
             isError: isError
         )

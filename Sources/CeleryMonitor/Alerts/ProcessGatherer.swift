@@ -21,7 +21,7 @@ struct ProcessGatherer: Sendable {
     func decisions() async -> [AlertInputs.Decision]? {
         try? await engine.approvals(limit: Self.most).map {
             .init(
-                process: $0.process.id,
+                process: $0.process.displayID,
                 title: "\($0.process.name) \($0.process.version)",
                 step: $0.step,
                 role: $0.role ?? "anybody",
@@ -52,7 +52,7 @@ struct ProcessGatherer: Sendable {
 
     private static func atIssue(_ process: ProcessSummary) -> AlertInputs.ProcessAtIssue {
         .init(
-            id: process.id,
+            id: process.displayID,
             title: "\(process.name) \(process.version)",
             reason: Format.short(process.reason ?? "", 300),
             topic: topic(process)

@@ -3,11 +3,11 @@ import CeleryWorker
 import ChardDurableProcesses
 import ProcessEngine
 
-/// What operators do with one process: a form names it, and perhaps a step.
+/// An operator's command to one process, and possibly to one of its steps.
 protocol ProcessDeed: Action {
     var process: String { get }
     var step: String? { get }
-    /// Whether it can take the place of a decision, for which others may be responsible.
+    /// Whether it can replace an approval, and therefore requires the approver's role.
     static var decides: Bool { get }
 
     func command(by who: String) throws(PageError) -> ProcessCommand
@@ -26,13 +26,11 @@ extension ProcessDeed {
             return answer(try await monitor.asking { try await $0.perform(command, on: process) })
         } catch let refusal as ProcessRefusal {
             throw PageError.badRequest("\(refusal)")
-        } catch let missing as ProcessMissing {
-            throw PageError.notFound("\(missing)")
         }
     }
 }
 
-/// Says yes or no for a step that waits for it.
+/// Approves or rejects a step.
 struct DecideProcess: ProcessDeed {
     static let name = "process-decide"
     static let decides = true
@@ -63,7 +61,7 @@ struct DecideProcess: ProcessDeed {
     func answer(_ status: ProcessState.Status) -> String { "\(step ?? "") is \(isApproved ? "approved" : "rejected")." }
 }
 
-/// Ends a process and undoes what it has done.
+/// Cancels a process and compensates its finished steps.
 struct CancelProcess: ProcessDeed {
     static let name = "process-cancel"
 
@@ -80,11 +78,11 @@ struct CancelProcess: ProcessDeed {
     func command(by who: String) -> ProcessCommand { .cancel(by: who, reason: reason) }
 
     func answer(_ status: ProcessState.Status) -> String {
-        status == .cancelled ? "Cancelled." : "What it has done is being undone."
+        status == .cancelled ? "Cancelled." : "Cancelling. The finished steps are being compensated."
     }
 }
 
-/// Tries what has failed again, or an undoing at once.
+/// Retries the failed steps, or a compensation now.
 struct RetryProcess: ProcessDeed {
     static let name = "process-retry"
 
@@ -106,10 +104,10 @@ struct RetryProcess: ProcessDeed {
 
     func command(by who: String) -> ProcessCommand { .retry(step: step, input: input, by: who) }
 
-    func answer(_ status: ProcessState.Status) -> String { "It is tried again: \(status.rawValue)." }
+    func answer(_ status: ProcessState.Status) -> String { "Retrying. The status is \(status.rawValue)." }
 }
 
-/// Goes on without a step, or takes it for undone.
+/// Continues without a step or its compensation.
 struct SkipProcessStep: ProcessDeed {
     static let name = "process-skip"
     static let decides = true
@@ -121,10 +119,24 @@ struct SkipProcessStep: ProcessDeed {
 
     func command(by who: String) -> ProcessCommand { .skip(step: step ?? "", by: who) }
 
-    func answer(_ status: ProcessState.Status) -> String { "It goes on without \(step ?? ""): \(status.rawValue)." }
+    func answer(_ status: ProcessState.Status) -> String { "Skipped \(step ?? ""). The status is \(status.rawValue)." }
 }
 
-/// Tells a process something that it waits for.
+/// Compensates the extra success of a step that succeeded twice.
+struct UndoProcessStep: ProcessDeed {
+    static let name = "process-undo"
+
+    let process: String
+    let step: String?
+
+    init(_ form: ActionForm) throws(PageError) { (process, step) = (try form.text("process"), try form.text("step")) }
+
+    func command(by who: String) -> ProcessCommand { .compensate(step: step ?? "", by: who) }
+
+    func answer(_ status: ProcessState.Status) -> String { "Compensating the extra success of \(step ?? "")." }
+}
+
+/// Sends a signal.
 struct SignalProcess: ProcessDeed {
     static let name = "process-signal"
 
@@ -141,17 +153,17 @@ struct SignalProcess: ProcessDeed {
             return
         }
         guard let parsed = try? JSONParser.parse(Array(text.utf8)) else {
-            throw .badRequest("the value must be JSON: a text stands in quotes")
+            throw .badRequest("the value must be JSON, with strings in double quotes")
         }
         value = parsed
     }
 
     func command(by who: String) -> ProcessCommand { .signal(signal, value) }
 
-    func answer(_ status: ProcessState.Status) -> String { "It knows of \(signal)." }
+    func answer(_ status: ProcessState.Status) -> String { "Sent the signal \(signal)." }
 }
 
-/// Lets no more of a version start, or lets them start again.
+/// Blocks or allows new starts of a version.
 struct RetireProcessVersion: Action {
     static let name = "process-retire"
 
@@ -164,7 +176,9 @@ struct RetireProcessVersion: Action {
     init(_ form: ActionForm) throws(PageError) {
         process = try form.text("name")
         let text = try form.text("version")
-        guard let version = SemanticVersion(text) else { throw .badRequest("\"\(text)\" is no version") }
+        guard let version = SemanticVersion(text) else {
+            throw .badRequest("\"\(text)\" is not a version such as 2.1.0")
+        }
         self.version = version
         isRetired = form.value("again") == nil
     }
@@ -175,6 +189,6 @@ struct RetireProcessVersion: Action {
         } catch let refusal as ProcessRefusal {
             throw PageError.badRequest("\(refusal)")
         }
-        return isRetired ? "No more of \(subject) start; those that run go on." : "\(subject) can be started again."
+        return isRetired ? "\(subject) is retired. Running processes continue." : "\(subject) can be started again."
     }
 }

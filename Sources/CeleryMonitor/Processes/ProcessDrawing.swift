@@ -25,11 +25,26 @@ struct ProcessDrawing: Sendable {
         for place in steps.indices { text += "n\(place);" }
         text += "\n"
         for (place, step) in steps.enumerated() {
-            for before in step.after where !isImplied(before, step) {
+            for before in predecessors(of: step) {
                 if let from = details.definition.place(of: before) { text += "n\(from)->n\(place);\n" }
+            }
+            if let from = step.loop?.from.flatMap(details.definition.place), from != place {
+                text += "n\(place)->n\(from)[constraint=false];\n"
             }
         }
         return text + "}\n"
+    }
+
+    /// `finally` begins after the last of the other steps.
+    private func predecessors(of step: StepDefinition) -> [String] {
+        let definition = details.definition
+        var names = step.after.filter { !isImplied($0, step) }
+        if step.isFinally, !step.after.contains(where: { definition[$0]?.isFinally == true }) {
+            let others = definition.steps.filter { !$0.isFinally }
+            let followed = Set(others.flatMap(\.after))
+            names = others.map(\.name).filter { !followed.contains($0) }
+        }
+        return names
     }
 
     /// Whether another step comes between the two.
@@ -44,7 +59,7 @@ struct ProcessDrawing: Sendable {
         )
         var svg = """
             <svg viewBox="0 0 \(width) \(height)" width="\(width)" height="\(height)" role="group" \
-            aria-labelledby="graph-title"><title id="graph-title">The steps of the process; the list below says the same</title>\
+            aria-labelledby="graph-title"><title id="graph-title">The steps of the process, also listed in the table below</title>\
             \(GraphLayout.arrow)
             """
         svg += layout.paths
@@ -58,8 +73,8 @@ struct ProcessDrawing: Sendable {
         let job = details.state.steps[step.name]?.job ?? JobState()
         let (x, y) = (middle.x - Self.width / 2 + GraphLayout.margin, middle.y - Self.height / 2 + GraphLayout.margin)
         let took = ProcessPage.took(job, now)
-        let words = ProcessWords.text(job.status) + (took.map { " · \(Format.duration($0))" } ?? "")
-        let label = Sparkline.escape("\(step.name), \(ProcessWords.text(step)): \(words)")
+        let words = ProcessText.text(job.status) + (took.map { " · \(Format.duration($0))" } ?? "")
+        let label = Sparkline.escape("\(step.name), \(ProcessText.text(step)): \(words)")
         // Where the time went.
         let share = longest > 0 ? (took ?? 0) / longest * (Self.width - 8) : 0
         return """

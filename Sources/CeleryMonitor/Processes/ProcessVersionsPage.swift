@@ -55,7 +55,7 @@ struct ProcessVersionsPage: Page {
 
     var topics: Set<Topic> { [.every(seconds: 15)] }
 
-    func title(_ model: Model) -> String { model.compared ?? "Versions of processes" }
+    func title(_ model: Model) -> String { model.compared ?? "Process versions" }
 
     func model(_ monitor: Monitor) async throws -> Model {
         let now = Format.now
@@ -98,7 +98,7 @@ struct ProcessVersionsPage: Page {
         guard let number = SemanticVersion(version),
             let found = try await monitor.asking({ try await $0.definition(name, number) })
         else {
-            throw PageError.notFound("There is no version \(Format.short(version, 40)) of \(Format.short(name, 60)).")
+            throw PageError.notFound("\(Format.short(name, 60)) \(Format.short(version, 40)) is not published.")
         }
         return found.yaml.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
     }

@@ -3,7 +3,7 @@ import ChardDurableProcesses
 import Foundation
 import ProcessEngine
 
-/// All processes, by an address that can be kept, and the decisions that somebody waits for.
+/// The list of processes, and the pending approvals.
 struct ProcessesPage: Page {
     struct Row: Sendable {
         var id: String
@@ -22,6 +22,7 @@ struct ProcessesPage: Page {
     struct Approval: Sendable {
         var key: String
         var processID: String
+        var shortID: String
         var path: String
         var processName: String
         var stepName: String
@@ -36,6 +37,7 @@ struct ProcessesPage: Page {
     struct Model: Sendable {
         var chips: [TasksPage.Chip]
         var approvals: [Approval]
+        var hasMoreApprovals: Bool
         var hasMine: Bool
         var rows: [Row]
         var names: [String]
@@ -58,6 +60,7 @@ struct ProcessesPage: Page {
     static let template = "processes"
     static let section: Section? = .processes
     private static let perPage = 50
+    private static let maxApprovals = 100
 
     private let name: String
     private let project: String
@@ -96,7 +99,7 @@ struct ProcessesPage: Page {
                 return model(
                     monitor,
                     try await engine.processes(filter, after: last, limit: Self.perPage + 1),
-                    try await engine.approvals(),
+                    try await engine.approvals(limit: Self.maxApprovals + 1),
                     try await engine.counts(),
                     try await engine.names()
                 )
@@ -116,20 +119,22 @@ struct ProcessesPage: Page {
     ) -> Model {
         let now = Format.now
         let rows = found.prefix(Self.perPage)
-        let decisions = approvals.map { approval($0, monitor, now) }
+        let redaction = Redaction(monitor.settings.redactedFields)
+        let decisions = approvals.prefix(Self.maxApprovals).map { approval($0, monitor, now) }
         return Model(
             chips: chips(counts),
             approvals: decisions,
+            hasMoreApprovals: approvals.count > decisions.count,
             hasMine: decisions.contains(where: \.isMine),
-            rows: rows.map { Self.row($0, now) },
+            rows: rows.map { Self.row($0, now, redaction) },
             names: names,
             nameWords: name,
             projectWords: project,
             inputWords: input,
             inputProblem: input.isEmpty || InputCondition(input) != nil
-                ? nil : "An input is found by its name and value, as in order_id=7.",
+                ? nil : "Search for an input by its name and value, as in order_id=7.",
             stateWord: status?.rawValue,
-            summary: found.isEmpty ? "" : "Page \(trail.count + 1), the newest first",
+            summary: found.isEmpty ? "" : "Page \(trail.count + 1), newest first",
             newerQuery: trail.isEmpty ? nil : link(status, trail.dropLast()),
             olderQuery: found.count > rows.count ? rows.last.map { link(status, trail + [$0.id]) } : nil,
             isSearch: status != nil || !name.isEmpty || !project.isEmpty || !input.isEmpty,
@@ -143,11 +148,12 @@ struct ProcessesPage: Page {
         let approvers = monitor.settings.access.approvers
         return Approval(
             key: "\(waiting.process.id) \(waiting.step)",
-            processID: waiting.process.id,
-            path: "/processes/\(waiting.process.id)",
+            processID: waiting.process.displayID,
+            shortID: Self.shortID(waiting.process),
+            path: ProcessWords.path(waiting.process),
             processName: waiting.process.name,
             stepName: waiting.step,
-            role: waiting.role ?? "anybody",
+            role: waiting.role ?? "any operator",
             people: approvers.roles.isEmpty ? nil : waiting.role.map(approvers.text),
             isMine: monitor.mayDecide(identity, for: waiting.role),
             since: Format.time(waiting.since.secondsSince1970, now: now),
@@ -155,21 +161,25 @@ struct ProcessesPage: Page {
         )
     }
 
-    static func row(_ process: ProcessSummary, _ now: Double) -> Row {
+    static func row(_ process: ProcessSummary, _ now: Double, _ redaction: Redaction) -> Row {
         let started = process.started.secondsSince1970
         return Row(
-            id: process.id,
-            shortID: String(process.id.prefix(8)),
-            path: "/processes/\(process.id)",
+            id: process.displayID,
+            shortID: shortID(process),
+            path: ProcessWords.path(process),
             processName: process.name,
             version: process.version,
             statusText: process.status.rawValue,
             statusClass: ProcessWords.style(process.status),
-            reason: Format.short(process.reason ?? "", 200),
+            reason: Format.short(redaction.text(process.reason ?? ""), 200),
             project: process.project ?? "",
             started: Format.time(started, now: now),
             took: Format.duration(max(0, (process.ended?.secondsSince1970 ?? now) - started))
         )
+    }
+
+    private static func shortID(_ process: ProcessSummary) -> String {
+        process.displayID == process.id ? String(process.id.prefix(8)) : Format.short(process.displayID, 40)
     }
 
     private func link(_ status: ProcessState.Status?, _ trail: [String] = []) -> String {

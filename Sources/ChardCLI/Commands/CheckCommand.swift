@@ -1,11 +1,11 @@
 import ArgumentParser
 import CeleryWorker
 
-/// `chard check`: settings, broker, queues, result backend and Consul: what is wrong and how to mend it.
+/// `chard check`: finds problems in the settings and on the configured servers, and says how to fix them.
 struct CheckCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "check",
-        abstract: "Check settings, broker, queues, result backend and Consul. Exit status 1 if anything is wrong."
+        abstract: "Check the settings and every configured server. Exit status 1 if anything is wrong."
     )
 
     @OptionGroup var settings: SettingsOptions
@@ -16,6 +16,7 @@ struct CheckCommand: AsyncParsableCommand {
         var findings = Self.settings(configuration)
         findings += await CheckBroker.findings(configuration)
         findings += await CheckResultBackend.findings(configuration)
+        findings += await CheckProcesses.findings(configuration)
         findings += await CheckConsul.findings(configuration)
         let count = findings.count { $0.level == .problem }
         var table = TextTable("state", "what", "finding")

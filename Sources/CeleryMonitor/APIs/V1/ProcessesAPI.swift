@@ -2,95 +2,182 @@ import CeleryProtocol
 import CeleryWorker
 import ChardDurableProcesses
 import HTTPTypes
+import OrderedCollections
 import ProcessEngine
 
-/// `GET /api/v1/processes`: the newest processes, and the decisions that somebody waits for.
+/// `GET /api/v1/processes`: one page of processes, and the pending approvals.
 enum ProcessesAPI: API {
     static let method = HTTPRequest.Method.get
     static let path = "/api/v1/processes"
     static let description = APIDescription(
         tag: "Processes",
-        summary: "The newest 100 processes, and the decisions that are waited for",
+        summary: "List processes, newest first, and the pending approvals",
+        details: """
+            If next is not null, pass it as cursor with the same filters to get the next page. The filters do not \
+            apply to approvals: these are the oldest ones, up to 100 or limit, whichever is larger.
+            """,
+        query: [
+            .init(name: "name", text: "Only processes with this name."),
+            .init(name: "version", text: "Only this version of the definition. Requires name."),
+            .init(name: "project", text: "Only this project."),
+            .init(name: "status", text: "Only these statuses, separated by commas."),
+            .init(name: "where", text: "Only processes with this input, such as customer_id=42. Can be repeated."),
+            .init(name: "parent", text: "Only the subprocesses of the process with this ID."),
+            .init(name: "started_after", text: "Only processes started at or after this time (ISO 8601)."),
+            .init(name: "started_before", text: "Only processes started before this time (ISO 8601)."),
+            .init(name: "limit", type: "integer", text: "The page size, from 1 to 1000. Default: 100."),
+            .init(name: "cursor", text: "The value of next on the previous page."),
+        ],
         schema: .list(
             "processes",
-            of: .schema([
-                ("id", "string"), ("name", "string"), ("version", "string"), ("project", "string?"),
-                ("status", "string"),
-                ("reason", "string?"), ("started", "string"), ("ended", "string?"),
-            ]),
-            more: ["approvals": ["type": "array"]]
+            of: .schema(ProcessSummary.members),
+            more: [
+                "next": ["type": ["string", "null"]], "approvals": ["type": "array"],
+                "more_approvals": ["type": "boolean"],
+            ]
         ),
-        refusals: [503: "no database for processes is named, or it is away"]
+        refusals: [400: "a parameter is unknown or invalid", 404: "nothing is published yet", 503: ProcessAPIs.outage]
     )
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
+        let (filter, limit) = (try filter(request), try request.integer("limit") ?? 100)
+        guard (1...1000).contains(limit) else { throw APIError.badRequest("limit must be 1 to 1000") }
+        let maxApprovals = max(100, limit)
         let (processes, approvals) = try await monitor.asking { engine in
-            (try await engine.processes(limit: 100), try await engine.approvals())
+            var last: ProcessSummary?
+            if let cursor = request.text("cursor") {
+                last = try await engine.summary(of: cursor)
+                if last == nil { throw APIError.badRequest("the cursor is invalid or has expired; start without it") }
+            }
+            return (
+                try await engine.processes(filter, after: last, limit: limit + 1),
+                try await engine.approvals(limit: maxApprovals + 1)
+            )
         }
-        let approvers = monitor.settings.access.approvers
+        let redaction = Redaction(monitor.settings.redactedFields)
         return .json([
-            "processes": .array(processes.map(value)),
-            "approvals": .array(
-                approvals.map { approval in
-                    [
-                        "process": .string(approval.process.id), "name": .string(approval.process.name),
-                        "step": .string(approval.step), "role": CeleryValue(approval.role),
-                        "approvers": CeleryValue(
-                            approvers.roles.isEmpty ? nil : approval.role.map(approvers.text)
-                        ), "since": .string(approval.since.iso), "until": CeleryValue(approval.until?.iso),
-                    ]
-                }
-            ),
+            "processes": .array(processes.prefix(limit).map { .map($0.fields(redaction)) }),
+            "next": CeleryValue(processes.count > limit ? processes[limit - 1].id : nil),
+            "approvals": .array(approvals.prefix(maxApprovals).map { value($0, monitor.settings.access.approvers) }),
+            "more_approvals": .bool(approvals.count > maxApprovals),
         ])
     }
 
-    private static func value(_ process: ProcessSummary) -> CeleryValue {
+    private static func filter(_ request: APIRequest) throws(APIError) -> ProcessFilter {
+        let known = description.query.map(\.name)
+        for (key, _) in request.arguments {
+            guard known.contains(key) else {
+                throw .badRequest("unknown parameter \(Format.short(key, 60)); use \(known.joined(separator: ", "))")
+            }
+            guard key == "where" || request.arguments.count(where: { $0.key == key }) == 1 else {
+                throw .badRequest("\(key) can be given only once")
+            }
+            guard key == "cursor" || request.text(key) != nil else { throw .badRequest("\(key) is empty") }
+        }
+        var filter = ProcessFilter()
+        (filter.name, filter.project) = (request.text("name"), request.text("project"))
+        filter.version = request.text("version")
+        if let version = filter.version, filter.name == nil || SemanticVersion(version) == nil {
+            throw .badRequest("version must be an exact version such as 2.1.0, and requires name")
+        }
+        filter.parent = request.arguments.first { $0.key == "parent" }.map { ProcessID.of(task: $0.value) }
+        for word in request.text("status")?.split(separator: ",", omittingEmptySubsequences: false) ?? [] {
+            guard let status = ProcessState.Status(rawValue: String(word)) else {
+                let statuses = ProcessState.Status.allCases.map(\.rawValue).joined(separator: ", ")
+                throw .badRequest("unknown status \"\(Format.short(String(word), 60))\"; use \(statuses)")
+            }
+            filter.statuses.insert(status)
+        }
+        for (key, text) in request.arguments where key == "where" {
+            guard let condition = InputCondition(text), filter.inputs.count < 20 else {
+                throw .badRequest("where must name an input and its value, as in customer_id=42, at most 20 times")
+            }
+            filter.inputs.append(condition)
+        }
+        filter.startedAfter = try time("started_after", request)
+        filter.startedBefore = try time("started_before", request)
+        return filter
+    }
+
+    private static func time(_ name: String, _ request: APIRequest) throws(APIError) -> Timestamp? {
+        guard let text = request.text(name) else { return nil }
+        guard let time = Timestamp(iso: text) else {
+            throw .badRequest("\(name) must be a time such as 2030-01-01T09:00:00Z; encode a + as %2B")
+        }
+        return time
+    }
+
+    private static func value(_ approval: WaitingApproval, _ approvers: Approvers) -> CeleryValue {
         [
-            "id": .string(process.id), "name": .string(process.name), "version": .string(process.version),
-            "project": CeleryValue(process.project), "status": .string(process.status.rawValue),
-            "reason": CeleryValue(process.reason), "started": .string(process.started.iso),
-            "ended": CeleryValue(process.ended?.iso),
+            "process": .string(approval.process.displayID), "name": .string(approval.process.name),
+            "step": .string(approval.step), "role": CeleryValue(approval.role),
+            "approvers": CeleryValue(approvers.roles.isEmpty ? nil : approval.role.map(approvers.text)),
+            "since": .string(approval.since.iso), "until": CeleryValue(approval.until?.iso),
         ]
     }
 }
 
-/// `POST /api/v1/processes`: starts one.
-enum ProcessStartAPI: API {
-    static let method = HTTPRequest.Method.post
-    static let path = "/api/v1/processes"
+/// `GET /api/v1/processes/:id`: one process with its steps and its output.
+enum ProcessAPI: API {
+    static let method = HTTPRequest.Method.get
+    static let path = "/api/v1/processes/:id"
     static let description = APIDescription(
         tag: "Processes",
-        summary: "Start a process",
-        body: .init(
-            schema: [
-                "type": "object", "required": ["name"],
-                "properties": [
-                    "name": ["type": "string"], "input": ["type": "object"], "version": ["type": "string"],
-                    "project": ["type": "string"],
-                ],
-            ]
-        ),
-        schema: .schema([("id", "string")]),
-        refusals: [400: "there is no such process, or its input is wrong", 503: "the database is away"]
+        summary: "Get a process with its input, steps and output",
+        details: "Values whose names match monitor.redact are replaced with ***.",
+        path: ProcessAPIs.id,
+        schema: schema,
+        refusals: [404: ProcessAPIs.missing, 503: ProcessAPIs.outage]
     )
 
-    static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
-        guard let body = try? JSONParser.parse(request.body), let name = body["name"]?.stringValue, !name.isEmpty else {
-            throw APIError.badRequest("the body must be a JSON object with the name of a process")
-        }
-        guard let input = (body["input"] ?? .map([:])).mapValue else {
-            throw APIError.badRequest("input must be an object")
-        }
-        var range: VersionRange?
-        if let text = body["version"]?.stringValue {
-            range = VersionRange(text)
-            if range == nil { throw APIError.badRequest("\"\(text)\" is no range of versions, such as ^2") }
-        }
-        let start = ProcessStart(name, version: range, input: input, project: body["project"]?.stringValue)
-        do {
-            return .json(["id": .string(try await monitor.asking { try await $0.start(start) })])
-        } catch let refusal as ProcessRefusal {
-            throw APIError.badRequest("\(refusal)")
-        }
+    private static var schema: CeleryValue {
+        let members = [("parent", "string?"), ("error_type", "string?"), ("input", "object"), ("steps", "object")]
+        var schema = CeleryValue.schema(ProcessSummary.members + members).mapValue ?? [:]
+        var properties = schema["properties"]?.mapValue ?? [:]
+        properties["output"] = ["description": "Any JSON value. Null until the process has completed."]
+        schema["properties"] = .map(properties)
+        return .map(schema)
     }
+
+    static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
+        let id = try request.parameter("id")
+        let (details, parent) = try await monitor.asking { engine in
+            guard let details = try await engine.process(id) else { throw ProcessMissing(id: id) }
+            return (details, try await engine.parentID(of: details.summary))
+        }
+        let redaction = Redaction(monitor.settings.redactedFields)
+        var fields = details.summary.fields(redaction)
+        fields["parent"] = CeleryValue(parent)
+        fields["error_type"] = CeleryValue(details.state.errorType)
+        fields["input"] = redaction.value(.map(details.state.input))
+        fields["output"] = redaction.value(details.state.output)
+        // Step by step, because the name of a step may look like that of a secret.
+        fields["steps"] = .map(
+            CeleryMap(uniqueKeysWithValues: details.steps.map { ($0.name, redaction.value($0.json)) })
+        )
+        return .json(.map(fields))
+    }
+}
+
+extension ProcessSummary {
+    fileprivate static let members = [
+        ("id", "string"), ("name", "string"), ("version", "string"), ("project", "string?"), ("status", "string"),
+        ("reason", "string?"), ("started", "string"), ("ended", "string?"),
+    ]
+
+    fileprivate func fields(_ redaction: Redaction) -> CeleryMap {
+        [
+            "id": .string(displayID), "name": .string(name), "version": .string(version),
+            "project": CeleryValue(project), "status": .string(status.rawValue),
+            "reason": CeleryValue(redaction.text(reason)), "started": .string(started.iso),
+            "ended": CeleryValue(ended?.iso),
+        ]
+    }
+}
+
+/// Texts that the descriptions of the process endpoints share.
+enum ProcessAPIs {
+    static let id = ["id": "The process ID, percent-encoded."]
+    static let missing = "no process has this ID"
+    static let outage = "processes.url is not set, or the process database is unavailable"
 }

@@ -1,3 +1,5 @@
+import ChardDurableProcesses
+
 /// Processes that have failed. Nothing has to be done for it to be over, so nobody is told of an end.
 enum ProcessFailedRule: AlertRule {
     static let name = "process-failed"
@@ -31,7 +33,7 @@ extension AlertInputs.ProcessAtIssue {
             value: 1,
             level: .bad,
             text: "\(title) \(what)",
-            advice: "chard process show \(id)",
+            advice: "chard process show \(ProcessText.shellWord(id))",
             topic: topic
         )
     }

@@ -1,3 +1,5 @@
+import ChardDurableProcesses
+
 /// Processes that somebody must look after.
 enum StuckProcessRule: AlertRule {
     static let name = "process-stuck"
@@ -12,7 +14,7 @@ enum StuckProcessRule: AlertRule {
                 value: 1,
                 level: .bad,
                 text: "\(process.title) is stuck: \(process.reason)",
-                advice: "chard process show \(process.id), then retry, skip or resolve the step",
+                advice: "chard process show \(ProcessText.shellWord(process.id)), then retry, skip or resolve the step",
                 topic: process.topic
             )
         }

@@ -4,33 +4,33 @@ import CeleryWorker
 import ChardDurableProcesses
 import ProcessEngine
 
-/// `chard process clear`: takes old processes out of the history.
+/// `chard process clear`.
 struct ProcessClear: ProcessSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "clear",
-        abstract: "Remove processes that ended long ago, with all that is known of them.",
+        abstract: "Delete ended processes and their history.",
         discussion: """
-            Parts go with the process that they belong to. What is not over stays, and so do the parts of what is not over. \
-            processes.keep does it all the time.
+            Subprocesses are deleted with their parent. Unfinished processes and their subprocesses are kept. To \
+            delete history automatically, set processes.keep.
             """
     )
 
     @OptionGroup var settings: SettingsOptions
     @OptionGroup var output: JSONOption
 
-    @Argument(help: "Of this name. Default: all.")
+    @Argument(help: "Only processes with this name.")
     var name: String?
 
-    @Option(help: "Those that ended longer ago: 90d, 12h.")
+    @Option(help: "Only processes that ended longer ago than this, for example 90d or 12h.")
     var olderThan: Seconds
 
-    @Option(help: "Those that ended so, separated by commas: completed, failed, cancelled, undone.")
+    @Option(help: "Only these statuses, separated by commas: completed, failed, cancelled, undone.")
     var status: String?
 
-    @Option(help: "Of this project.")
+    @Option(help: "Only this project.")
     var project: String?
 
-    @Flag(help: "Only say how many they are.")
+    @Flag(help: "Count the processes without deleting them.")
     var dryRun = false
 
     func run() async throws {
@@ -55,7 +55,7 @@ struct ProcessClear: ProcessSubcommand {
         (filter.name, filter.project) = (name, project)
         filter.statuses = try ProcessOptions.statuses(status)
         if let open = filter.statuses.first(where: { !$0.isOver }) {
-            throw ValidationError("a process that is \(open.rawValue) is not over, and can't be cleared")
+            throw ValidationError("a process that is \(open.rawValue) has not ended, so it cannot be cleared")
         }
         return filter
     }

@@ -3,25 +3,30 @@ import CeleryWorker
 import ChardDurableProcesses
 import ProcessEngine
 
-/// `chard process approvals`: which decisions are waited for.
+/// `chard process approvals`.
 struct ProcessApprovals: ProcessSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "approvals",
-        abstract: "Show the decisions that processes wait for."
+        abstract: "List pending approvals, oldest first."
     )
 
     @OptionGroup var settings: SettingsOptions
     @OptionGroup var output: JSONOption
 
-    @Option(help: "Those that this role may take.")
+    @Option(help: "Only approvals that this role can decide.")
     var role: String?
 
+    @Option(help: "The maximum number of approvals to list.")
+    var limit = 100
+
     func run() async throws {
+        guard (1...100_000).contains(limit) else { throw ValidationError("--limit must be 1 to 100000") }
         try await options.withEngine { engine, _ in
+            let found = try await engine.approvals(for: role.map { [$0] }, limit: limit + 1)
             var table = TextTable("id", "process", "step", "role", "since", "until")
-            for one in try await engine.approvals(for: role.map { [$0] }) {
+            for one in found.prefix(limit) {
                 table.add(
-                    one.process.id,
+                    one.process.displayID,
                     one.process.name,
                     one.step,
                     one.role ?? "-",
@@ -29,30 +34,33 @@ struct ProcessApprovals: ProcessSubcommand {
                     one.until?.iso ?? "-"
                 )
             }
-            options.output.show(table, orElse: "Nobody waits for a decision.")
+            options.output.show(table, orElse: "No approvals are pending.")
+            if found.count > limit {
+                StandardError.write("note: more than \(limit) approvals are pending; raise --limit to see the rest")
+            }
         }
     }
 }
 
-/// Who decides, and what is said about it.
+/// The approver and the comment.
 struct DecisionOptions: ParsableArguments {
-    @Option(name: .customLong("as"), help: "Who decides. Default: the user of this machine.")
+    @Option(name: .customLong("as"), help: "The approver's name. Default: the current user.")
     var who = Celery.user
 
-    @Option(help: "What is said about it.")
+    @Option(help: "A comment to store with the decision.")
     var comment: String?
 }
 
 struct ProcessApprove: ProcessSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "approve",
-        abstract: "Decide that a process may go on."
+        abstract: "Approve a step that waits for approval."
     )
 
     @OptionGroup var settings: SettingsOptions
     @OptionGroup var output: JSONOption
     @OptionGroup var process: ProcessArgument
-    @Argument(help: "The step that waits for the decision.") var step: String
+    @Argument(help: "The approval step.") var step: String
     @OptionGroup var decision: DecisionOptions
 
     func run() async throws {
@@ -62,12 +70,15 @@ struct ProcessApprove: ProcessSubcommand {
 }
 
 struct ProcessReject: ProcessSubcommand {
-    static let configuration = CommandConfiguration(commandName: "reject", abstract: "Decide that a step has failed.")
+    static let configuration = CommandConfiguration(
+        commandName: "reject",
+        abstract: "Reject a step that waits for approval."
+    )
 
     @OptionGroup var settings: SettingsOptions
     @OptionGroup var output: JSONOption
     @OptionGroup var process: ProcessArgument
-    @Argument(help: "The step that waits for the decision.") var step: String
+    @Argument(help: "The approval step.") var step: String
     @OptionGroup var decision: DecisionOptions
 
     func run() async throws {
@@ -79,18 +90,23 @@ struct ProcessReject: ProcessSubcommand {
 struct ProcessSignalCommand: ProcessSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "signal",
-        abstract: "Tell a process what it waits for, or will.",
-        discussion: "A signal that comes before its step waits for it."
+        abstract: "Send a signal to a process.",
+        discussion: "A signal that arrives before its step has started is kept for that step."
     )
 
     @OptionGroup var settings: SettingsOptions
     @OptionGroup var output: JSONOption
     @OptionGroup var process: ProcessArgument
     @Argument(help: "The signal's name.") var name: String
-    @Argument(help: "What the step returns, as JSON.") var value = "null"
+    @Argument(help: "The signal's value, as JSON. It becomes the step's result.") var value = "null"
+
+    @Option(name: .customLong("id"), help: ArgumentHelp("Deduplicate the signal by this ID.", valueName: "signal-id"))
+    var signalID: String?
+
+    func validate() throws { if let signalID { try ProcessOptions.check(id: signalID) } }
 
     func run() async throws {
-        let command = ProcessCommand.signal(name, try ProcessOptions.value(value, "the value"))
+        let command = ProcessCommand.signal(name, try ProcessOptions.value(value, "the value"), id: signalID)
         try await options.perform(command, on: process.id, as: "signal", details: name)
     }
 }

@@ -2,14 +2,14 @@ import ArgumentParser
 import CeleryWorker
 import ProcessEngine
 
-/// `chard process limit`: how many processes of a project run at once, and begin on a day.
+/// `chard process limit`.
 struct ProcessLimit: ProcessSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "limit",
-        abstract: "Let only so many processes of a project run at once, or begin on a day; the others wait in turn.",
+        abstract: "Set a project's quotas for running processes and for starts per day.",
         discussion: """
-            Without numbers it shows the limits and what is used of them. A day begins at midnight UTC, and so do then those that wait \
-            for it.
+            Processes over a quota are queued and start in order. The day begins at midnight UTC. Without numbers, \
+            this command shows the quotas and their usage.
             """
     )
 
@@ -19,20 +19,20 @@ struct ProcessLimit: ProcessSubcommand {
     @Argument(help: "The project. Default: all.")
     var project: String?
 
-    @Argument(help: "How many at once, or none for as many as are started.")
+    @Argument(help: "The maximum number of running processes, or none for no limit.")
     var running: String?
 
-    @Option(help: "How many may begin on a day, or none.")
+    @Option(help: "The maximum number of starts per day, or none for no limit.")
     var aDay: String?
 
     func run() async throws {
         guard let project, running != nil || aDay != nil else {
-            guard aDay == nil else { throw ValidationError("name the project that --a-day is for") }
+            guard aDay == nil else { throw ValidationError("--a-day requires the name of a project") }
             return try await show()
         }
         let (running, aDay) = (
-            try Self.change(running, "how many processes of \(project) may run at once"),
-            try Self.change(aDay, "how many processes of \(project) may begin on a day")
+            try Self.change(running, "the limit of running processes"),
+            try Self.change(aDay, "--a-day")
         )
         let words = [self.running, self.aDay.map { "\($0) a day" }].compactMap(\.self).joined(separator: ", ")
         try await options.withEngine { engine, celery in
@@ -46,7 +46,7 @@ struct ProcessLimit: ProcessSubcommand {
         guard let text else { return .keep }
         if text == "none" { return .none }
         guard let number = Int(text), (0...1_000_000_000).contains(number) else {
-            throw ValidationError("say \(what): a number, or none; not \"\(text)\"")
+            throw ValidationError("\(what) must be a number or none, not \"\(text)\"")
         }
         return .to(number)
     }

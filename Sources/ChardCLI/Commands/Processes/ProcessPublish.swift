@@ -1,75 +1,58 @@
 import ArgumentParser
 import CeleryWorker
 import ChardDurableProcesses
-import Foundation
 import ProcessEngine
 
-/// `chard process publish`: makes definitions known.
+/// `chard process publish`.
 struct ProcessPublish: ProcessSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "publish",
-        abstract: "Check definitions, and publish those that are new.",
+        abstract: "Validate definitions and publish the new ones.",
         discussion: """
-            A version that is published never changes: what says something else needs a new one. Nothing is published when any of the \
-            files has an error.
+            A published version is immutable, so a changed definition needs a new version. If any file has an error or \
+            conflicts with a published version, nothing is published. Test files (*.test.yaml) are skipped.
             """
     )
 
     @OptionGroup var settings: SettingsOptions
     @OptionGroup var output: JSONOption
 
-    @Argument(help: "YAML files, or folders of them.")
+    @Argument(help: "YAML files, or folders that contain them.")
     var paths: [String]
 
-    @Flag(help: "Only check them; needs no database.")
+    @Flag(help: "Only validate the definitions. Needs no database.")
     var check = false
 
     func run() async throws {
-        let files = try paths.flatMap(Self.files)
-        var problems: [DefinitionProblem] = []
-        var definitions: [(file: String, yaml: String, definition: ProcessDefinition)] = []
-        for file in files {
-            do {
-                let yaml = try String(contentsOfFile: file, encoding: .utf8)
-                definitions.append((file, yaml, try DefinitionFile.read(yaml, file: file)))
-            } catch let error as DefinitionProblems {
-                problems += error.problems
-            } catch {
-                problems.append(DefinitionProblem(file: file, line: nil, text: "can't be read as UTF-8 text"))
-            }
-        }
-        guard problems.isEmpty else { throw DefinitionProblems(problems) }
-        guard !check else {
-            for (file, _, definition) in definitions { print("\(file): \(definition.title) is sound") }
-            return
-        }
+        let files = try paths.flatMap(DefinitionPaths.definitions).filter { !DefinitionPaths.isTest($0) }
+        guard !files.isEmpty else { throw ValidationError("these are test files; run them with `chard process test`") }
+        let sources = try output.reportingProblems { try DefinitionPaths.read(files) }
+        guard !check else { return showValid(sources) }
         try await options.withEngine { engine, celery in
+            let titles = sources.map(\.definition.title).joined(separator: ", ")
+            let published = try await celery.audited("process-publish", titles) {
+                try await engine.publish(sources.map { (yaml: $0.yaml, file: $0.file) }, by: Celery.user)
+            }
             var table = TextTable("process", "version", "file", "published")
-            for (file, yaml, definition) in definitions {
-                let (_, isNew) = try await celery.audited("process-publish", definition.title) {
-                    try await engine.publish(yaml, file: file, by: Celery.user)
-                }
-                table.add(definition.name, definition.version.description, file, isNew ? "now" : "before")
+            for (source, (definition, isNew)) in zip(sources, published) {
+                table.add(definition.name, definition.version.description, source.file, isNew ? "now" : "before")
             }
             options.output.show(table)
-            await noteUnknown(definitions.map(\.definition), celery)
+            await noteUnknown(sources.map(\.definition), celery)
         }
     }
 
-    private static func files(_ path: String) throws -> [String] {
-        var isFolder: ObjCBool = false
-        guard FileManager.default.fileExists(atPath: path, isDirectory: &isFolder) else {
-            throw ValidationError("there is no file \(path)")
+    private func showValid(_ sources: [DefinitionPaths.Source]) {
+        guard output.json else {
+            for source in sources { print("\(source.file): \(source.definition.title) is valid") }
+            return
         }
-        guard isFolder.boolValue else { return [path] }
-        let names = try FileManager.default.subpathsOfDirectory(atPath: path).filter {
-            $0.hasSuffix(".yaml") || $0.hasSuffix(".yml")
-        }
-        guard !names.isEmpty else { throw ValidationError("there is no .yaml file in \(path)") }
-        return names.sorted().map { path.hasSuffix("/") ? path + $0 : "\(path)/\($0)" }
+        var table = TextTable("process", "version", "file")
+        for source in sources { table.add(source.definition.name, source.definition.version.description, source.file) }
+        output.show(table)
     }
 
-    /// Workers may come later, so that a task that none has is no error.
+    /// An unknown task is not an error, because its worker may start later.
     private func noteUnknown(_ definitions: [ProcessDefinition], _ celery: Celery) async {
         guard let answers = try? await celery.inspect().registered(), !answers.isEmpty else { return }
         let known = Set(
@@ -79,36 +62,38 @@ struct ProcessPublish: ProcessSubcommand {
         )
         for definition in definitions {
             for task in definition.tasks.subtracting(known).sorted() {
-                options.output.note("no worker that runs now knows the task \(task) of \(definition.title)")
+                options.output.note("no running worker has registered the task \(task) of \(definition.title)")
             }
         }
     }
 }
 
-/// `chard process versions`: what is published.
+/// `chard process versions`.
 struct ProcessVersions: ProcessSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "versions",
-        abstract: "Show which versions are published, and how many processes of each are not over."
+        abstract: "List the published versions and the number of unfinished processes of each."
     )
 
     @OptionGroup var settings: SettingsOptions
     @OptionGroup var output: JSONOption
 
-    @Argument(help: "Of this process. Default: of all.")
+    @Argument(help: "Only versions of this process.")
     var name: String?
 
-    @Flag(help: "The text of the latest version instead.")
+    @Flag(help: "Print the source of the latest version instead.")
     var source = false
 
-    func validate() throws { if source, name == nil { throw ValidationError("--source needs the name of a process") } }
+    func validate() throws {
+        if source, name == nil { throw ValidationError("--source requires the name of a process") }
+    }
 
     func run() async throws {
         try await options.withEngine { engine, _ in
             let all = try await engine.definitions(name)
             if source, let name {
                 guard let latest = all.first, let (_, yaml) = try await engine.definition(name, latest.version) else {
-                    throw ProcessRefusal("there is no process \(name)")
+                    throw ProcessRefusal("no process named \(name) is published; `chard process versions` lists them")
                 }
                 return print(yaml)
             }
@@ -117,16 +102,16 @@ struct ProcessVersions: ProcessSubcommand {
                 let retired = one.retired?.iso ?? "-"
                 table.add(one.name, one.version.description, one.published.iso, one.publisher, retired, "\(one.open)")
             }
-            options.output.show(table, orElse: "Nothing is published.")
+            options.output.show(table, orElse: "No definitions are published.")
         }
     }
 }
 
-/// `chard process retire`: no more processes of a version start.
+/// `chard process retire`.
 struct ProcessRetire: ProcessSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "retire",
-        abstract: "Let no more processes of a version start; those that run go on."
+        abstract: "Block new starts of a version. Running processes continue."
     )
 
     @OptionGroup var settings: SettingsOptions
@@ -135,16 +120,14 @@ struct ProcessRetire: ProcessSubcommand {
     @Argument(help: "The name of the process.")
     var name: String
 
-    @Argument(help: "The version, e.g. 2.1.0.")
+    @Argument(help: "The version, for example 2.1.0.")
     var version: String
 
-    @Flag(help: "Let them start again.")
+    @Flag(help: "Allow new starts again.")
     var undo = false
 
     func run() async throws {
-        guard let version = SemanticVersion(version) else {
-            throw ValidationError("\(version) is no version; write 2.1.0")
-        }
+        let version = try ProcessOptions.version(version)
         try await options.withEngine { engine, celery in
             try await celery.audited(undo ? "process-unretire" : "process-retire", "\(name) \(version)") {
                 try await engine.retire(name, version, isRetired: !undo)

@@ -3,12 +3,12 @@ import CeleryWorker
 import ChardDurableProcesses
 import ProcessEngine
 
-/// `chard process start`: starts a process.
+/// `chard process start`.
 struct ProcessStartCommand: ProcessSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "start",
-        abstract: "Start a process; print its id, or with --wait what it returns.",
-        discussion: "With --wait: exit status 1 when the process failed, 2 when it is not over in time."
+        abstract: "Start a process and print its ID, or with --wait its output.",
+        discussion: "With --wait, the exit status is 1 if the process failed and 2 if it did not end in time."
     )
 
     @OptionGroup var settings: SettingsOptions
@@ -17,35 +17,56 @@ struct ProcessStartCommand: ProcessSubcommand {
     @Argument(help: "The name of the process.")
     var name: String
 
-    @Argument(help: "Its input, a JSON object.")
+    @Argument(help: "The input, as a JSON object.")
     var input = "{}"
 
     @Option(help: "The version, or a range such as ^2. Default: the latest release.")
     var version: String?
 
-    @Option(help: "Whose process it is.")
+    @Option(help: "The project that the process belongs to.")
     var project: String?
 
-    @Option(help: "The id, a UUID: of several starts with one id only the first counts.")
+    @Option(help: "Your own ID, for example order-7. Repeating a start with the same ID and input has no effect.")
     var id: String?
 
-    @Option(name: .long, help: "Wait until it is over, so many seconds at most; 60 if none are given.")
+    @Option(help: "Send this signal to the process, and start it only if it does not exist. Requires --id.")
+    var signal: String?
+
+    @Option(help: "The signal's value, as JSON.")
+    var signalValue: String?
+
+    @Option(name: .customLong("signal-id"), help: "Deduplicate the signal by this ID.")
+    var signalID: String?
+
+    @Option(name: .long, help: "Wait for the end, at most this many seconds (60 if you give no number).")
     var wait: Seconds?
+
+    func validate() throws {
+        for id in [id, signalID].compactMap(\.self) { try ProcessOptions.check(id: id) }
+        if signal != nil, id == nil { throw ValidationError("--signal requires --id, to find an existing process") }
+        if signal == nil, signalValue != nil || signalID != nil {
+            throw ValidationError("--signal-value and --signal-id require --signal")
+        }
+    }
 
     func run() async throws {
         var start = ProcessStart(name, input: try ProcessOptions.map(input, "the input"), project: project)
         if let version {
             guard let range = VersionRange(version) else {
-                throw ValidationError("\"\(version)\" is no version; write 2.1.0, ^2 or ~2.1")
+                throw ValidationError("\"\(version)\" is not a version or a range; use 2.1.0, ^2 or ~2.1")
             }
             start.version = range
         }
-        if let id, !ProcessID.isUUID(id) { throw ValidationError("--id must be a UUID, not \"\(id)\"") }
-        try await options.withEngine { engine, _ in
-            let id = try await engine.start(start, id: id)
-            guard let wait else {
-                return options.output.json ? CeleryValue.map(["id": .string(id)]).printAsJSON() : print(id)
+        if let signal {
+            start.signal = (signal, try ProcessOptions.value(signalValue ?? "null", "--signal-value"), signalID)
+        }
+        try await options.withEngine { engine, celery in
+            let details = [name, signal.map { "signal \($0)" }].compactMap(\.self).joined(separator: ", ")
+            let wanted = id ?? TaskID.make()
+            let id = try await celery.audited("process-start", wanted, details: details) {
+                try await engine.start(start, id: wanted)
             }
+            guard let wait else { return output.json ? CeleryValue.map(["id": .string(id)]).printAsJSON() : print(id) }
             try await end(of: id, engine, within: wait.duration)
         }
     }
@@ -54,18 +75,19 @@ struct ProcessStartCommand: ProcessSubcommand {
         let end = ContinuousClock.now + limit
         while let process = try await engine.summary(of: id) {
             if process.status.isOver {
-                guard process.status == .completed else {
+                let state = try await engine.process(id)?.state
+                guard process.status == .completed, state?.completedWithoutOutput != true else {
                     StandardError.write("error: process \(id) \(process.status.rawValue): \(process.reason ?? "")")
                     throw ExitCode.failure
                 }
-                let output = try await engine.process(id)?.state.output ?? .null
-                return print(String(decoding: JSONWriter.bytes(output), as: UTF8.self))
+                return print(ProcessText.json(state?.output ?? .null))
             }
             guard ContinuousClock.now < end else {
-                StandardError.write("error: process \(id) is not over in time; it is \(process.status.rawValue)")
+                StandardError.write("error: process \(id) did not end in time; it is \(process.status.rawValue)")
                 throw ExitCode(2)
             }
             try await Task.sleep(for: .milliseconds(50))
         }
+        throw ProcessMissing(id: id)
     }
 }

@@ -4,26 +4,27 @@ import ChardDurableProcesses
 import ChardPostgres
 import ProcessEngine
 
-/// `chard process`: workflows with versions, undoing and decisions.
+/// `chard process`: durable processes.
 struct ProcessesCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "process",
-        abstract: "Publish, start and look after processes: workflows that are undone when they fail.",
+        abstract: "Test, publish, start and manage durable processes (sagas).",
         discussion: """
-            They live in the PostgreSQL database that processes.url or CHARD_PROCESSES_URL names; workers that know it drive them.
+            Processes are stored in the PostgreSQL database set by processes.url or CHARD_PROCESSES_URL. Every worker \
+            with that setting advances them.
             """,
         subcommands: [
-            ProcessPublish.self, ProcessVersions.self, ProcessRetire.self, ProcessStartCommand.self, ProcessList.self,
-            ProcessShow.self,
-            ProcessApprovals.self, ProcessApprove.self, ProcessReject.self, ProcessSignalCommand.self,
-            ProcessCancelCommand.self,
-            ProcessRetry.self, ProcessSkip.self, ProcessResolve.self, ProcessLimit.self, ProcessClear.self,
+            ProcessTestCommand.self, ProcessPublish.self, ProcessVersions.self, ProcessRetire.self,
+            ProcessStartCommand.self, ProcessList.self, ProcessShow.self, ProcessApprovals.self, ProcessApprove.self,
+            ProcessReject.self, ProcessSignalCommand.self, ProcessCancelCommand.self, ProcessRetry.self,
+            ProcessSkip.self, ProcessResolve.self, ProcessUndoCommand.self, ProcessMigrate.self, ProcessLimit.self,
+            ProcessClear.self,
         ]
     )
 }
 
-/// What all of its subcommands take. Their groups stand beside each other: in debug builds ArgumentParser checks a group within
-/// a group over and over.
+/// A subcommand that uses the database. The option groups are not nested, because debug builds of ArgumentParser
+/// validate a nested group many times.
 protocol ProcessSubcommand: AsyncParsableCommand {
     var settings: SettingsOptions { get }
     var output: JSONOption { get }
@@ -37,11 +38,11 @@ struct ProcessOptions {
     let settings: SettingsOptions
     let output: JSONOption
 
-    /// Runs `body` with an engine that is closed afterwards, when all that it has caused is sent.
+    /// Runs `body` with an engine, then sends the engine's pending messages and closes it.
     func withEngine<Value>(_ body: (ProcessEngine, Celery) async throws -> Value) async throws -> Value {
         let configuration = try settings.load().quiet
         guard let url = configuration.section(ProcessSettings.self).url else {
-            throw ValidationError("no database is named; set processes.url or CHARD_PROCESSES_URL")
+            throw ValidationError("the process database is not configured; set processes.url or CHARD_PROCESSES_URL")
         }
         let celery = Celery(configuration: configuration.drivingProcesses)
         defer { celery.close() }
@@ -53,17 +54,21 @@ struct ProcessOptions {
         } catch {
             await engine.close()
             guard let error = error as? PostgresError, error.isMissingTable else { throw error }
-            throw ProcessRefusal("nothing was published in this database yet; chard process publish FOLDER does it")
+            throw ProcessRefusal("this database has no process definitions yet; run `chard process publish FOLDER`")
         }
     }
 
-    /// Carries out a command on one process, and says what it is then.
+    /// Applies a command to one process and prints its new status.
     func perform(_ command: ProcessCommand, on id: String, as action: String, details: String = "") async throws {
         let status = try await withEngine { engine, celery in
             try await celery.audited("process-\(action)", id, details: details, outcome: { $0.rawValue }) {
                 try await engine.perform(command, on: id)
             }
         }
+        show(status, of: id)
+    }
+
+    func show(_ status: ProcessState.Status, of id: String) {
         if output.json {
             CeleryValue.map(["id": .string(id), "status": .string(status.rawValue)]).printAsJSON()
         } else {
@@ -71,40 +76,49 @@ struct ProcessOptions {
         }
     }
 
-    /// Reads an argument that is JSON.
+    /// Parses a JSON argument.
     static func value(_ text: String, _ name: String) throws -> CeleryValue {
         do { return try JSONParser.parse(Array(text.utf8)) } catch {
-            throw ValidationError("\(name) must be JSON: \(error)")
+            throw ValidationError("\(name) must be JSON, with strings in double quotes: \(error)")
         }
-    }
-
-    /// States, separated by commas.
-    static func statuses(_ text: String?) throws -> Set<ProcessState.Status> {
-        Set(
-            try (text?.split(separator: ",") ?? []).map { word in
-                if let status = ProcessState.Status(rawValue: String(word)) { return status }
-                let known = ProcessState.Status.allCases.map(\.rawValue).joined(separator: ", ")
-                throw ValidationError("there is no state \"\(word)\"; there are \(known)")
-            }
-        )
     }
 
     static func map(_ text: String, _ name: String) throws -> CeleryMap {
         guard case .map(let map) = try value(text, name) else {
-            throw ValidationError("\(name) must be a JSON object, e.g. '{\"order_id\": 7}'")
+            throw ValidationError("\(name) must be a JSON object, for example '{\"order_id\": 7}'")
         }
         return map
     }
-}
 
-/// Which process a command means.
-struct ProcessArgument: ParsableArguments {
-    @Argument(help: "The id of the process, as `chard process start` prints it.")
-    var id: String
+    /// Parses a comma-separated list of statuses.
+    static func statuses(_ text: String?) throws -> Set<ProcessState.Status> {
+        Set(
+            try (text?.split(separator: ",", omittingEmptySubsequences: false) ?? []).map { word in
+                if let status = ProcessState.Status(rawValue: String(word)) { return status }
+                let known = ProcessState.Status.allCases.map(\.rawValue).joined(separator: ", ")
+                throw ValidationError("unknown status \"\(word)\"; use \(known)")
+            }
+        )
+    }
 
-    func validate() throws {
-        guard ProcessID.isUUID(id) else {
-            throw ValidationError("\"\(id)\" is no id of a process; `chard process list` shows them")
+    static func version(_ text: String) throws -> SemanticVersion {
+        guard let version = SemanticVersion(text) else {
+            throw ValidationError("\"\(text)\" is not a version; use three numbers, for example 2.1.0")
+        }
+        return version
+    }
+
+    static func check(id: String) throws {
+        guard (1...255).contains(id.utf8.count) else {
+            throw ValidationError("an ID must have 1 to 255 bytes, not \(id.utf8.count)")
         }
     }
+}
+
+/// The one process that a command applies to.
+struct ProcessArgument: ParsableArguments {
+    @Argument(help: "The process ID, as printed by `chard process start` or `list`.")
+    var id: String
+
+    func validate() throws { try ProcessOptions.check(id: id) }
 }

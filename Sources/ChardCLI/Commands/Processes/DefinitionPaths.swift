@@ -1,0 +1,89 @@
+import ArgumentParser
+import CeleryWorker
+import ChardDurableProcesses
+import Foundation
+
+/// Finds and reads the files of definitions and of their tests.
+enum DefinitionPaths {
+    struct Source {
+        var file: String
+        var yaml: String
+        var definition: ProcessDefinition
+    }
+
+    static func isTest(_ file: String) -> Bool { file.hasSuffix(".test.yaml") || file.hasSuffix(".test.yml") }
+
+    static func isFolder(_ path: String) throws -> Bool {
+        var isFolder: ObjCBool = false
+        guard FileManager.default.fileExists(atPath: path, isDirectory: &isFolder) else {
+            throw ValidationError("\(path) does not exist")
+        }
+        return isFolder.boolValue
+    }
+
+    /// The YAML files in a folder and its subfolders.
+    static func yamlFiles(in folder: String) throws -> [String] {
+        try FileManager.default.subpathsOfDirectory(atPath: folder)
+            .filter { $0.hasSuffix(".yaml") || $0.hasSuffix(".yml") }
+            .sorted().map { join(folder, $0) }
+    }
+
+    static func join(_ folder: String, _ path: String) -> String {
+        if path.hasPrefix("/") || folder == "." { return path }
+        return folder.hasSuffix("/") ? folder + path : "\(folder)/\(path)"
+    }
+
+    /// The file itself, or the definitions in a folder.
+    static func definitions(_ path: String) throws -> [String] {
+        guard try isFolder(path) else { return [path] }
+        let files = try yamlFiles(in: path).filter { !isTest($0) }
+        guard !files.isEmpty else { throw ValidationError("\(path) contains no definition (.yaml or .yml)") }
+        return files
+    }
+
+    static func text(_ file: String) throws(DefinitionProblems) -> String {
+        guard let text = try? String(contentsOfFile: file, encoding: .utf8) else {
+            throw DefinitionProblems([DefinitionProblem(file: file, line: nil, text: "cannot be read as UTF-8 text")])
+        }
+        return text
+    }
+
+    /// - Throws: The problems of all files.
+    static func read(_ files: [String]) throws(DefinitionProblems) -> [Source] {
+        var (sources, problems) = ([Source](), [DefinitionProblem]())
+        for file in files {
+            do throws(DefinitionProblems) {
+                let yaml = try text(file)
+                let definition = try DefinitionFile.read(yaml, file: file)
+                if let other = sources.first(where: { $0.definition.title == definition.title }) {
+                    guard other.definition != definition else { continue }
+                    let text = "\(other.file) also defines \(definition.title); give one of them a new version"
+                    problems.append(DefinitionProblem(file: file, line: nil, text: text))
+                }
+                sources.append(Source(file: file, yaml: yaml, definition: definition))
+            } catch {
+                problems += error.problems
+            }
+        }
+        guard problems.isEmpty else { throw DefinitionProblems(problems) }
+        return sources
+    }
+}
+
+extension JSONOption {
+    /// Runs `body`. With `--json`, problems in files are also printed as JSON.
+    func reportingProblems<Value>(_ body: () throws -> Value) throws -> Value {
+        do {
+            return try body()
+        } catch let error as DefinitionProblems where json {
+            let problems = error.problems.map { problem -> CeleryValue in
+                [
+                    "file": .string(problem.file), "line": problem.line.map(CeleryValue.int) ?? .null,
+                    "text": .string(problem.text),
+                ]
+            }
+            CeleryValue.map(["problems": .array(problems)]).printAsJSON()
+            throw error
+        }
+    }
+}

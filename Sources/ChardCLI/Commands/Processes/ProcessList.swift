@@ -1,0 +1,57 @@
+import ArgumentParser
+import CeleryWorker
+import ChardDurableProcesses
+import ProcessEngine
+
+/// `chard process list`.
+struct ProcessList: ProcessSubcommand {
+    static let configuration = CommandConfiguration(commandName: "list", abstract: "List processes, newest first.")
+
+    @OptionGroup var settings: SettingsOptions
+    @OptionGroup var output: JSONOption
+
+    @Argument(help: "Only processes with this name.")
+    var name: String?
+
+    @OptionGroup var filters: ProcessFilterOptions
+
+    @Option(help: "The maximum number of processes to list.")
+    var limit = 50
+
+    @Option(help: ArgumentHelp("Continue a list after this process.", valueName: "id"))
+    var after: String?
+
+    func run() async throws {
+        guard (1...10_000).contains(limit) else { throw ValidationError("--limit must be 1 to 10000") }
+        let filter = try filters.filter(name: name)
+        try await options.withEngine { engine, _ in
+            var last: ProcessSummary?
+            if let after {
+                last = try await engine.summary(of: after)
+                if last == nil { throw ProcessMissing(id: after) }
+            }
+            let found = try await engine.processes(filter, after: last, limit: limit + 1)
+            output.show(Self.table(found.prefix(limit)), orElse: "No processes.")
+            if found.count > limit {
+                let next = found[limit - 1].id
+                StandardError.write("note: more than \(limit) processes match; raise --limit, or add --after \(next)")
+            }
+        }
+    }
+
+    static func table(_ processes: some Sequence<ProcessSummary>) -> TextTable {
+        var table = TextTable("id", "process", "version", "status", "started", "ended", "reason")
+        for one in processes {
+            table.add(
+                one.displayID,
+                one.name,
+                one.version,
+                one.status.rawValue,
+                one.started.iso,
+                one.ended?.iso ?? "-",
+                ProcessText.line(one.reason ?? "", 100)
+            )
+        }
+        return table
+    }
+}

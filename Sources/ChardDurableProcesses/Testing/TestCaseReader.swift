@@ -1,0 +1,137 @@
+import CeleryProtocol
+import OrderedCollections
+import Yams
+
+/// Reads the cases of a test file. Problems go to the file's log.
+struct TestCaseReader {
+    private let definition: ProcessDefinition
+    private let library: [ProcessDefinition]
+    private let targets: TestTargets
+    private let log: ProblemLog
+    /// Shared by all cases.
+    private let input: CeleryMap
+    private var stubs: [String: Stub] = [:]
+
+    init(_ root: DefinitionSection, _ definition: ProcessDefinition, _ library: [ProcessDefinition]) {
+        (self.definition, self.library, log) = (definition, library, root.log)
+        targets = TestTargets(definition, library)
+        input = root.literalMap("input") ?? [:]
+        stubs = stubs(in: root)
+    }
+
+    func read(_ entry: DefinitionSection.Entry) -> ProcessTestCase? {
+        guard let section = DefinitionSection(entry.node, "case", log) else { return nil }
+        section.expect(["input", "id", "project", "now", "stubs", "events", "expect"])
+        var test = ProcessTestCase(name: entry.name, file: log.file, definition: definition, library: library)
+        (test.line, test.id, test.project) = (entry.line, section.text("id") ?? test.id, section.text("project"))
+        do {
+            test.input = try definition.checked(input.merging(section.literalMap("input") ?? [:]) { $1 })
+        } catch {
+            log.add("\(error)", line: section["input"]?.line ?? entry.line)
+        }
+        if let text = section.text("now") {
+            if let time = Timestamp(iso: text) {
+                test.start = Int(time.microsecondsSince1970 / 1000)
+            } else {
+                section.complain("must be a time such as 2030-01-01T09:00:00Z, not \(text)", "now")
+            }
+        }
+        test.stubs = stubs.merging(stubs(in: section)) { $1 }
+        for node in section.items("events") {
+            if let event = event(node, after: test.events.last?.time ?? 0) { test.events.append(event) }
+        }
+        if let expected = section.map("expect", titled: "expect") { test.expectation = Expectation(expected, targets) }
+        return test
+    }
+
+    // MARK: Stubs
+
+    private func stubs(in owner: DefinitionSection) -> [String: Stub] {
+        guard let section = owner.map("stubs", titled: "stubs") else { return [:] }
+        var stubs: [String: Stub] = [:]
+        for entry in section.entries {
+            if let problem = targets.problem(withStub: entry.name) { log.add("stub \(problem)", line: entry.line) }
+            let nodes = section.items(entry.name)
+            if nodes.isEmpty { log.add("stub \(entry.name) must have at least one reply", line: entry.line) }
+            let replies = nodes.compactMap { reply($0, "stub \(entry.name)") }
+            if !replies.isEmpty { stubs[entry.name] = Stub(replies: replies) }
+        }
+        return stubs
+    }
+
+    private func reply(_ node: Node, _ title: String) -> Stub.Reply? {
+        guard case .mapping = node, let section = DefinitionSection(node, title, log) else {
+            log.add("\(title) must be a map such as {result: 7} or {error: declined}", line: node.mark?.line)
+            return nil
+        }
+        section.expect(["result", "error", "type", "in_doubt", "never", "takes"])
+        var reply = Stub.Reply(takes: section.duration("takes") ?? 0)
+        let kind = section.choice(of: ["result", "error", "never"])
+        for key in ["type", "in_doubt"] where kind != "error" && section[key] != nil {
+            section.complain("requires error", key)
+        }
+        switch kind {
+        case "error":
+            let type = section.text("type")
+            reply.outcome = .error(section.text("error") ?? "", type: type, inDoubt: section.flag("in_doubt"))
+        case "never":
+            _ = section.choice(of: ["never", "takes"])
+            if section.flag("never") { reply.outcome = .never }
+        default: reply.outcome = .result(section.literal("result") ?? .null)
+        }
+        return reply
+    }
+
+    // MARK: Events
+
+    /// The kinds of events, each with its further keys.
+    private static let kinds: OrderedDictionary<String, [String]> = [
+        "signal": ["value", "id"], "approve": ["by", "comment"], "reject": ["by", "comment"], "cancel": ["by"],
+        "retry": ["input", "by"], "skip": ["by"], "resolve": ["value", "by"], "undo": ["by"],
+    ]
+
+    private func event(_ node: Node, after previous: Int) -> ProcessTestCase.Event? {
+        guard let section = DefinitionSection(node, "event", log) else { return nil }
+        guard let kind = section.choice(of: Array(Self.kinds.keys)) else {
+            section.complain("needs one of the keys \(Self.kinds.keys.joined(separator: ", "))")
+            return nil
+        }
+        section.expect([kind, "at", "in"] + Self.kinds[kind, default: []])
+        let time = section.duration("at") ?? previous
+        if time < previous { section.complain("is earlier than the previous event; list events in order", "at") }
+        let subprocess = section.text("in")
+        let owners = subprocess.map { name in targets.definitions.filter { $0.name == name } } ?? [definition]
+        if owners.isEmpty { section.complain("names no subprocess whose definition is available", "in") }
+        guard !owners.isEmpty, let command = command(kind, section, owners.flatMap(\.steps)) else { return nil }
+        return ProcessTestCase.Event(time: time, command: command, subprocess: subprocess, line: section.line)
+    }
+
+    private func command(_ kind: String, _ section: DefinitionSection, _ steps: [StepDefinition]) -> ProcessCommand? {
+        guard let name = section.text(kind) else { return nil }
+        let (by, value) = (section.text("by") ?? "test", section.literal("value") ?? .null)
+        if kind == "cancel" { return .cancel(by: by, reason: name) }
+        let known =
+            switch kind {
+            case "signal": steps.filter(\.isSignal).compactMap(\.target)
+            case "approve", "reject": steps.filter(\.isApproval).map(\.name)
+            case "retry": steps.map(\.name) + ["all"]
+            default: steps.map(\.name)
+            }
+        guard known.contains(name) else {
+            let hint = known.isEmpty ? "the process has no such step" : "use one of \(known.joined(separator: ", "))"
+            section.complain("\(name) matches nothing; \(hint)", kind)
+            return nil
+        }
+        switch kind {
+        case "signal": return .signal(name, value, id: section.text("id"))
+        case "approve": return .approve(step: name, by: by, comment: section.text("comment"))
+        case "reject": return .reject(step: name, by: by, comment: section.text("comment"))
+        case "retry":
+            let step = steps.first { $0.name == name }?.name
+            return .retry(step: step, input: section.literalMap("input"), by: by)
+        case "skip": return .skip(step: name, by: by)
+        case "resolve": return .resolve(step: name, value, by: by)
+        default: return .compensate(step: name, by: by)
+        }
+    }
+}

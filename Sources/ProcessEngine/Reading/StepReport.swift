@@ -1,0 +1,156 @@
+import CeleryProtocol
+import ChardDurableProcesses
+import OrderedCollections
+
+/// One step of a process as the command line, the API and the monitor show it.
+package struct StepReport: Sendable {
+    /// One attempt: a task that was sent, or a subprocess that was started.
+    package struct Attempt: Sendable {
+        package enum Outcome: String, Sendable {
+            case running, succeeded, failed
+            case inDoubt = "in_doubt"
+            case late = "succeeded_late"
+        }
+
+        /// The ID of the task or subprocess.
+        package var id: String
+        package var job: Job
+        package var outcome = Outcome.running
+        package var isCompensated = false
+
+        package var text: String {
+            outcome.rawValue.split(separator: "_").joined(separator: " ") + (isCompensated ? ", compensated" : "")
+        }
+
+        /// At most `limit` of them, in their order. Plain successes are left out first, then failures.
+        package static func mostRelevant(_ attempts: [Attempt], limit: Int) -> [Attempt] {
+            let ranks: [Outcome: Int] = [.late: 0, .inDoubt: 0, .running: 1, .failed: 2]
+            let places = attempts.indices.sorted {
+                (ranks[attempts[$0].outcome] ?? 3, $1) < (ranks[attempts[$1].outcome] ?? 3, $0)
+            }
+            return places.prefix(limit).sorted().map { attempts[$0] }
+        }
+    }
+
+    package var definition: StepDefinition
+    package var state: StepState
+    /// Of all items and rounds, the first at the beginning.
+    package var attempts: [Attempt]
+    /// Whether it succeeded twice, and an operator must keep or compensate the extra success.
+    package var hasExtraSuccess: Bool
+    /// Whether its compensation, or that of an item or an earlier attempt, has begun and not succeeded.
+    package var isCompensating: Bool
+    /// Why such a compensation last failed.
+    package var undoError: String?
+
+    package var name: String { definition.name }
+
+    /// The latest task or subprocess. nil with `each`, which has one for each item.
+    package var calledID: String? { definition.each == nil ? attempts.last?.id : nil }
+
+    /// nil: the routes of the worker that sends the task decide.
+    package var queue: String? { if case .task(let task) = definition.work { task.queue } else { nil } }
+
+    package var round: Int? { definition.loop == nil ? nil : state.job.round }
+
+    /// What the status alone does not say.
+    package var remarks: [String] {
+        var remarks: [String] = []
+        if !state.items.isEmpty {
+            remarks.append("\(state.items.count { $0.status == .done }) of \(state.items.count) items done")
+        }
+        if let round, state.job.status != .skipped, round > 1 || state.job.status != .pending {
+            remarks.append("round \(round)")
+        }
+        if state.job.isBypassed { remarks.append("branch not taken") }
+        if state.job.isManual { remarks.append("by an operator") }
+        for (outcome, words) in [(Attempt.Outcome.inDoubt, "in doubt"), (.late, "succeeded late")] {
+            let count = attempts.count { $0.outcome == outcome }
+            if count > 0 { remarks.append("\(count) \(count == 1 ? "attempt" : "attempts") \(words)") }
+        }
+        if hasExtraSuccess { remarks.append("succeeded twice") }
+        if isCompensating, ![.undoing, .undoResting].contains(state.job.status) { remarks.append("compensating") }
+        return remarks
+    }
+
+    package var error: String? { undoError ?? state.job.error }
+
+    package var json: CeleryValue {
+        func text(_ text: String?) -> CeleryValue { text.map(CeleryValue.string) ?? .null }
+        func time(_ time: Int?) -> CeleryValue {
+            text(time.map { Timestamp(microsecondsSince1970: Int64($0) * 1000).iso })
+        }
+        let attempts = attempts.map { attempt -> CeleryValue in
+            [
+                "id": .string(attempt.id), "item": attempt.job.item.map(CeleryValue.int) ?? .null,
+                "outcome": .string(attempt.outcome.rawValue), "compensated": .bool(attempt.isCompensated),
+            ]
+        }
+        return [
+            "kind": .string(definition.kind), "target": text(definition.target), "queue": text(queue),
+            "finally": .bool(definition.isFinally), "status": .string(state.job.status.rawValue),
+            "result": state.result, "error": text(error), "error_type": text(state.job.errorType),
+            "round": round.map(CeleryValue.int) ?? .null, "started": time(state.job.began),
+            "ended": time(state.job.ended), "succeeded_twice": .bool(hasExtraSuccess), "attempts": .array(attempts),
+        ]
+    }
+}
+
+extension ProcessDetails {
+    /// In the order of the definition.
+    package var steps: [StepReport] {
+        let attempts = Dictionary(grouping: attempts(), by: \.job.step)
+        return definition.steps.map { step in
+            let known = state.steps[step.name] ?? StepState()
+            let formers = state.formers.values.filter { $0.job.step == step.name }
+            let undoing = ([known.job] + known.items + formers.map(\.state)).filter {
+                $0.status == .undoing || $0.status == .undoResting
+            }
+            return StepReport(
+                definition: step,
+                state: known,
+                attempts: ["task", "map", "process"].contains(step.kind) ? attempts[step.name] ?? [] : [],
+                hasExtraSuccess: state.outcome == nil && formers.contains { $0.fate == .held },
+                isCompensating: !undoing.isEmpty,
+                undoError: undoing.first { $0.status == .undoResting }?.error
+            )
+        }
+    }
+
+    /// The state keeps only the attempts that still matter, so these come from the history.
+    private func attempts() -> [StepReport.Attempt] {
+        var attempts: OrderedDictionary<Int, StepReport.Attempt> = [:]
+        var latest: [Job: Int] = [:]
+        for event in changes.lazy.flatMap(\.events) {
+            guard let job = event.job else { continue }
+            let current = Job(job.step, item: job.item)
+            let call = event.call ?? latest[job] ?? 0
+            let isRunning = attempts[call]?.outcome == .running
+            switch event.kind {
+            case .began:
+                latest[job] = call
+                if attempts[call] == nil {
+                    attempts[call] = StepReport.Attempt(id: ProcessID.of(call: call, by: summary.id), job: job)
+                }
+            case .ended where isRunning: attempts[call]?.outcome = .succeeded
+            case .failed where isRunning, .dismissed where event.call != nil: attempts[call]?.outcome = .failed
+            case .lapsed where isRunning, .skipped where isRunning: attempts[call]?.outcome = .inDoubt
+            case .late:
+                attempts[call]?.outcome = .late
+                if job.former != nil { latest[job] = call }
+            case .retired: latest[job] = latest[current]
+            case .undone: attempts[call]?.isCompensated = true
+            default: break
+            }
+        }
+        return Array(attempts.values)
+    }
+}
+
+extension ProcessEngine {
+    /// The parent's ID as its user knows it.
+    package func parentID(of process: ProcessSummary) async throws -> String? {
+        guard let parent = process.parent else { return nil }
+        return try await summary(of: parent)?.displayID ?? parent
+    }
+}
