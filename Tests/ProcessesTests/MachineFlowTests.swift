@@ -17,7 +17,7 @@ struct MachineFlowTests {
     @Test func aCaughtErrorTakesItsBranch() throws {
         var process = try TrialProcess(payment)
         try process.answer("charge", error: "no money", type: "shop.Declined")
-        #expect(process.waiting == ["invoice(\"shop.Declined\")"])
+        #expect(process.waiting == ["invoice(\"Declined\")"])
         try process.answer("invoice")
         try process.answer("remind")
         try process.answer("close")

@@ -44,7 +44,9 @@ extension ProcessMachine {
         let step = state.steps[path.root]
         switch path.keys.first {
         case "error": return step?.job.error.map(CeleryValue.string) ?? .null
-        case "error_type": return step?.job.errorType.map(CeleryValue.string) ?? .null
+        case "error_type":
+            // Without its module, so that `== 'ValueError'` holds where `catch: {ValueError: …}` would match.
+            return step?.job.errorType?.split(separator: ".").last.map { .string(String($0)) } ?? .null
         case "status": return .string((step?.job.status ?? .pending).rawValue)
         default:
             // In a compensation, the step's name means the attempt that is compensated.
