@@ -20,6 +20,6 @@ struct Crash: RunnableTask {
         // Without Swift's backtrace, which takes a second.
         Foundation.signal(number, SIG_DFL)
         raise(number)
-        throw ExceptionRecord.runtimeError("signal \(number) has not ended the process")
+        throw ExceptionRecord.runtimeError("signal \(number) did not terminate the process")
     }
 }

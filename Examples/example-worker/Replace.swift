@@ -8,7 +8,7 @@ struct Replace: RunnableTask {
 
     func run(_ context: TaskContext) async throws {
         guard let signature = Signature(celeryValue: signature) else {
-            throw ExceptionRecord.typeError("the argument is no signature")
+            throw ExceptionRecord.typeError("the argument is not a signature")
         }
         throw context.replace(with: signature)
     }

@@ -38,7 +38,7 @@ struct SendCanvas: RunnableTask {
         case "options":
             let sum = add(1, 2).set(expires: .seconds(60), priority: 7, compression: "zlib", shadow: "sum")
             return try sum.onSuccess(echo).onError(echo).set(["app_id": "chard"]).stamped(["who": "chard"])
-        default: throw ExceptionRecord.valueError("there is no workflow \(kind)")
+        default: throw ExceptionRecord.valueError("unknown workflow \(kind)")
         }
     }
 }

@@ -24,7 +24,7 @@ public final class Worker: Service {
 
         public var description: String {
             "finished \(finished), returned \(returned) to the broker"
-                + (abandoned > 0 ? ", gave up \(abandoned) that did not end in time" : "")
+                + (abandoned > 0 ? ", abandoned \(abandoned) that did not finish in time" : "")
         }
     }
 

@@ -139,8 +139,10 @@ extension SettingsCheck {
         let rest = missing.count > 6 ? ", and \(missing.count - 6) more" : ""
         let shown = missing.prefix(6).joined(separator: ", ") + rest
         let text =
-            "user \(url.user) may not: \(shown); `rabbitmqctl set_permissions -p \(url.virtualHost) \(url.user) …` grants it, "
-            + "docs/rights.md has the patterns"
+            """
+            user \(url.user) lacks permissions: \(shown); grant them with `rabbitmqctl set_permissions -p \
+            \(url.virtualHost) \(url.user) …` and the patterns in docs/permissions.md
+            """
         return [Finding(.problem, "broker rights", text)]
     }
 }

@@ -30,8 +30,10 @@ extension TopologyPlan {
         guard refused.isEmpty else {
             let names = refused.prefix(5).joined(separator: ", ") + (refused.count > 5 ? ", …" : "")
             return failed(
-                "plain clients could no longer declare \(names), which would not become \(type.rawValue); empty and delete "
-                    + "these first, or take another virtual host"
+                """
+                clients that set no queue type could no longer declare \(names), because existing queues do not \
+                become \(type.rawValue); empty and delete these queues first, or use another virtual host
+                """
             )
         }
         do {
@@ -40,7 +42,7 @@ extension TopologyPlan {
             return failed(error.reason)
         }
         guard try await management.defaultQueueType(virtualHost: virtualHost) == type.rawValue else {
-            return failed("RabbitMQ did not change it; 3.12 and newer do")
+            return failed("RabbitMQ did not apply the change; it needs RabbitMQ 3.12 or later")
         }
         return Step(subject: subject, outcome: .created, detail: type.rawValue)
     }

@@ -62,8 +62,10 @@ extension SettingsCheck {
         guard !missing.isEmpty else { return [] }
         let user = user ?? "default"
         let text =
-            "user \(user) may not use: \(missing.joined(separator: ", ")); `ACL SETUSER \(user) …` grants it, docs/rights.md has "
-            + "the rules"
+            """
+            user \(user) lacks permissions: \(missing.joined(separator: ", ")); grant them with `ACL SETUSER \(user) \
+            …` and the rules in docs/permissions.md
+            """
         return [Finding(.problem, "result backend rights", text)]
     }
 }

@@ -14,16 +14,22 @@ extension SettingsCheck {
         if facts["role"] == "slave" || facts["role"] == "replica" {
             let master = [facts["master_host"], facts["master_port"]].compactMap { $0 }.joined(separator: ":")
             findings.append(
-                Finding(.problem, subject, "this is a replica and takes no results; use its master \(master)")
+                Finding(
+                    .problem,
+                    subject,
+                    "this server is a replica and cannot store results; use its primary \(master)"
+                )
             )
         }
-        if facts["loading"] == "1" { findings.append(Finding(.problem, subject, "it is still loading its data; wait")) }
+        if facts["loading"] == "1" {
+            findings.append(Finding(.problem, subject, "Redis is still loading its data; try again later"))
+        }
         if facts["rdb_last_bgsave_status"] == "err" {
             findings.append(
                 Finding(
                     .problem,
                     subject,
-                    "its last snapshot failed, so it may refuse writes (MISCONF); look at its disk and log"
+                    "the last snapshot failed, so Redis may reject writes (MISCONF); check its disk and log"
                 )
             )
         }
@@ -34,7 +40,7 @@ extension SettingsCheck {
             )
         }
         let isWrong = findings.contains { $0.level == .problem }
-        return isWrong ? findings : [Finding(.ok, subject, "Redis \(version) answers")] + findings
+        return isWrong ? findings : [Finding(.ok, subject, "Redis \(version) is available")] + findings
     }
 
     /// A Redis Cluster by its answer to `CLUSTER INFO`, and by whether clients find results there that know no
@@ -50,8 +56,10 @@ extension SettingsCheck {
         }
         guard RedisSlot.hasTag(keyPrefix) else {
             let advice =
-                "results are spread over all nodes, where Python's Celery, which knows no Redis Cluster, does not find "
-                + "them; if it is to, set key_prefix (and its global_keyprefix) to a hash tag such as {chard}"
+                """
+                results are spread over all nodes, so Celery clients cannot find them (Celery does not support Redis \
+                Cluster); to fix this, set key_prefix and Celery's global_keyprefix to a hash tag such as {chard}
+                """
             return [Finding(.note, subject, advice)]
         }
         let slot = RedisSlot.of(keyPrefix)
@@ -67,7 +75,7 @@ extension SettingsCheck {
                 Finding(
                     .problem,
                     subject,
-                    "maxmemory-policy is \(policy), which throws results away unread when memory is short; set "
+                    "maxmemory-policy is \(policy), which evicts unread results when memory is low; set "
                         + "it to noeviction"
                 )
             )

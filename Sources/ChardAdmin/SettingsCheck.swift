@@ -26,7 +26,11 @@ package struct SettingsCheck: Sendable, Hashable {
         var findings: [Finding] = []
         for node in nodes {
             let subject = "node \(node.name)"
-            if !node.running { findings.append(Finding(.problem, subject, "it does not run; start it or forget it")) }
+            if !node.running {
+                findings.append(
+                    Finding(.problem, subject, "the node is not running; start it or remove it from the cluster")
+                )
+            }
             if node.memoryAlarm == true {
                 let used = node.memoryUsed.map(megabytes) ?? "?"
                 let limit = node.memoryLimit.map(megabytes) ?? "?"
@@ -34,7 +38,7 @@ package struct SettingsCheck: Sendable, Hashable {
                     Finding(
                         .problem,
                         subject,
-                        "memory alarm (\(used) of \(limit)): nothing can be published; drain queues or raise "
+                        "memory alarm (\(used) of \(limit)): publishing is blocked; drain queues or raise "
                             + "vm_memory_high_watermark"
                     )
                 )
@@ -46,14 +50,14 @@ package struct SettingsCheck: Sendable, Hashable {
                     Finding(
                         .problem,
                         subject,
-                        "disk alarm (\(free) free, limit \(limit)): nothing can be published; free space or "
+                        "disk alarm (\(free) free, limit \(limit)): publishing is blocked; free space or "
                             + "lower disk_free_limit"
                     )
                 )
             }
             if let lost = node.partitions, !lost.isEmpty {
                 findings.append(
-                    Finding(.problem, subject, "it lost sight of \(lost.joined(separator: ", ")): a network partition")
+                    Finding(.problem, subject, "network partition: cannot reach \(lost.joined(separator: ", "))")
                 )
             }
         }
@@ -66,7 +70,7 @@ package struct SettingsCheck: Sendable, Hashable {
             settings.isForEveryWorker
             ? forEveryWorker(settings, status) : status.map { self.status(settings, $0) } ?? missing(settings.name)
         guard settings.deadLetter, let dead, dead.messages > 0 else { return [own] }
-        let text = "\(dead.messages) dead letters; each tells its reason in the header x-chard-reason"
+        let text = "\(dead.messages) dead letters; see the x-chard-reason header of each for the cause"
         return [own, Finding(.problem, "queue \(settings.deadLetterQueue)", text)]
     }
 
@@ -74,8 +78,10 @@ package struct SettingsCheck: Sendable, Hashable {
     package static func fallback(_ queue: QueueSettings, status: QueueStatus) -> [Finding] {
         guard status.messages > 0, status.consumers == 0 else { return [] }
         let text =
-            "\(status.messages) waiting and no consumer; tasks go there that no route matches: mend their names or add a route, "
-            + "then `chard worker -Q \(queue.name)` runs what is there"
+            """
+            \(status.messages) waiting and no consumer; this queue receives tasks that match no route. Fix the task \
+            names or add a route, then run the queued tasks with `chard worker -Q \(queue.name)`
+            """
         return [Finding(.problem, "queue \(queue.name)", text)]
     }
 
@@ -109,7 +115,7 @@ package struct SettingsCheck: Sendable, Hashable {
             guard let advice = QueueDeclarationAdvice.line(for: queue, defaultType: found.defaultQueueType) else {
                 return nil
             }
-            let text = "Celery clients must set \(advice), or RabbitMQ refuses their declaration (406)"
+            let text = "Celery clients must set \(advice), or RabbitMQ rejects their declaration (406)"
             return Finding(.note, "queue \(queue.name)", text)
         }
     }
@@ -128,13 +134,18 @@ package struct SettingsCheck: Sendable, Hashable {
         return found.queues.filter { names.contains($0.name) && !isSafe($0) }.map { queue in
             let mending =
                 queue.type == "quorum"
-                ? "rabbitmq-queues grow NODE all"
-                : "write replication: quorum and a new name, or on RabbitMQ up to 3.13 replication: mirrored, then "
-                    + "`chard topology apply`"
+                ? "run `rabbitmq-queues grow NODE all`"
+                : """
+                set replication: quorum and rename the queue (or set replication: mirrored on RabbitMQ up to \
+                3.13), then run `chard topology apply`
+                """
             let text =
                 queue.members.count < 2
-                ? "1 of \(nodes.count) nodes keeps it, and without that node it is gone; \(mending)"
-                : "\(queue.members.count) of \(nodes.count) nodes keep it, and without one of them it stands still; \(mending)"
+                ? "stored on 1 of \(nodes.count) nodes, so losing that node loses the queue; \(mending)"
+                : """
+                stored on \(queue.members.count) of \(nodes.count) nodes, so it is unavailable if one of them \
+                fails; \(mending)
+                """
             return Finding(.note, "queue \(queue.name)", text)
         }
     }
@@ -147,8 +158,10 @@ package struct SettingsCheck: Sendable, Hashable {
         guard nodes.count > 1, let version, version.hasSafeDeadLettering, !version.hasSteadyDeadLettering
         else { return [] }
         let text =
-            "while a node is down, RabbitMQ \(version) may keep the tasks for later until it is back; "
-            + "3.12.5 and newer send them on"
+            """
+            while a node is down, RabbitMQ \(version) may hold back delayed tasks until the node returns; upgrade to \
+            3.12.5 or later
+            """
         return [Finding(.note, "broker", text)]
     }
 
@@ -165,31 +178,38 @@ package struct SettingsCheck: Sendable, Hashable {
                 return Finding(
                     .ok,
                     "queue \(queue.exchange)",
-                    "consumer-timeout \(needed.settingText) by policy, above its time limit"
+                    "consumer-timeout is \(needed.settingText) by policy, which is above the queue's time limit"
                 )
             }
             return Finding(
                 .note,
                 "queue \(queue.exchange)",
-                "a message may stay unacknowledged for \(needed.settingText), but RabbitMQ closes the channel "
-                    + "after 30m unless "
-                    + "rabbitmq.conf says consumer_timeout = \(milliseconds) or more; a smaller prefetch shortens it"
+                """
+                a message may stay unacknowledged for \(needed.settingText), but RabbitMQ closes the channel after \
+                30m by default; set consumer_timeout = \(milliseconds) or more in rabbitmq.conf, or lower the \
+                prefetch
+                """
             )
         }
     }
 
     private static func forEveryWorker(_ settings: QueueSettings, _ status: QueueStatus?) -> Finding {
         let subject = "queue \(settings.name)"
-        guard status?.consumers == 0 else { return Finding(.ok, subject, "each worker has a queue of its own, bcast.…") }
+        guard status?.consumers == 0 else {
+            return Finding(.ok, subject, "each worker has its own broadcast queue, bcast.…")
+        }
         return Finding(
             .problem,
             subject,
-            "each worker has a queue of its own, bcast.…, and nobody consumes this one, which takes a copy of each task; delete it"
+            """
+            this queue receives a copy of every task but has no consumer, because each worker has its own broadcast \
+            queue (bcast.…); delete it
+            """
         )
     }
 
     private static func missing(_ name: String) -> Finding {
-        Finding(.note, "queue \(name)", "not there yet; a worker or `chard topology apply` makes it")
+        Finding(.note, "queue \(name)", "does not exist yet; start a worker or run `chard topology apply`")
     }
 
     private static func status(_ settings: QueueSettings, _ status: QueueStatus) -> Finding {

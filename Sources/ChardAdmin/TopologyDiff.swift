@@ -34,7 +34,11 @@ package struct TopologyDiff: Sendable, Hashable {
     package init(plan: TopologyPlan, found: TopologyState, defaultQueueType: QueueSettings.Kind? = nil) {
         let type = found.defaultQueueType ?? "classic"
         if let wanted = defaultQueueType?.rawValue, wanted != type {
-            add(.different, "default type of queues", "it is \(type), the settings say \(wanted); `chard topology apply`")
+            add(
+                .different,
+                "default type of queues",
+                "it is \(type), but the settings have \(wanted); run `chard topology apply`"
+            )
         }
         let queues = Dictionary(found.queues.map { ($0.name, $0) }, uniquingKeysWith: { a, _ in a })
         compareExchanges(plan, found)
@@ -45,7 +49,7 @@ package struct TopologyDiff: Sendable, Hashable {
             add(
                 .missing,
                 "\(missing.count) of \(waiting.count) queues for tasks that wait",
-                "those made while a node is away may keep their tasks until it starts again"
+                "if they are created while a node is down, they may hold back their tasks until that node restarts"
             )
         }
         compareBindings(plan, found)
@@ -67,11 +71,16 @@ package struct TopologyDiff: Sendable, Hashable {
                 add(
                     .different,
                     subject,
-                    "its type is \(existing.type), the settings say \(exchange.type); clients must declare it as "
-                        + "\(existing.type). Write `exchange_type: \(existing.type)`, or delete it and apply"
+                    """
+                    its type is \(existing.type), but the settings have \(exchange.type); clients must declare it as \
+                    \(existing.type). Set `exchange_type: \(existing.type)`, or delete the exchange and run `chard \
+                    topology apply`
+                    """
                 )
             }
-            if !existing.durable { add(.different, subject, "it is not durable: it is gone when the broker restarts") }
+            if !existing.durable {
+                add(.different, subject, "it is not durable, so it is lost when the broker restarts")
+            }
         }
     }
 
@@ -81,9 +90,11 @@ package struct TopologyDiff: Sendable, Hashable {
             add(.missing, subject, queue.deadLettersOf.map { "dead letters of \($0) would be lost" } ?? "")
             return
         }
-        if !found.durable { add(.different, subject, "it is not durable: messages are gone when the broker restarts") }
-        if found.autoDelete { add(.different, subject, "it is deleted with its last consumer") }
-        if found.exclusive == true { add(.different, subject, "it belongs to one connection only") }
+        if !found.durable {
+            add(.different, subject, "it is not durable, so its messages are lost when the broker restarts")
+        }
+        if found.autoDelete { add(.different, subject, "it is auto-deleted when its last consumer disconnects") }
+        if found.exclusive == true { add(.different, subject, "it is exclusive to one connection") }
         let type = JSONValue.string(defaultType ?? "classic")
         let wanted = queue.arguments.mapValues { JSONValue($0) }.filter { $0.key != "x-queue-type" || $0.value != type }
         let existing = found.declaredArguments(defaultType: defaultType)
@@ -91,8 +102,11 @@ package struct TopologyDiff: Sendable, Hashable {
         add(
             .different,
             subject,
-            "it has the arguments \(existing.summary), the settings say \(wanted.summary). Clients must declare it as it is; "
-                + "write that into the settings (type, max_priority, arguments), or delete it and apply"
+            """
+            it has the arguments \(existing.summary), but the settings have \(wanted.summary). Clients must declare \
+            it with its existing arguments. Change the settings to match (type, max_priority, arguments), or delete \
+            the queue and run `chard topology apply`
+            """
         )
     }
 
@@ -113,7 +127,11 @@ package struct TopologyDiff: Sendable, Hashable {
             let subject = "policy \(policy.name)"
             if let existing = found.policies.first(where: { $0.name == policy.name }) {
                 if existing != policy {
-                    add(.different, subject, "it says \(existing.definition.summary), not \(policy.definition.summary)")
+                    add(
+                        .different,
+                        subject,
+                        "its definition is \(existing.definition.summary), not \(policy.definition.summary)"
+                    )
                 }
             } else {
                 add(.missing, subject, policy.definition.summary)
@@ -126,7 +144,7 @@ package struct TopologyDiff: Sendable, Hashable {
             add(
                 .leftover,
                 "policy \(policy.name)",
-                "rabbitmqctl clear_policy \(policy.name), if no other worker needs it"
+                "run `rabbitmqctl clear_policy \(policy.name)` if no other worker needs it"
             )
         }
     }
@@ -141,7 +159,7 @@ package struct TopologyDiff: Sendable, Hashable {
             add(
                 .different,
                 "queue \(queue.name)",
-                "policy \(ruling) rules it instead of \(policy.name), and lacks \(lacking.summary)"
+                "policy \(ruling) applies instead of \(policy.name), and lacks \(lacking.summary)"
             )
         }
     }

@@ -88,9 +88,10 @@ package struct TopologyPlan: Sendable, Hashable {
                 mirroring = Self.mirroring
             } else {
                 notes.append(
-                    "queue \(queue.name): RabbitMQ \(version?.description ?? "4") has no mirrored queues; write "
-                        + "replication: "
-                        + "quorum, on a new queue"
+                    """
+                    queue \(queue.name): RabbitMQ \(version?.description ?? "4") has no mirrored queues; use a new \
+                    queue with replication: quorum
+                    """
                 )
             }
         }

@@ -27,18 +27,18 @@ extension Beat: HealthSource {
     public func metrics() -> [HealthMetric] {
         let (fence, entries) = condition.withLock { ($0.fence, $0.entries ?? settings.entries.count) }
         return [
-            HealthMetric("chard_beat_leading", "Whether it is the one that sends", fence == nil ? 0 : 1),
-            HealthMetric("chard_beat_fence", "The fencing number of its lease, 0 without one", Double(fence ?? 0)),
-            HealthMetric("chard_beat_entries", "Periodic tasks", Double(entries)),
+            HealthMetric("chard_beat_leading", "1 if this beat is the leader", fence == nil ? 0 : 1),
+            HealthMetric("chard_beat_fence", "Fencing token of this beat's lease, or 0", Double(fence ?? 0)),
+            HealthMetric("chard_beat_entries", "Periodic tasks in the schedule", Double(entries)),
             HealthMetric(
                 "chard_beat_runs_total",
                 isCounter: true,
-                "Runs that it has sent",
+                "Runs that this beat has sent",
                 Double(sentRuns.load(ordering: .relaxed))
             ),
             HealthMetric(
                 "chard_beat_last_run_timestamp_seconds",
-                "When it sent the last one; 0 before",
+                "Unix time at which this beat last sent a run, or 0",
                 Double(lastSent.load(ordering: .relaxed))
             ),
         ]

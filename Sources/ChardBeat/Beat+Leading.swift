@@ -30,8 +30,8 @@ extension Beat {
             } catch {
                 // Whether the last step was carried out is unknown, so the store is asked anew.
                 term = nil
-                note(problem: "it can't go on: \(error)")
-                if !Task.isCancelled { logger.error("beat: Cannot go on, trying again: \(error)") }
+                note(problem: "the scheduler failed: \(error)")
+                if !Task.isCancelled { logger.error("beat: The scheduler failed, trying again: \(error)") }
             }
             try? await Task.sleep(for: min(pause, maxInterval))
         }

@@ -61,7 +61,9 @@ public final class Beat: Service {
     /// Sends until a graceful shutdown, `stop()`, or cancellation. What is being sent then is ended in order.
     public func run() async {
         logger.info("beat: Starting...")
-        if settings.entries.isEmpty { logger.warning("beat: beat.entries is empty: only what `chard beat set` makes is sent") }
+        if settings.entries.isEmpty {
+            logger.warning("beat: beat.entries is empty; only periodic tasks added with `chard beat set` will be sent")
+        }
         let leading = Task { await contend() }
         shutdown.onBegin { leading.cancel() }
         await withTaskCancellationHandler {
@@ -81,7 +83,13 @@ public final class Beat: Service {
 
     /// Sends whenever the lock can be had.
     private func contend() async {
-        let election = LeaderElection(lock: lock, ttl: settings.lockTTL, logger: logger, name: "beat", deed: "sends")
+        let election = LeaderElection(
+            lock: lock,
+            ttl: settings.lockTTL,
+            logger: logger,
+            name: "beat",
+            deed: "is the leader"
+        )
         await election.run { standing in
             condition.withLock { condition in
                 condition.fence = nil

@@ -9,8 +9,11 @@ public enum BeatError: Error, Sendable, CustomStringConvertible {
         switch self {
         case .fenced: "another beat has taken over"
         case .noRedis:
-            "starting beat: no Redis is configured for its lock and the last runs; set result_backend.url or "
-                + "CELERY_RESULT_BACKEND, or use --no-lock if this is the only beat and may forget"
+            """
+            starting beat: Redis is required for the leader lock and the times of the last runs; set \
+            result_backend.url or CELERY_RESULT_BACKEND. If this is the only beat and it need not remember its last \
+            runs, use --no-lock
+            """
         }
     }
 }

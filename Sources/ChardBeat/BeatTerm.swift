@@ -89,16 +89,18 @@ struct BeatTerm: Sendable {
         switch entry.overlap {
         case .allow: return false
         case .replace:
-            beat.logger.notice("Scheduler: \(entry.name) is due, and its last run, of \(sent), is stopped")
+            beat.logger.notice("Scheduler: \(entry.name) is due; stopping its previous run from \(sent)")
             try await beat.sender.stop(entry, at: sent)
             return false
         case .queue:
             if item.waitsUntil == nil {
-                beat.logger.notice("Scheduler: \(entry.name) waits, for its last run, of \(sent), has not ended")
+                beat.logger.notice(
+                    "Scheduler: \(entry.name) is waiting because its previous run from \(sent) has not finished"
+                )
             }
             items[index].waitsUntil = .now + .seconds(1)
         case .skip:
-            try await leaveOut(index, now, "its last run, of \(sent), has not ended")
+            try await leaveOut(index, now, "its previous run from \(sent) has not finished")
         }
         return true
     }
@@ -107,7 +109,7 @@ struct BeatTerm: Sendable {
     private mutating func leaveOut(_ index: Int, _ now: Timestamp, _ reason: String) async throws {
         let (item, entry) = (items[index], items[index].entry)
         guard let next = item.next, next <= now else { return }
-        beat.logger.notice("Scheduler: \(entry.name) is left out, for \(reason)")
+        beat.logger.notice("Scheduler: \(entry.name) is skipped because \(reason)")
         let due = DueRuns(of: entry, last: item.last, now: now, grace: .zero, deadline: nil)
         // So that no other beat takes it for a missed one.
         try await reset(entry, to: due.last)
@@ -182,7 +184,10 @@ struct BeatTerm: Sendable {
     private mutating func restart(_ index: Int, _ now: Timestamp) async throws {
         let entry = items[index].entry
         beat.logger.warning(
-            "Scheduler: \(entry.name) ran last at \(items[index].last), which is still to come; counting from now on"
+            """
+            Scheduler: the last run of \(entry.name) is in the future (\(items[index].last)); restarting its \
+            schedule from now
+            """
         )
         try await reset(entry, to: now)
         items[index].last = now

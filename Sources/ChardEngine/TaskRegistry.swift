@@ -18,7 +18,7 @@ package final class TaskRegistry: Sendable {
         }
         guard let own = task.type, let other = former?.type, own != other else { return }
         let names = (String(reflecting: other), String(reflecting: own))
-        conflicts.withLock { $0.append("\(names.0) and \(names.1) are both called \(task.name); give one another name") }
+        conflicts.withLock { $0.append("\(names.0) and \(names.1) are both named \(task.name); rename one of them") }
     }
 
     /// Says which types of tasks have one name, so that one of them would never run.

@@ -180,7 +180,10 @@ extension SendOptions {
 extension TaskFailure {
     fileprivate static func neverRun(_ id: String) -> TaskFailure {
         let text =
-            "no waiting message leads to this task; check that the tasks before it are registered, and that nothing holds it back"
+            """
+            no queued message leads to this task; check that the preceding tasks are registered and that nothing \
+            blocks it
+            """
         return TaskFailure(id: id, state: .pending, exception: .runtimeError(text))
     }
 }

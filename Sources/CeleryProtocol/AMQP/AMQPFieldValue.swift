@@ -94,7 +94,7 @@ enum AMQPFieldValue {
             try check(span, range, isTable: letter == UInt8(ascii: "F"), depth: depth + 1)
             return letter == UInt8(ascii: "F") ? .table(range) : .array(range)
         default:
-            throw AMQPFormatError("AMQP headers hold a value of unknown type \(letter)")
+            throw AMQPFormatError("AMQP headers contain a value of unknown type \(letter)")
         }
     }
 

@@ -40,7 +40,7 @@ struct RawProperties {
         guard let flags = BigEndian.read(UInt16.self, span, &at, end) else { throw .truncated("the flags") }
         self.flags = flags
         guard flags & BasicProperties.Flag.continuation == 0 else {
-            throw AMQPFormatError("AMQP properties carry more flags than class basic has")
+            throw AMQPFormatError("AMQP properties have more flags than the basic class defines")
         }
         contentType = try shortText(flags & BasicProperties.Flag.contentType, span, &at, end)
         contentEncoding = try shortText(flags & BasicProperties.Flag.contentEncoding, span, &at, end)

@@ -116,7 +116,7 @@ extension CanvasNode {
     func unchained() throws(CanvasError) -> [CanvasNode] {
         let tasks = members.map { $0.clone() }
         for callback in options["link"]?.elements ?? [] {
-            guard let last = tasks.last else { throw .malformed("a chain without tasks has none to link to") }
+            guard let last = tasks.last else { throw .malformed("cannot link to an empty chain") }
             try last.link(callback)
         }
         for errback in options["link_error"]?.elements ?? [] {

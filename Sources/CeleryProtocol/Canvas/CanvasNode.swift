@@ -85,7 +85,7 @@ final class CanvasNode {
 
     convenience init(celeryValue value: CeleryValue) throws(CanvasError) {
         guard let signature = Signature(celeryValue: value) else {
-            throw .malformed("no signature: \(PythonRepr.repr(value, maxLength: 100))")
+            throw .malformed("not a signature: \(PythonRepr.repr(value, maxLength: 100))")
         }
         try self.init(signature)
     }
@@ -117,7 +117,7 @@ final class CanvasNode {
         case "xmap": try self.init(.map, "celery.map", needs: ["task", "it"], signature, options)
         case "xstarmap": try self.init(.map, "celery.starmap", needs: ["task", "it"], signature, options)
         case "chunks": try self.init(.chunks, "celery.chunks", needs: ["task", "it", "n"], signature, options)
-        case .some(let type): throw .malformed("the signature of \(signature.task) is of no known type: \(type)")
+        case .some(let type): throw .malformed("the signature of \(signature.task) has an unknown type: \(type)")
         }
     }
 

@@ -56,7 +56,7 @@ enum CanvasOption {
         switch self {
         case .node(let node): return node
         case .value(let value): return try CanvasNode(celeryValue: value)
-        case .list: throw .malformed("a list stands where a signature is needed")
+        case .list: throw .malformed("expected a signature, found a list")
         }
     }
 }

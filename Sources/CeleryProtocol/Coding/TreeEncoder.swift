@@ -10,7 +10,7 @@ struct TreeEncoder: Encoder {
     static func encode<T: Encodable>(_ value: T, _ path: CodingPath, depth: Int) throws -> TreeNode {
         if let basic = try Boxing.basic(value, path) { return TreeNode(basic) }
         guard depth < CeleryEncoder.maxDepth else {
-            let text = "more than \(CeleryEncoder.maxDepth) values inside one another"
+            let text = "values are nested more than \(CeleryEncoder.maxDepth) levels deep"
             throw EncodingError.invalidValue(value, .init(codingPath: [], debugDescription: text))
         }
         let node = TreeNode()

@@ -5,7 +5,7 @@ extension Unboxing {
         switch value {
         case .datetime(let iso), .date(let iso), .string(let iso):
             guard let parts = ISODateTime(iso, offsetSeconds: true) else {
-                throw mismatch("datetime", found: "text that is not ISO 8601", path)
+                throw mismatch("datetime", found: "a string that is not ISO 8601", path)
             }
             return Date(timeIntervalSince1970: Timestamp(parts).secondsSince1970)
         default: throw mismatch("datetime", value, path)
@@ -26,7 +26,7 @@ extension Unboxing {
         switch value {
         case .uuid(let text), .string(let text):
             guard let hex = PythonUUID.hex(text), let uuid = UUID(uuidString: PythonUUID.hyphenated(hex)) else {
-                throw mismatch("UUID", found: "text that is not a UUID", path)
+                throw mismatch("UUID", found: "a string that is not a UUID", path)
             }
             return uuid
         default: throw mismatch("UUID", value, path)
@@ -57,7 +57,7 @@ extension Unboxing {
 
     static func url(_ value: CeleryValue, _ path: CodingPath) throws -> URL {
         guard case .string(let text) = value else { throw mismatch("str", value, path) }
-        guard let url = URL(string: text) else { throw mismatch("URL", found: "text that is not one", path) }
+        guard let url = URL(string: text) else { throw mismatch("URL", found: "a string that is not a URL", path) }
         return url
     }
 }

@@ -98,7 +98,7 @@ enum Unboxing {
         default: throw mismatch("int", value, path)
         }
         if let result { return result }
-        let found = text.utf8.count > 40 ? "one of \(text.utf8.count) digits" : text
+        let found = text.utf8.count > 40 ? "an int with \(text.utf8.count) digits" : text
         throw mismatch("int from \(I.min) to \(I.max)", found: found, path)
     }
 }

@@ -28,7 +28,7 @@ struct ControlBody {
             case .json: value = try JSONParser.parse(bytes, range: body, limits: limits)
             case .msgpack: value = try MessagePackDecoder.parse(bytes, range: body, limits: limits)
             case .yaml: value = try YAMLDecoder.parse(bytes, range: body, limits: limits)
-            default: throw ControlMessageError("its content type is \(type.mime); send json")
+            default: throw ControlMessageError("its content type \(type.mime) is not supported; send json")
             }
         } catch {
             throw ControlMessageError("its body can't be decoded: \(error)")

@@ -25,7 +25,7 @@ public struct ControlReply: Sendable, Hashable {
         limits: DecodingLimits = DecodingLimits()
     ) throws(ControlMessageError) -> [ControlReply] {
         let message = try ControlBody(properties: properties, body: body, in: bytes, accept: accept, limits: limits)
-        guard case .map(let map) = message.value else { throw ControlMessageError("its body is no dict") }
+        guard case .map(let map) = message.value else { throw ControlMessageError("its body is not a dict") }
         let ticket = message.properties.headers?["ticket"]?.stringValue
         return map.map { ControlReply(nodename: $0.key, value: $0.value, ticket: ticket, clock: message.clock) }
     }

@@ -45,7 +45,7 @@ public struct ControlRequest: Sendable, Hashable {
         guard case .map(let map) = message.value else {
             throw ControlMessageError("its body is a \(message.value.pythonTypeName), not a dict")
         }
-        guard let method = map["method"]?.stringValue else { throw ControlMessageError("it names no method") }
+        guard let method = map["method"]?.stringValue else { throw ControlMessageError("it has no method") }
         self.method = method
         arguments = try Self.arguments(map["arguments"])
         destination = Self.names(map["destination"])
@@ -55,7 +55,7 @@ public struct ControlRequest: Sendable, Hashable {
         clock = message.clock
         guard let target = map["reply_to"], target != .null, target != [:] else { return }
         guard let exchange = target["exchange"]?.stringValue, let key = target["routing_key"]?.stringValue else {
-            throw ControlMessageError("its reply_to has no exchange and routing_key")
+            throw ControlMessageError("its reply_to needs an exchange and a routing_key")
         }
         guard exchange.utf8.count < 256, key.utf8.count < 256 else {
             throw ControlMessageError("its reply_to is longer than AMQP's 255 bytes")
@@ -67,7 +67,7 @@ public struct ControlRequest: Sendable, Hashable {
         switch value {
         case nil, .null, .array([]): return [:]
         case .map(let map): return map
-        default: throw ControlMessageError("its arguments are no dict")
+        default: throw ControlMessageError("its arguments are not a dict")
         }
     }
 

@@ -48,10 +48,10 @@ struct BodyDecoder {
 
     private func unpack(_ range: Range<Int>, _ name: String) throws(MessageError) -> [UInt8] {
         guard let format = CompressionFormat(name: name) else {
-            throw MessageError(.undecodable, "its compression '\(name.prefix(100))' is not known")
+            throw MessageError(.undecodable, "its compression '\(name.prefix(100))' is unknown")
         }
         guard let decompress else {
-            throw MessageError(.undecodable, "its compression '\(name)' can't be unpacked here")
+            throw MessageError(.undecodable, "its compression '\(name)' is not supported by this program")
         }
         let (ratioLimit, overflow) = range.count.multipliedReportingOverflow(by: max(1, limits.maxInflationRatio))
         // Short bodies of few, repeated bytes reach any ratio.
@@ -60,10 +60,13 @@ struct BodyDecoder {
         do {
             plain = try decompress(format, source.bytes[range], most)
         } catch {
-            throw MessageError(.undecodable, "its body can't be unpacked (\(name)): \(error)")
+            throw MessageError(.undecodable, "its body can't be decompressed (\(name)): \(error)")
         }
         guard plain.count <= most else {
-            throw MessageError(.undecodable, "its body has \(plain.count) bytes unpacked, the limit is \(most)")
+            throw MessageError(
+                .undecodable,
+                "its body has \(plain.count) bytes after decompression, the limit is \(most)"
+            )
         }
         return plain
     }
@@ -79,7 +82,7 @@ struct BodyDecoder {
         let value = try parse(bytes, range)
         if isTask, case .array(let parts) = value { return .body(try Self.body(parts)) }
         guard case .map(let map) = value, isTask ? map["args"] != nil : map["task"] != nil else {
-            guard isTask else { throw MessageError(.unknownMessage, "it names no task\(missingType)") }
+            guard isTask else { throw MessageError(.unknownMessage, "it has no task name\(missingType)") }
             throw MessageError(.invalid, "Task message body is not [args, kwargs, embed]\(missingType)")
         }
         return .legacy(map)

@@ -22,7 +22,7 @@ extension TaskMessage {
         decompress: Decompress? = nil
     ) throws(MessageError) -> TaskMessage {
         guard body.lowerBound >= 0, body.upperBound <= bytes.count else {
-            throw MessageError(.undecodable, "the message is cut short")
+            throw MessageError(.undecodable, "the message is truncated")
         }
         var failure: AMQPFormatError?
         let raw = RawProperties(bytes, range: properties, failure: &failure)
@@ -97,7 +97,7 @@ extension TaskMessage {
         isOpaque: Bool = false
     ) throws(MessageError) -> TaskMessage {
         if let problem = headers.problem { throw MessageError(.invalid, problem) }
-        guard let task = headers.task else { throw MessageError(.unknownMessage, "it names no task") }
+        guard let task = headers.task else { throw MessageError(.unknownMessage, "it has no task name") }
         guard let id = headers.id else { throw MessageError(.invalid, "Task message has no id") }
         return TaskMessage(
             headers,

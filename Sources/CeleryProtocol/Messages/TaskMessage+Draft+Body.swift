@@ -12,7 +12,7 @@ extension TaskMessage.Draft {
             try MessagePackEncoder.encode(bodyValue(), into: &bytes)
             return bytes
         case .yaml: return try YAMLEncoder.encode(bodyValue())
-        default: throw SerializationError("can't write \(contentType.mime); send json, msgpack or yaml")
+        default: throw SerializationError("can't serialize as \(contentType.mime); use json, msgpack or yaml")
         }
     }
 

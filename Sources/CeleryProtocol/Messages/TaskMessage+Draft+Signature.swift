@@ -68,7 +68,7 @@ extension TaskMessage.Draft {
             if let time = Timestamp(iso: text) { return time }
         default: break
         }
-        throw SerializationError("the option \(name) of a signature is no date: give an ISO 8601 date")
+        throw SerializationError("the signature option \(name) is not a date; use an ISO 8601 date")
     }
 
     /// So many seconds after `now`; zero is none, as in Python.

@@ -99,7 +99,7 @@ public struct MessagePackDecoder {
 
     private mutating func text(_ count: Int) throws(SerializationError) -> String {
         guard let text = String(validating: try block(count), as: UTF8.self) else {
-            throw error("a text is not UTF-8")
+            throw error("a string is not UTF-8")
         }
         return text
     }
@@ -128,7 +128,7 @@ public struct MessagePackDecoder {
             case .bytes(let key):
                 guard let key = String(validating: key, as: UTF8.self) else { throw error("a key is not UTF-8") }
                 map[key] = try value(depth: depth)
-            default: throw error("a map's key is not a text")
+            default: throw error("a map key is not a string")
             }
         }
         return .map(map)

@@ -15,7 +15,7 @@ public enum MessagePackEncoder {
         case .bigInt(let digits):
             guard let number = UInt64(digits) else {
                 throw SerializationError(
-                    "the integer \(digits.prefix(40)) does not fit MessagePack's 64 bits; send it as text"
+                    "the integer \(digits.prefix(40)) does not fit MessagePack's 64 bits; send it as a string"
                 )
             }
             bytes.append(0xcf)

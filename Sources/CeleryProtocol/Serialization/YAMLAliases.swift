@@ -19,7 +19,7 @@ package enum YAMLAliases {
             default: continue
             }
             if hasAlias, hasComplexKey {
-                throw SerializationError("YAML with aliases and with keys that are no plain texts is refused")
+                throw SerializationError("YAML that has both aliases and non-scalar keys is not allowed")
             }
         }
     }

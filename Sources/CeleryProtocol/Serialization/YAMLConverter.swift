@@ -14,7 +14,7 @@ struct YAMLConverter {
 
     mutating func value(_ node: Node, depth: Int) throws(SerializationError) -> CeleryValue {
         budget -= 1
-        guard budget >= 0 else { throw SerializationError("invalid YAML: its aliases unfold to too much") }
+        guard budget >= 0 else { throw SerializationError("invalid YAML: its aliases expand to too many values") }
         guard depth <= maxDepth else { throw SerializationError("invalid YAML: nested deeper than \(maxDepth)") }
         switch node {
         case .scalar(let scalar):
@@ -30,7 +30,7 @@ struct YAMLConverter {
         case .mapping(let mapping):
             try Self.check(mapping.tag, "map")
             return .map(try map(mapping, depth: depth))
-        case .alias: throw SerializationError("invalid YAML: an alias stands for nothing")
+        case .alias: throw SerializationError("invalid YAML: an alias is undefined")
         }
     }
 
@@ -40,7 +40,7 @@ struct YAMLConverter {
         var merged: [CeleryMap] = []
         for (key, item) in mapping {
             guard case .scalar(let scalar) = key else {
-                throw SerializationError("invalid YAML: a map's key is not a text")
+                throw SerializationError("invalid YAML: a map key is not a string")
             }
             let content = try value(item, depth: depth + 1)
             if scalar.style == .plain, scalar.string == "<<" {
@@ -74,7 +74,7 @@ struct YAMLConverter {
 
     private static func key(_ scalar: Node.Scalar) throws(SerializationError) -> String {
         guard case .bytes = try self.scalar(scalar) else { return scalar.string }
-        throw SerializationError("invalid YAML: a map's key is not a text")
+        throw SerializationError("invalid YAML: a map key is not a string")
     }
 
     private static func check(_ tag: Tag, _ kind: String) throws(SerializationError) {
@@ -105,7 +105,7 @@ struct YAMLConverter {
             let value = YAMLScalar.resolve(scalar.string)
             guard YAMLScalar.tag(of: value) == tag.dropFirst(prefix.count) else {
                 if tag.hasSuffix("float"), let number = value.doubleValue { return .double(number) }
-                throw SerializationError("invalid YAML: '\(scalar.string.prefix(40))' does not fit its tag \(tag)")
+                throw SerializationError("invalid YAML: '\(scalar.string.prefix(40))' does not match its tag \(tag)")
             }
             return value
         default: throw unknown(tag)

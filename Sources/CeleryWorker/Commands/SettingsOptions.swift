@@ -2,13 +2,13 @@ public import ArgumentParser
 
 /// The options by which every command finds its settings.
 public struct SettingsOptions: ParsableArguments {
-    @Option(name: .long, help: "Settings file. Default: CHARD_CONFIG, else queues.yaml here, else /etc/chard/queues.yaml.")
+    @Option(name: .long, help: "Settings file. Default: CHARD_CONFIG, then ./queues.yaml, then /etc/chard/queues.yaml.")
     public var config: String?
 
     @Option(name: .shortAndLong, help: "Broker URL, or several separated by ';'. Overrides CELERY_BROKER_URL.")
     public var broker: String?
 
-    @Option(name: .long, help: "URL of the Redis that keeps results, or none. Overrides CELERY_RESULT_BACKEND.")
+    @Option(name: .long, help: "URL of the Redis result backend, or none. Overrides CELERY_RESULT_BACKEND.")
     public var resultBackend: String?
 
     @Option(name: .long, help: "URL of RabbitMQ's management API.")

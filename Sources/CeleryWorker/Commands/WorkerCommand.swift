@@ -10,57 +10,61 @@ public struct WorkerCommand: AsyncParsableCommand {
         commandName: "worker",
         abstract: "Run a worker.",
         discussion: """
-            TERM or Ctrl-C ends it warmly: it stops consuming, gives back what has not started, and finishes what runs. \
-            A second Ctrl-C, or QUIT, stops what runs; the broker then delivers its messages again. HUP restarts the \
-            worker, USR1 logs what it is doing. REMAP_SIGTERM=SIGQUIT makes TERM mean QUIT.
+            TERM or Ctrl-C starts a warm (graceful) shutdown: the worker stops consuming, requeues the tasks that \
+            have not started, and lets running tasks finish. QUIT or a second Ctrl-C starts a cold shutdown: running \
+            tasks are stopped, and the broker redelivers their messages. HUP restarts the worker. USR1 logs the \
+            running tasks. Set REMAP_SIGTERM=SIGQUIT to treat TERM as QUIT.
 
-            With -A APP it runs the tasks of a Python Celery app, and also takes the options of `celery worker`, such as \
-            --pool, --include, --logfile, --pidfile and --uid. \
-            --python names the interpreter (default: the active virtualenv), and --async-concurrency limits how many \
-            `async def` tasks run at once (default: 100). With -A, HUP reloads the app's code and restarts only if it must.
+            With -A APP, the worker runs the tasks of a Python Celery app. It then also accepts the options of \
+            `celery worker`, such as --pool, --include, --logfile, --pidfile and --uid. --python selects the \
+            interpreter (default: the active virtualenv), and --async-concurrency limits how many `async def` tasks \
+            run at once (default: 100). With -A, HUP reloads the app's code, and restarts the worker only if necessary.
             """
     )
 
     @OptionGroup public var settings: SettingsOptions
     @Option(
         name: [.customShort("Q", allowingJoined: true), .long],
-        help: "Queues to consume, separated by commas. Default: all of queues.yaml."
+        help: "Queues to consume, separated by commas. Default: all queues in queues.yaml."
     )
     public var queues: String?
     @Option(name: [.customShort("X", allowingJoined: true), .long], help: "Queues not to consume.")
     public var excludeQueues: String?
     @Option(
         name: [.customShort("n", allowingJoined: true), .long],
-        help: "Node name; %h host, %n its first part, %d its domain. Default: celery@%h."
+        help: "Node name. %h is the full host name, %n its first part, %d its domain. Default: celery@%h."
     )
     public var hostname: String?
-    @Option(name: [.customShort("c", allowingJoined: true), .long], help: "Tasks that run at once over all queues.")
+    @Option(
+        name: [.customShort("c", allowingJoined: true), .long],
+        help: "Maximum number of tasks that run at once, across all queues."
+    )
     public var concurrency: Int?
-    @Option(help: "Largest and smallest number of tasks that run at once, e.g. 16,2; grows and shrinks with the work.")
+    @Option(help: "Maximum and minimum concurrency, e.g. 16,2. The worker scales between them with the load.")
     public var autoscale: String?
-    @Option(help: "Messages fetched ahead per slot.")
+    @Option(help: "Number of messages to prefetch per slot.")
     public var prefetchMultiplier: Int?
     @Option(name: [.customShort("l", allowingJoined: true), .long], help: "debug, info, warning, error or critical. Default: info.")
     public var loglevel: String?
-    @Option(help: "text (as Celery), json or logfmt. Default: worker.log_format.")
+    @Option(help: "Log format: text (like Celery), json or logfmt. Default: worker.log_format.")
     public var logFormat: String?
     @Flag(name: [.customShort("E"), .customLong("task-events"), .customLong("events")], help: "Send task events.")
     public var taskEvents = false
-    @Flag(name: [.customShort("B"), .long], help: "Send periodic tasks as well, as `chard beat` does.")
+    @Flag(name: [.customShort("B"), .long], help: "Also send periodic tasks, like `chard beat`.")
     public var beat = false
-    @Option(help: "Seconds after which a task fails as TimeLimitExceeded.")
+    @Option(help: "Hard time limit in seconds. A task that exceeds it fails with TimeLimitExceeded.")
     public var timeLimit: String?
-    @Option(help: "Seconds after which a task is cancelled.")
+    @Option(help: "Soft time limit in seconds. A task that exceeds it is cancelled.")
     public var softTimeLimit: String?
-    @Option(help: "Tasks after which a child process is replaced.")
+    @Option(help: "Replace a child process after this many tasks.")
     public var maxTasksPerChild: Int?
-    @Option(help: "KiB of memory beyond which a child process is replaced after its task.")
+    @Option(help: "Replace a child process after its current task if it uses more than this many KiB of memory.")
     public var maxMemoryPerChild: Int?
-    @Flag(name: [.customLong("purge"), .customLong("discard")], help: "Drop all waiting messages of the queues first.")
+    @Flag(name: [.customLong("purge"), .customLong("discard")], help: "Purge the queues before starting.")
     public var purge = false
     @Flag(help: "Do not listen to other workers' heartbeats.") public var withoutGossip = false
-    @Flag(help: "Do not ask other workers what is revoked.") public var withoutMingle = false
-    @Flag(help: "Send no heartbeats: monitors will take the worker for dead.") public var withoutHeartbeat = false
+    @Flag(help: "Do not ask other workers for revoked tasks at startup.") public var withoutMingle = false
+    @Flag(help: "Send no heartbeats. Monitors will show the worker as offline.") public var withoutHeartbeat = false
     @Option(help: "Seconds between heartbeats. Default: 2.") public var heartbeatInterval: String?
     @Option(name: [.customShort("P", allowingJoined: true), .long], help: .hidden) public var pool: String?
     @Option(name: [.customShort("O", allowingJoined: true)], help: .hidden) public var optimization: String?
@@ -104,7 +108,10 @@ public struct WorkerCommand: AsyncParsableCommand {
         for warning in celery.configuration.warnings { celery.logger.warning("\(warning)") }
         if let pool {
             celery.logger.warning(
-                "-P \(pool) has no effect: bodies run on threads, or with `pool: processes` in processes; -c 1 runs one at a time"
+                """
+                -P \(pool) has no effect: tasks run on threads, or in child processes with `pool: processes`; use -c \
+                1 to run one task at a time
+                """
             )
         }
         if purge { try await dropWaiting(celery) }
@@ -181,10 +188,10 @@ public struct WorkerCommand: AsyncParsableCommand {
                 }
                 worker.stop()
             case .cold:
-                logger.warning("worker: Cold shutdown (MainProcess): running tasks are stopped")
+                logger.warning("worker: Cold shutdown (MainProcess): stopping running tasks")
                 worker.stopCold()
             case .exit:
-                logger.critical("worker: exiting at once; unfinished messages go back to the broker")
+                logger.critical("worker: exiting immediately; the broker will requeue unfinished messages")
                 Foundation.exit(1)
             }
         }

@@ -47,7 +47,7 @@ extension ControlLoop {
         on connection: AMQPConnection
     ) throws(AMQPError) {
         guard channels.isOpen(.replies), !isBlocked else {
-            return core.logger.warning("remote control: an answer was dropped, because the broker takes no messages")
+            return core.logger.warning("remote control: dropped a reply because the broker is not accepting messages")
         }
         do throws(AMQPError) {
             try declareReplies(target.exchange, connection)
@@ -61,7 +61,7 @@ extension ControlLoop {
             )
         } catch {
             if error.endsConnection { throw error }
-            core.logger.error("remote control: answering to exchange '\(target.exchange)': \(error)")
+            core.logger.error("remote control: replying to exchange '\(target.exchange)': \(error)")
             if case .channelClosed = error.code { try open(.replies, on: connection) }
         }
     }

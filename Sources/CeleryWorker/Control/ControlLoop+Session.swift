@@ -31,7 +31,7 @@ extension ControlLoop: AMQPSessionDelegate {
         case .consumerCancelled(let channel, _):
             guard let part = Part(rawValue: channel), channels.isOpen(part) else { return }
             connection.closeChannel(channel)
-            lost(part, "the broker ended its consumer")
+            lost(part, "the broker cancelled its consumer")
         case .channelClosed(let channel, let error):
             guard let part = Part(rawValue: channel) else { return }
             lost(part, "\(error)")
@@ -74,13 +74,16 @@ extension ControlLoop: AMQPSessionDelegate {
     private func lost(_ part: Part, _ reason: String) {
         if part == .inbox { core.control.isListening.store(false, ordering: .relaxed) }
         guard channels.failed(part, at: .now) else { return }
-        core.logger.error("remote control, \(part): \(reason); trying again until it can be had")
+        core.logger.error("remote control, \(part): \(reason); trying again until it works")
     }
 
     private func advice(_ part: Part, _ error: AMQPError) -> String {
         guard part == .inbox, error.isLocked else { return "\(error)" }
-        return "A node named \(core.nodename) is already using this process mailbox: shut the other one down, or give "
-            + "each node a name of its own (-n); one that has lost its connection keeps it for some heartbeats"
+        return
+            """
+            A node named \(core.nodename) is already using this process mailbox. Shut down the other node, or give \
+            each node a unique name with -n. A disconnected node keeps its name for a few heartbeat intervals
+            """
     }
 
     private func openInbox(_ connection: AMQPConnection) throws(AMQPError) {

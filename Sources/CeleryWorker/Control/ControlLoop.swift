@@ -195,7 +195,10 @@ final class ControlLoop: ReactorSource {
     private func reportDropped(_ now: MonotonicTime) {
         guard unreported > 0, now >= nextDropReport else { return }
         core.logger.warning(
-            "\(unreported) task events were dropped, because the broker did not take them; monitors know less"
+            """
+            dropped \(unreported) task events because the broker did not accept them; the monitor's history will \
+            have gaps
+            """
         )
         unreported = 0
         nextDropReport = now.advanced(by: .seconds(1))

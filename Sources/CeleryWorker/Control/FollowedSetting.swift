@@ -30,7 +30,8 @@ enum FollowedSetting: Sendable, Hashable {
             case "worker/autoscale": self = .autoscale
             case _ where parts.count == 3 && parts[0] == "tasks" && parts[1] != "" && parts[2] == "rate_limit":
                 self = .rateLimit(task: parts[1])
-            default: throw Problem(description: "it can't be changed while a worker runs; what can is \(Self.paths)")
+            default:
+                throw Problem(description: "it can't be changed at runtime; the runtime settings are \(Self.paths)")
             }
         }
     }
@@ -51,7 +52,7 @@ enum FollowedSetting: Sendable, Hashable {
             self = .concurrency(count)
         case .autoscale:
             guard let range = Autoscale(text) else {
-                throw Problem(description: "must be the largest and the smallest number of tasks at once, e.g. 16,2")
+                throw Problem(description: "must be the maximum and minimum concurrency, e.g. 16,2")
             }
             self = .autoscale(range)
         case .rateLimit(let task):

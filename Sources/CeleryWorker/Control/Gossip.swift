@@ -35,7 +35,7 @@ final class Gossip {
                 limits: core.site.limits
             )
         } catch {
-            return core.logger.error("gossip: an event can't be read: \(error)")
+            return core.logger.error("gossip: cannot decode an event: \(error)")
         }
         for event in events { try received(event, loop, connection) }
     }
@@ -84,7 +84,7 @@ final class Gossip {
             return core.logger.error("Unknown election topic '\(winner.topic)'")
         }
         guard let signature = Signature(celeryValue: winner.action) else {
-            return core.logger.error("Could not call task: the election's action is no signature")
+            return core.logger.error("Could not call task: the election's action is not a signature")
         }
         Task { [core] in
             do {

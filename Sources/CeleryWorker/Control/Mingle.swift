@@ -84,7 +84,7 @@ final class Mingle {
                 limits: core.site.limits
             )
         } catch {
-            return core.logger.error("mingle: an answer can't be read: \(error)")
+            return core.logger.error("mingle: cannot decode a reply: \(error)")
         }
         for reply in replies where reply.nodename != core.nodename && (reply.ticket ?? ticket) == ticket {
             guard let known = reply.value.mapValue, known["error"] == nil else { continue }

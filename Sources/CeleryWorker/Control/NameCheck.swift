@@ -6,8 +6,10 @@ struct NodeNameTaken: Error, CustomStringConvertible {
     let nodename: String
 
     var description: String {
-        "starting the worker: a node named \(nodename) is already using this process mailbox; shut the other one down, or give each "
-            + "node a name of its own (-n)"
+        """
+        starting the worker: a node named \(nodename) is already using this process mailbox; shut down the other \
+        node, or give each node a unique name with -n
+        """
     }
 }
 

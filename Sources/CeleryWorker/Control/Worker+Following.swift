@@ -39,10 +39,10 @@ final class SettingsFollower: WorkerPart {
                     logger.notice("setting \(path) is now \(text.trimmed)")
                 } else {
                     putBack(subject)
-                    logger.notice("setting \(path) is again as configured")
+                    logger.notice("setting \(path) was reset to its configured value")
                 }
             } catch {
-                if settings[path] != nil { logger.error("setting \(path) is not followed: \(error)") }
+                if settings[path] != nil { logger.error("setting \(path) was not applied: \(error)") }
             }
         }
     }

@@ -28,7 +28,10 @@ extension WorkerCore {
     func checkIsNoPartition(_ queue: String) throws(ExceptionRecord) {
         guard let partitions, partitions.settings.partition(named: queue) != nil else { return }
         throw .valueError(
-            "\(queue) is one of the partitions that the workers share; use the name of all, \(partitions.settings.exchange)"
+            """
+            \(queue) is a single partition, which the workers assign among themselves; use the exchange name \
+            \(partitions.settings.exchange) to select all partitions
+            """
         )
     }
 }

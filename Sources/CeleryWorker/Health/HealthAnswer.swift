@@ -71,9 +71,9 @@ package struct HealthAnswer: Sendable {
 
     private static func text(_ report: ProcessHealth, _ source: any HealthSource) -> PrometheusText {
         var text = PrometheusText(reserving: 4096)
-        text.family("chard_info", .gauge, "The process")
+        text.family("chard_info", .gauge, "Always 1; the labels identify the program")
         text.sample([("kind", source.kind), ("name", source.name), ("version", ChardVersion.current)], 1)
-        text.family("chard_health", .gauge, "Whether what a health check looks at is fine")
+        text.family("chard_health", .gauge, "1 if the health check passes")
         for check in report.checks { text.sample([("check", check.name)], check.verdict == .fine ? 1 : 0) }
         for metric in source.metrics() {
             let kind: PrometheusText.Kind = metric.isCounter ? .counter : .gauge

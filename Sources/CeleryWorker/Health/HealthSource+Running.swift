@@ -31,7 +31,7 @@ extension HealthSource {
                 if work.isCancelled {
                     // `timeout` and service managers may send TERM to the process and to its group.
                     guard signal == .sigint else { continue }
-                    logger.critical("Ended at a second signal, before what had begun was done")
+                    logger.critical("Received a second signal; exiting without finishing the work in progress")
                     Foundation.exit(1)
                 }
                 work.cancel()
@@ -39,7 +39,7 @@ extension HealthSource {
             }
         }
         let renewal = Task {
-            let isChanged = await SecretFiles.haveChanged("\(kind) can't do its work", logger: logger) {
+            let isChanged = await SecretFiles.haveChanged("\(kind) is unhealthy", logger: logger) {
                 await !self.health().isReady
             }
             if isChanged { work.cancel() }

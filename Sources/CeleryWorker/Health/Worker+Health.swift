@@ -37,7 +37,7 @@ extension WorkerCore {
     /// To consume nothing may be an operator's wish (`cancel_consumer`), so it is no failure.
     private var consumingVerdict: ProcessHealth.Verdict {
         guard pool.consumed.isEmpty, partitions == nil, !shutdown.hasBegun else { return .fine }
-        return .impaired("it consumes no queue: all its consumers were cancelled")
+        return .impaired("not consuming any queue: all consumers were cancelled")
     }
 
     /// Bodies that were given up may hold their threads; when they hold all there may be, nothing runs any more.
@@ -46,13 +46,12 @@ extension WorkerCore {
         let limit = pool.runners.limit
         guard let first = stuck.first, stuck.count >= limit else { return .fine }
         let text =
-            "\(stuck.count) tasks that were given up go on, of \(limit) threads that there may be; the longest is "
-            + "\(first.task)[\(first.id)]"
+            "\(stuck.count) stuck tasks occupy all \(limit) threads; the oldest is \(first.task)[\(first.id)]"
         return pool.runners.counts.waiting > 0 ? .hung(text) : .failing(text)
     }
 
     private static func verdict(ofSilence silence: Duration) -> ProcessHealth.Verdict {
-        let text = "the connection's thread has not answered for \(Int(silence.secondsValue)) s"
+        let text = "the connection thread has not responded for \(Int(silence.secondsValue)) s"
         return silence > longestSilence ? .hung(text) : .failing(text)
     }
 

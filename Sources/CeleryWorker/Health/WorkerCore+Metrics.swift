@@ -7,34 +7,34 @@ extension WorkerCore {
             $0.runtimes.distribution(of: $0.name)
         }
         let tasks =
-            runtimes.isEmpty ? [] : [HealthMetric("chard_worker_task_seconds", "How long runs took, by task", runtimes)]
+            runtimes.isEmpty ? [] : [HealthMetric("chard_worker_task_seconds", "Task run time, by task", runtimes)]
         let running = counts.running + pool.lentSlots.load(ordering: .relaxed)
         return tasks + (pool.python?.metrics ?? []) + [
             HealthMetric(
                 "chard_worker_connected",
-                "Whether it is connected to a broker",
+                "1 if the worker is connected to the broker",
                 broker.connection.isConnected ? 1 : 0
             ),
             ended,
             HealthMetric(
                 "chard_worker_duplicates_total",
                 isCounter: true,
-                "Deliveries of tasks that had succeeded before",
+                "Deliveries of tasks that had already succeeded",
                 Double(runs.totals.duplicates.load(ordering: .relaxed))
             ),
-            HealthMetric("chard_worker_running", "Tasks that run now", Double(running)),
-            HealthMetric("chard_worker_waiting", "Messages here that wait for a slot", Double(counts.waiting)),
+            HealthMetric("chard_worker_running", "Running tasks", Double(running)),
+            HealthMetric("chard_worker_waiting", "Prefetched messages waiting for a slot", Double(counts.waiting)),
             HealthMetric(
                 "chard_worker_held",
-                "Messages here that wait for their time",
+                "Delayed messages that the worker holds until they are due",
                 Double(postponement.heldCount.load(ordering: .relaxed))
             ),
             HealthMetric("chard_worker_threads", "Threads that run tasks", Double(counts.threads)),
             HealthMetric("chard_worker_slots", "Tasks that may run at once", Double(pool.size)),
-            HealthMetric("chard_worker_stuck", "Tasks that were given up and go on", Double(runs.stuck.all.count)),
+            HealthMetric("chard_worker_stuck", "Abandoned tasks that are still running", Double(runs.stuck.all.count)),
             HealthMetric(
                 "chard_worker_prefetch",
-                "Unacknowledged messages at most, 0 for no limit, by queue",
+                "Limit on unacknowledged messages, by queue; 0 for no limit",
                 pool.consumed.map { ([("queue", $0.queue.title)], Double($0.prefetch)) }
             ),
         ]
@@ -47,7 +47,7 @@ extension WorkerCore {
         return HealthMetric(
             "chard_worker_tasks_total",
             isCounter: true,
-            "Tasks that ended, by how",
+            "Finished task runs, by outcome",
             [
                 sample("succeeded", runs.totals.succeeded), sample("failed", runs.totals.failed),
                 sample("retried", runs.totals.retried), sample("rejected", runs.totals.rejected),

@@ -69,7 +69,7 @@ extension ConsumerLoop {
         lane.epoch.add(1, ordering: .relaxed)
         releases.end(lane.index)
         lane.isReleasing.store(false, ordering: .relaxed)
-        logger.info("partition \(lane.queue.name) handed over; \(count) messages went back to it")
+        logger.info("partition \(lane.queue.name) handed over; requeued \(count) messages")
     }
 
     private func setWaitingAside(_ lane: Lane) {

@@ -52,7 +52,10 @@ final class PartitionMember: Sendable {
     func start() async {
         guard table != nil else {
             logger.warning(
-                "partitions of \(settings.exchange): no Redis to share them by; each goes to the worker that was there first"
+                """
+                partitions of \(settings.exchange): cannot balance them without Redis; each partition goes to the \
+                first worker that consumes it
+                """
             )
             return servePartitions(Set(0..<settings.count))
         }
@@ -149,7 +152,7 @@ final class PartitionMember: Sendable {
             defer { state.isRedisAway = false }
             return state.isRedisAway
         }
-        if isBack { logger.info("partitions of \(settings.exchange): Redis is back") }
+        if isBack { logger.info("partitions of \(settings.exchange): Redis is available again") }
     }
 
     private func missed(_ error: any Error) {
@@ -160,7 +163,7 @@ final class PartitionMember: Sendable {
         }
         guard isNews else { return }
         logger.warning(
-            "partitions of \(settings.exchange): \(error); everybody keeps what they have until Redis answers"
+            "partitions of \(settings.exchange): \(error); workers keep their current partitions until Redis recovers"
         )
     }
 
@@ -174,7 +177,9 @@ final class PartitionMember: Sendable {
         do {
             try await table?.leave(name)
         } catch {
-            logger.warning("leaving the partitions of \(settings.exchange): \(error); others take them over later")
+            logger.warning(
+                "leaving the partitions of \(settings.exchange): \(error); other workers will take them over later"
+            )
         }
     }
 
@@ -186,7 +191,7 @@ final class PartitionMember: Sendable {
         }
         guard isNews else { return }
         let list = partitions.sorted().map(String.init).joined(separator: ", ")
-        logger.info("partitions of \(settings.exchange) here: \(list.isEmpty ? "none" : list)")
+        logger.info("partitions of \(settings.exchange) on this worker: \(list.isEmpty ? "none" : list)")
     }
 
     private func log(_ assignment: PartitionAssignment, over view: PartitionTable.View) {
@@ -195,7 +200,7 @@ final class PartitionMember: Sendable {
             guard before != owner else { return nil }
             return before.map { "\(partition) from \($0) to \(owner)" } ?? "\(partition) to \(owner)"
         }
-        logger.info("partitions of \(settings.exchange) shared anew: \(moves.joined(separator: "; "))")
+        logger.info("partitions of \(settings.exchange) rebalanced: \(moves.joined(separator: "; "))")
     }
 }
 

@@ -16,7 +16,9 @@ struct AutoscaleWatch {
         let (size, tasks) = (pool.size, counts.running + counts.waiting)
         if let next = autoscale.nextSize(size: size, tasks: tasks, sinceGrowth: now.nanoseconds(since: lastGrowth)) {
             if next > size { lastGrowth = now }
-            pool.logger.info("Scaling \(next > size ? "up" : "down") \(abs(next - size)) to \(next) tasks at once.")
+            pool.logger.info(
+                "Scaling \(next > size ? "up" : "down") by \(abs(next - size)) to a concurrency of \(next)."
+            )
             pool.resize(to: next)
         }
         // Deliveries wake the thread by themselves; only shrinking needs a look at a time.

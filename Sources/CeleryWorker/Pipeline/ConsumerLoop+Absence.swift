@@ -35,13 +35,13 @@ extension ConsumerLoop {
         do throws(AMQPError) {
             try parts.topology.declare(lane.queue, on: connection)
             try open(lane, connection)
-            if absent.remove(lane.index) { logger.info("queue \(lane.queue.name) can be reached again") }
+            if absent.remove(lane.index) { logger.info("queue \(lane.queue.name) is available again") }
         } catch  where error.code == .channelClosed(404) {
             // To declare what is not there makes it. Not found is only what is there, on a node that is not.
             if channels.removeValue(forKey: lane.index) != nil { connection.closeChannel(lane.channel) }
             turning.remove(lane.index)
             guard absent.insert(lane.index) else { return }
-            logger.warning("\(error); queue \(lane.queue.name) is consumed again when it can be reached")
+            logger.warning("\(error); the worker will resume consuming queue \(lane.queue.name) when it is available")
         }
     }
 

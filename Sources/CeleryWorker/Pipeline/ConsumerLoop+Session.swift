@@ -64,7 +64,7 @@ extension ConsumerLoop: AMQPSessionDelegate {
         case .consumerCancelled(let channel, _):
             guard let lane = consumedLane(channel) else { return }
             logger.warning(
-                "the broker ended the consumer of queue \(lane.queue.name); declaring the queue and consuming again"
+                "the broker cancelled the consumer of queue \(lane.queue.name); declaring the queue and consuming again"
             )
             try reopen(lane, connection)
         case .channelClosed(let channel, let error):
@@ -75,9 +75,9 @@ extension ConsumerLoop: AMQPSessionDelegate {
             logger.warning("\(error); consuming from queue \(lane.queue.name) again")
             try reopen(lane, connection)
         case .blocked(let reason):
-            logger.warning("the broker takes no messages now: \(reason)")
+            logger.warning("the broker is blocking publishers: \(reason)")
         case .unblocked:
-            logger.info("the broker takes messages again")
+            logger.info("the broker is accepting messages again")
         case .confirmed, .nacked, .returned:
             break
         }
@@ -245,7 +245,7 @@ extension ConsumerLoop: AMQPSessionDelegate {
             return session.lose(error)
         }
         let count = giveBackWaiting(lane: lane.index)
-        logger.info("no longer consuming from \(lane.queue.name); \(count) messages went back to it")
+        logger.info("no longer consuming from \(lane.queue.name); requeued \(count) messages")
     }
 
     private func endConsumer(_ lane: Lane, _ connection: AMQPConnection) throws(AMQPError) {

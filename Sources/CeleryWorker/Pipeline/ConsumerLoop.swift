@@ -92,7 +92,7 @@ final class ConsumerLoop: ReactorSource {
             case .starting, .down(.closed): break
             case .ready: logger.info("connected to the result backend")
             case .down(let error):
-                logger.error("the result backend is away: \(error); results wait and are stored later")
+                logger.error("the result backend is unavailable: \(error); results will be stored when it recovers")
             }
         }
     }
@@ -172,7 +172,12 @@ final class ConsumerLoop: ReactorSource {
         guard parts.pool.hasBacklog.exchange(hasBacklog, ordering: .relaxed) != hasBacklog else { return }
         let lanes = parts.pool.lanes.all.filter(\.hasEarlyAcknowledgements)
         if hasBacklog, !lanes.isEmpty {
-            logger.warning("\(unstored >> 20) MB of results wait for Redis; at_most_once queues wait meanwhile")
+            logger.warning(
+                """
+                \(unstored >> 20) MB of results are waiting for Redis; at_most_once queues are suspended until they \
+                are stored
+                """
+            )
         }
         for lane in lanes { carryOut(.adjust(lane)) }
     }

@@ -28,7 +28,7 @@ struct ConsumptionWatch {
                     AMQPError(
                         .timedOut,
                         attempt: "consuming from queue \(queue)",
-                        reason: "it holds messages, but none came for 30 s; connecting anew"
+                        reason: "the queue has messages, but none were delivered for 30 s; reconnecting"
                     )
                 )
             }

@@ -23,7 +23,7 @@ final class PoolServer: Sendable {
         guard let membership = PoolMembership.current else { return }
         guard let socket = ParentSocket(descriptor: membership.descriptor, parent: membership.parent) else {
             throw CeleryError.notRunning(
-                "\(PoolMembership.variable) is set, but this process is no child of a worker; unset it"
+                "\(PoolMembership.variable) is set, but this process is not a child of a worker; unset it"
             )
         }
         let core = try WorkerCore(
@@ -70,7 +70,13 @@ final class PoolServer: Sendable {
         case .run: start(frame)
         case .cancel: cancel(frame)
         case .die: die(frame)
-        case nil: core.logger.error("a frame of the worker is not understood; do both come from the same build?")
+        case nil:
+            core.logger.error(
+                """
+                received an invalid frame from the worker; check that the worker and its child process use the same \
+                build
+                """
+            )
         }
     }
 

@@ -64,7 +64,7 @@ extension WorkerCore {
             logger.notice("restarting when the running tasks have finished, to apply the changes")
             return true
         } catch {
-            logger.error("\(error)\nThe worker goes on with the old code. Fix the error and send HUP again.")
+            logger.error("\(error)\nThe worker keeps running the old code. Fix the error and send HUP again.")
             return false
         }
     }

@@ -31,11 +31,14 @@ extension WorkerTopology {
                 _ = try connection.ensureExchange(FormerDelays.mark, channel: channel)
             }
             if count > 0 {
-                logger.info("moved \(count) delayed tasks to the queues of this version, chard.delay.level.*")
+                logger.info("moved \(count) delayed tasks to the new delay queues, chard.delay.level.*")
             }
         } catch {
             logger.debug(
-                "moving delayed tasks to the queues of this version: \(error); the next worker goes on with it"
+                """
+                moving delayed tasks to the new delay queues: \(error); the next worker that starts will continue \
+                the move
+                """
             )
         }
     }

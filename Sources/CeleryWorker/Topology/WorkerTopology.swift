@@ -37,7 +37,10 @@ final class WorkerTopology: WorkerPart {
         try connection.declare(queue, channel: channel)
         if let shared = queue.broadcast, try connection.hasForgottenQueue(shared, channel: channel) {
             logger.warning(
-                "queue \(shared): each worker has a queue of its own, and nobody consumes this one, which takes a copy of each task; delete it"
+                """
+                queue \(shared) receives a copy of every task but has no consumer, because each worker has its own \
+                broadcast queue; delete it
+                """
             )
         }
         if queue.partition != nil { try checkPartition(queue, on: connection, channel: channel) }
@@ -67,7 +70,7 @@ final class WorkerTopology: WorkerPart {
             try moveFormerDelays(unlessDone: connection, channel: channel)
         } catch  where !error.endsConnection {
             // Tasks for later are kept here then, as Celery does.
-            troubles.note("declaring the queues for tasks that wait", error, isBypassed: true)
+            troubles.note("declaring the delay queues", error, isBypassed: true)
         }
     }
 
@@ -107,7 +110,12 @@ final class WorkerTopology: WorkerPart {
         do throws(AMQPError) {
             _ = try connection.declareQueue(queue.name, arguments: queue.declarationArguments, channel: channel)
         } catch  where error.code == .channelClosed(406) {
-            logger.warning("\(error); it is used as it is; delete it while it is empty to have it made anew")
+            logger.warning(
+                """
+                \(error); using the existing queue. To recreate it with the configured arguments, delete it while it \
+                is empty
+                """
+            )
             try connection.openChannel(channel)
         }
     }

@@ -57,7 +57,7 @@ package struct LeaderElection: Sendable {
                     isWaiting = false
                     pause = .zero
                     note(.leading(lease.fence))
-                    logger.info("\(name): Leading, with the fencing number \(lease.fence)")
+                    logger.info("\(name): Leading, with fencing token \(lease.fence)")
                     await hold(lease, lead)
                 case .taken(let retryAfter):
                     note(.waiting)
@@ -66,8 +66,8 @@ package struct LeaderElection: Sendable {
                     pause = min(pause, retryAfter)
                 }
             } catch {
-                note(.failing("it can't get the lock: \(error)"))
-                if !Task.isCancelled { troubles.note("\(name): Cannot get the lock", error) }
+                note(.failing("cannot acquire the leader lock: \(error)"))
+                if !Task.isCancelled { troubles.note("\(name): Cannot acquire the leader lock", error) }
             }
             if pause > .zero { try? await Task.sleep(for: pause) }
         }
@@ -83,7 +83,7 @@ package struct LeaderElection: Sendable {
         // Not cancelled with us: the others should not have to wait for the end of the lease.
         if keeper.isHeld { await Task { await lock.release(keeper.lease) }.value }
         guard !Task.isCancelled else { return }
-        let event = isGivenUp ? "The lock is given up, for others to lead" : "The lock is lost"
-        logger.warning("\(name): \(event); doing nothing more until it is regained")
+        let event = isGivenUp ? "Released the leader lock so that another instance can lead" : "Lost the leader lock"
+        logger.warning("\(name): \(event); on standby until the lock is acquired again")
     }
 }

@@ -40,7 +40,7 @@ package struct LeaderRecord: Sendable, Hashable {
     /// Who wrote a lock's value: what stands behind its number or token.
     static func holder(in value: String) -> String {
         value.split(separator: " ", maxSplits: 1).dropFirst().first.map(String.init)
-            ?? "a process that does not say its name"
+            ?? "an unnamed process"
     }
 
     /// The lock of the beats, where it is in Redis; nil: it is elsewhere, or there is nothing to send.

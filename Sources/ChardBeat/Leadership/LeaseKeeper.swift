@@ -33,7 +33,7 @@ package final class LeaseKeeper: Sendable {
                 pause = interval
                 troubles.review()
             } catch {
-                troubles.note("Cannot renew the lock", error)
+                troubles.note("Cannot renew the leader lock", error)
                 pause = min(interval, .milliseconds(250))
             }
         }

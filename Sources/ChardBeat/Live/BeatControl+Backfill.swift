@@ -27,7 +27,7 @@ extension BeatControl {
         while let next = entry.schedule.next(after: last, anchor: anchor, in: entry.zone), next < to {
             guard times.count < limit else {
                 throw CeleryError.notRunning(
-                    "\(name) is due more than \(limit) times in that span; take a shorter one, or raise the limit"
+                    "\(name) is due more than \(limit) times in that period; use a shorter period or raise the limit"
                 )
             }
             times.append(next)

@@ -56,7 +56,7 @@ extension BeatControl {
         let isInFile = settings.entries.contains { $0.name == name }
         guard try await entry(name).isLive else {
             throw CeleryError.notRunning(
-                "\(name) stands in queues.yaml and can't be deleted here; pause it, or set {enabled: false}"
+                "\(name) is defined in queues.yaml and can't be deleted here; pause it, or set {enabled: false}"
             )
         }
         try await store.live.set(nil, of: name, change: Self.change())
@@ -87,7 +87,7 @@ extension BeatControl {
         guard (1...Self.longestName).contains(name.utf8.count), !name.unicodeScalars.contains(where: { $0.value < 32 })
         else {
             throw CeleryError.notRunning(
-                "a periodic task's name has 1 to \(Self.longestName) bytes and no control characters"
+                "a periodic task's name must have 1 to \(Self.longestName) bytes and no control characters"
             )
         }
         let isInFile = settings.entries.contains { $0.name == name }

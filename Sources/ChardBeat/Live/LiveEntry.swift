@@ -42,7 +42,7 @@ extension BeatSettings {
                 (entry.isLive, entry.since) = (true, stored.since)
                 read[name] = entry
             } catch {
-                complain("the periodic task \(name), as it was set, can't be read and is left out: \(error)")
+                complain("skipping the periodic task \(name) because its stored definition is invalid: \(error)")
             }
         }
         let known = Set(entries.map(\.name))

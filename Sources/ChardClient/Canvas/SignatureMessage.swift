@@ -83,7 +83,7 @@ struct SignatureMessage {
         if let name = text(options["compression"]) {
             guard let format = CompressionFormat(name: name) else {
                 throw ExceptionRecord.valueError(
-                    "sending \(draft.task): there is no compression \(name); use zlib, bzip2, lzma or zstd"
+                    "sending \(draft.task): unknown compression \(name); use zlib, bzip2, lzma or zstd"
                 )
             }
             draft.compression = (

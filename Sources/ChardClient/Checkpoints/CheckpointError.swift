@@ -12,8 +12,8 @@ public enum CheckpointError: Error, Sendable, Hashable, CustomStringConvertible 
     public var description: String {
         switch self {
         case .tooLarge(let size, let limit):
-            "the checkpoint has \(size) bytes, and checkpoint_limit allows \(limit)"
-        case .superseded: "the task was started again elsewhere, and that run's checkpoints count"
+            "the checkpoint has \(size) bytes, but checkpoint_limit is \(limit)"
+        case .superseded: "the task was restarted elsewhere, so only the new run can save checkpoints"
         case .notAvailable(let reason): "checkpoints cannot be stored: \(reason)"
         case .unreadable(let reason): "the last checkpoint cannot be read: \(reason)"
         }

@@ -48,7 +48,7 @@ package struct CheckpointStore: CheckpointLedger {
         guard let data = fields[0].bytes else { return nil }
         guard let name = fields[1].text, !name.isEmpty else { return data }
         guard let format = Compression.Format(rawValue: name) else {
-            throw CheckpointError.unreadable("its compression \(name) is not known here")
+            throw CheckpointError.unreadable("its compression \(name) is not supported")
         }
         do {
             return try Compression.decompress(format, data[...], maxBytes: limit)

@@ -42,7 +42,7 @@ final class ControlMailbox: Sendable {
         }
     }
 
-    static let stopped = AMQPError(.invalid, attempt: "asking the workers", reason: "the client was closed")
+    static let stopped = AMQPError(.invalid, attempt: "sending a control command", reason: "the client was closed")
 
     private let inbox = Inbox()
     private let reactor: Reactor

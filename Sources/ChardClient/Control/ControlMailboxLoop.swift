@@ -119,8 +119,8 @@ final class ControlMailboxLoop: ReactorSource {
         if !late.isEmpty {
             waiting.removeAll { $0.deadline <= now }
             unconfirmed = unconfirmed.filter { $0.value.deadline > now }
-            let reason = "the broker did not take the request in time"
-            fail(late, lastError ?? AMQPError(.timedOut, attempt: "asking the workers", reason: reason))
+            let reason = "the broker did not accept the request in time"
+            fail(late, lastError ?? AMQPError(.timedOut, attempt: "sending a control command", reason: reason))
         }
         let deadlines = open.values.map(\.deadline) + waiting.map(\.deadline) + unconfirmed.values.map(\.deadline)
         return deadlines.min() ?? .distantFuture
@@ -179,10 +179,18 @@ extension ControlMailboxLoop: AMQPSessionDelegate {
         switch event {
         case .confirmed(_, let tag, let multiple): settle(tag, multiple, nil)
         case .nacked(_, let tag, let multiple):
-            settle(tag, multiple, AMQPError(.nacked, attempt: "asking the workers", reason: "the broker refused"))
+            settle(
+                tag,
+                multiple,
+                AMQPError(.nacked, attempt: "sending a control command", reason: "the broker rejected it")
+            )
         case .channelClosed(_, let error): throw error
         case .consumerCancelled:
-            throw AMQPError(.connectionLost(0), attempt: "asking the workers", reason: "the reply queue is gone")
+            throw AMQPError(
+                .connectionLost(0),
+                attempt: "sending a control command",
+                reason: "the reply queue was deleted"
+            )
         case .blocked, .unblocked, .returned: break
         }
     }

@@ -15,7 +15,7 @@ extension ControlRequest {
             do {
                 return try Regex(pattern).prefixMatch(in: nodename) != nil
             } catch {
-                throw ControlMessageError("its pattern '\(pattern)' is no regular expression: \(error)")
+                throw ControlMessageError("its pattern '\(pattern)' is not a valid regular expression: \(error)")
             }
         default: throw ControlMessageError("No matcher installed for \(matcher)")
         }

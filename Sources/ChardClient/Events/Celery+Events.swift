@@ -60,7 +60,7 @@ extension Celery {
                 timeout: configuration.broker.publishTimeout
             )
         } catch {
-            logger.warning("telling monitors of \(drafts.count) sent tasks: \(error)")
+            logger.warning("publishing task-sent events for \(drafts.count) tasks: \(error)")
         }
     }
 

@@ -70,7 +70,7 @@ final class EventReceiver: ReactorSource, AMQPSessionDelegate {
         do throws(AMQPError) {
             try askForHeartbeats(connection)
         } catch  where error.code == .channelClosed(403) {
-            logger.debug("workers are not asked for heartbeats: \(error)")
+            logger.debug("cannot request heartbeats from workers: \(error)")
         }
         inbox.put(.connected(WallClock.seconds))
     }
@@ -101,7 +101,7 @@ final class EventReceiver: ReactorSource, AMQPSessionDelegate {
                 )
             } catch {
                 unreadable += 1
-                logger.error("an event can't be read: \(error)")
+                logger.error("cannot decode an event: \(error)")
             }
         }
         inbox.put(events, bytes: batch.bytes.count, unreadable: unreadable)
@@ -110,7 +110,7 @@ final class EventReceiver: ReactorSource, AMQPSessionDelegate {
     func session(_ connection: AMQPConnection, received event: AMQPEvent) throws(AMQPError) {
         switch event {
         case .channelClosed(Self.requestChannel, let error):
-            logger.debug("workers are not asked for heartbeats: \(error)")
+            logger.debug("cannot request heartbeats from workers: \(error)")
         // Without its queue nothing comes any more; a new connection brings a new one.
         case .channelClosed(_, let error): throw error
         case .consumerCancelled:

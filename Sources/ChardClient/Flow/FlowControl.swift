@@ -30,7 +30,7 @@ public struct FlowControl: Sendable {
     /// - Throws: `CeleryError` without one.
     public init(_ celery: Celery) throws {
         guard let store = celery.holdStore else {
-            throw CeleryError.notRunning("steering tasks needs Redis as the result backend; set result_backend.url")
+            throw CeleryError.notRunning("flow control needs Redis as the result backend; set result_backend.url")
         }
         self.celery = celery
         self.store = store
@@ -47,7 +47,7 @@ public struct FlowControl: Sendable {
     /// - Throws: `CeleryError` for a pause of nothing; what Redis says.
     public func pause(_ pause: Pause) async throws {
         guard pause.queue != nil || pause.task != nil || !pause.arguments.isEmpty else {
-            throw CeleryError.notRunning("a pause needs a queue, a task or an argument's value")
+            throw CeleryError.notRunning("a pause needs a queue, a task or an argument value")
         }
         let text = String(decoding: JSONWriter.bytes(pause.value), as: UTF8.self)
         try await set(text, FlowBook.pausePrefix + pause.id)
@@ -80,7 +80,7 @@ public struct FlowControl: Sendable {
     /// - Throws: `ConfigurationError` with everything that is wrong; what Redis says.
     public func set(_ task: String, to definition: String) async throws {
         guard !(try FlowBook.settings(definition, of: task)).isEmpty else {
-            throw CeleryError.notRunning("the rules of \(task) must name concurrency, unique or debounce")
+            throw CeleryError.notRunning("the rules of \(task) must include concurrency, unique or debounce")
         }
         try await set(definition, FlowBook.taskPrefix + task)
     }

@@ -89,7 +89,7 @@ struct FlowStore: HoldStore {
             arguments: [line.text, HoldLimits.rooms, queue]
         )
         guard let room = reply.text.flatMap(Int.init) else {
-            throw RedisError.protocolError(endpoint: "\(client.url)", reason: "no number for a waiting room")
+            throw RedisError.protocolError(endpoint: "\(client.url)", reason: "the reply has no holding queue number")
         }
         return room
     }

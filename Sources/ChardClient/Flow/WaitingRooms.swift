@@ -85,7 +85,7 @@ package final class WaitingRooms: HoldingQueues {
                     guard try publish(copy) else {
                         throw AMQPError(
                             .unroutable,
-                            attempt: "calling a waiting message",
+                            attempt: "requeuing a parked task",
                             reason: "queue \(copy.routingKey) is missing"
                         )
                     }

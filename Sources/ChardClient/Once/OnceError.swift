@@ -10,9 +10,12 @@ public enum OnceError: Error, Sendable, Hashable, CustomStringConvertible {
     public var description: String {
         switch self {
         case .inDoubt(let step):
-            "nobody knows whether the step \(step) took place: its run ended in the middle; look, and tell by inDoubt"
-        case .notAvailable(let reason): "steps can't be remembered: \(reason)"
-        case .unreadable(let step): "what is stored of the step \(step) is no answer of this kind"
+            """
+            the step \(step) was interrupted and may or may not have taken effect; check it by hand, or pass an \
+            inDoubt handler
+            """
+        case .notAvailable(let reason): "idempotent steps are unavailable: \(reason)"
+        case .unreadable(let step): "the stored result of the step \(step) cannot be decoded as the expected type"
         }
     }
 }

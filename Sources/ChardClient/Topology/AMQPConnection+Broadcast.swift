@@ -9,8 +9,11 @@ extension AMQPConnection {
             throw AMQPError(
                 .invalid,
                 attempt: "declaring exchange \(queue.exchange) at \(url)",
-                reason: "it is there and not of type fanout, so that one worker alone would get each task; "
-                    + "delete it, and it is made anew"
+                reason:
+                    """
+                    the exchange exists but is not of type fanout, so only one worker would receive each task; \
+                    delete it so that Chard can recreate it
+                    """
             )
         }
         _ = try declareQueue(queue.name, arguments: queue.declarationArguments, channel: channel)
@@ -27,8 +30,11 @@ extension AMQPConnection {
             throw AMQPError(
                 .invalid,
                 attempt: "declaring queue \(queue.name) at \(url)",
-                reason: "its exchange is of type fanout, as Celery's Broadcast makes it, and each worker needs a "
-                    + "queue of its own; write exchange_type: fanout in the queue's settings"
+                reason:
+                    """
+                    its exchange is of type fanout (Celery's Broadcast), so each worker needs its own queue; set \
+                    exchange_type: fanout in the queue's settings
+                    """
             )
         }
     }

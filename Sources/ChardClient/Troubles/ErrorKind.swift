@@ -26,10 +26,12 @@ package enum ErrorKind: Sendable, Hashable {
             // The error itself says what to do.
             case .blocked: .mending(remedy: "")
             case _ where !error.isRefusal: .passing
-            case .channelClosed(403): .mending(remedy: "grant the broker's user the right, see `chard check`")
+            case .channelClosed(403):
+                .mending(remedy: "grant the broker user the missing permission, see `chard check`")
             // Only a message that names an exchange of its sender's choice misses one.
             case .channelClosed(404) where error.reason.contains("no exchange"): .final
-            case .channelClosed(404), .unroutable: .mending(remedy: "`chard topology apply` makes what is missing")
+            case .channelClosed(404), .unroutable:
+                .mending(remedy: "run `chard topology apply` to create missing queues and exchanges")
             default: .final
             }
     }
@@ -40,10 +42,10 @@ package enum ErrorKind: Sendable, Hashable {
         case .server(let error):
             switch error.code {
             case "OOM": self = .mending(remedy: "free memory in Redis or raise its maxmemory")
-            case "MISCONF": self = .mending(remedy: "Redis can't save to its disk: see its log")
-            case "READONLY": self = .mending(remedy: "the result backend's URL must name the primary")
+            case "MISCONF": self = .mending(remedy: "Redis can't save to disk, check its log")
+            case "READONLY": self = .mending(remedy: "the result backend's URL must point to the primary")
             case _ where error.isRefusal:
-                self = .mending(remedy: "grant the Redis user the right, see `chard check`")
+                self = .mending(remedy: "grant the Redis user the missing permission, see `chard check`")
             default: self = .passing
             }
         default: self = .passing

@@ -44,7 +44,11 @@ package final class Troubles: Sendable {
                 guard now >= trouble.nextLine else { return nil }
                 trouble.nextLine = now.advanced(by: trouble.pause)
                 trouble.pause = min(trouble.pause * 2, .seconds(600))
-                return "\(what()): \(trouble.text); so for \(now.nanoseconds(since: trouble.began) / 1_000_000_000) s"
+                return
+                    """
+                    \(what()): \(trouble.text); still failing after \
+                    \(now.nanoseconds(since: trouble.began) / 1_000_000_000) s
+                    """
             }
             // Errors that name a message each would have no end.
             guard troubles.count < Self.most else { return nil }
@@ -74,7 +78,7 @@ package final class Troubles: Sendable {
         }
         for trouble in over.values {
             let seconds = trouble.last.nanoseconds(since: trouble.began) / 1_000_000_000
-            logger.notice("it works again, after \(seconds) s: \(trouble.text)")
+            logger.notice("recovered after \(seconds) s: \(trouble.text)")
         }
     }
 

@@ -24,7 +24,7 @@ extension TaskContext {
         do {
             return try CeleryDecoder().decode(type, json: bytes)
         } catch {
-            throw CheckpointError.unreadable("it is no \(type): \(error)")
+            throw CheckpointError.unreadable("it is not a valid \(type): \(error)")
         }
     }
 
@@ -62,7 +62,7 @@ extension TaskContext {
             throw .notAvailable("they need Redis as the result backend; set result_backend.url")
         }
         guard PoolMembership.current == nil else {
-            throw .notAvailable("tasks with pool: processes have none; let the task run on the worker's threads")
+            throw .notAvailable("they are not supported with pool: processes; run the task on the worker's threads")
         }
         return checkpoints
     }

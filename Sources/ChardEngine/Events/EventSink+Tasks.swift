@@ -72,7 +72,7 @@ extension EventSink {
         let count = run.linesTold.add(1, ordering: .relaxed).newValue
         guard count <= Self.mostLines else { return }
         let isLast = count == Self.mostLines
-        let line = isLast ? "It logs more, which is in its worker's log." : text
+        let line = isLast ? "Further log lines are only in the worker's log." : text
         add(
             Self.logLine,
             [

@@ -81,7 +81,7 @@ package struct CommandTask: Sendable {
     private func request() throws -> SpawnRequest {
         var environment = ProcessInfo.processInfo.environment
         environment.merge(self.environment) { $1 }
-        guard let program = words.first else { throw ExternalTaskError.command("no command is given") }
+        guard let program = words.first else { throw ExternalTaskError.command("the command is empty") }
         var request = SpawnRequest(program: program, arguments: words, environment: environment, directory: directory)
         request.limits = limits
         return request
@@ -102,7 +102,7 @@ package struct CommandTask: Sendable {
             case .ended(let end): return end
             case .tooLarge:
                 process.kill(SignalName.kill)
-                throw ExternalTaskError.command("more than the \(maxOutput) bytes of output that max_output allows")
+                throw ExternalTaskError.command("the output exceeds max_output (\(maxOutput) bytes)")
             }
         }
     }
@@ -163,7 +163,7 @@ package struct CommandTask: Sendable {
         let line = output.errorLine
         var text = "exit status \(code)" + (line.isEmpty ? "" : ": \(line)")
         if let memory = limits.memory, Self.memoryErrors.contains(where: line.contains) {
-            text += "; a process may have \(memory) bytes of memory"
+            text += "; the process's memory limit is \(memory) bytes"
         }
         return ExternalTaskError.command(text)
     }

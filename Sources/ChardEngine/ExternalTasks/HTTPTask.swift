@@ -52,7 +52,9 @@ struct HTTPTask: Sendable {
         if let value = try? JSONParser.parse(body) { return JSONWriter.bytes(value) }
         // As with commands, a text is a result: the work was done. A web page is somebody else's answer, such as a proxy's.
         guard let text = String(validating: body, as: UTF8.self), !Self.isPage(text) else {
-            throw ExternalTaskError.request("\(endpoint) answered \(answer.status) with a body that is neither JSON nor text")
+            throw ExternalTaskError.request(
+                "\(endpoint) returned \(answer.status) with a body that is neither JSON nor text"
+            )
         }
         return JSONWriter.bytes(.string(text))
     }
@@ -65,8 +67,8 @@ struct HTTPTask: Sendable {
     /// What the endpoint says is wrong, if it says so as `{"error": {"type", "message"}}`; else its status.
     private func refusal(_ answer: HTTPCall.Answer) -> any Error {
         if let record = ExceptionRecord(reported: (try? JSONParser.parse(answer.body))?["error"]) { return record }
-        var text = "\(endpoint) answered \(answer.status) \(answer.reason)"
-        if (300..<400).contains(answer.status) { text += "; redirects are not followed, name the last address" }
+        var text = "\(endpoint) returned \(answer.status) \(answer.reason)"
+        if (300..<400).contains(answer.status) { text += "; redirects are not followed, use the final URL" }
         let body = String(decoding: answer.body.prefix(200).map { $0 < 0x20 ? 0x20 : $0 }, as: UTF8.self)
         if !body.isEmpty { text += ": \(body)" }
         return ExternalTaskError.request(text)
@@ -74,12 +76,12 @@ struct HTTPTask: Sendable {
 
     private func error(for failure: HTTPCall.Failure, _ context: TaskContext) -> any Error {
         switch failure {
-        case .timedOut: context.retry(cause: ExternalTaskError.request("\(endpoint) did not answer in time"))
+        case .timedOut: context.retry(cause: ExternalTaskError.request("\(endpoint) did not respond in time"))
         case .unreachable(let reason):
             context.retry(cause: ExternalTaskError.request("\(endpoint) can't be reached: \(reason)"))
         case .tooLarge:
-            ExternalTaskError.request("\(endpoint) answered more than the \(maxOutput) bytes that max_output allows")
-        case .invalid(let reason): ExternalTaskError.request("\(endpoint) can't be asked: \(reason)")
+            ExternalTaskError.request("the response from \(endpoint) exceeds max_output (\(maxOutput) bytes)")
+        case .invalid(let reason): ExternalTaskError.request("cannot send a request to \(endpoint): \(reason)")
         }
     }
 }

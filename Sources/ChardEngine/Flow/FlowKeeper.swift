@@ -45,7 +45,7 @@ package final class FlowKeeper: WorkerPart {
     package func begin() async {
         guard gate.store != nil else { return warnOfMissingFlow() }
         keepOrderIfNeeded()
-        _ = try? await withTimeout(.seconds(2), "reading what is paused", clock: clock) {
+        _ = try? await withTimeout(.seconds(2), "loading pauses", clock: clock) {
             try await self.followPauses()
         }
     }
@@ -83,7 +83,10 @@ package final class FlowKeeper: WorkerPart {
             .sorted()
         guard !names.isEmpty, celery.stores == nil else { return }
         logger.warning(
-            "concurrency, unique and debounce need Redis as the result backend; without it they do not hold for \(names.joined(separator: ", "))"
+            """
+            concurrency, unique and debounce need Redis as the result backend; without it they are not enforced for \
+            \(names.joined(separator: ", "))
+            """
         )
     }
 
@@ -233,7 +236,7 @@ package final class FlowKeeper: WorkerPart {
                     wasEmpty = true
                 }
                 try await store.unlock(claim, of: token)
-                if count > 0 { logger.notice("\(count) messages that waited go back to queue \(queue)") }
+                if count > 0 { logger.notice("returned \(count) parked tasks to queue \(queue)") }
             } catch {
                 celery.troubles.note("returning parked tasks to queue \(queue)", error, isBypassed: true)
             }

@@ -131,7 +131,7 @@ final class FlowState: Sendable {
         try await opening(queue, wasKnown: wasKnown) { [self] in
             let found = try await rooms.survey(queue)
             if !found.filled.isEmpty {
-                logger.warning("Redis has forgotten who waits at queue \(queue); they go back to it")
+                logger.warning("Redis lost its record of the parked tasks of queue \(queue); requeuing them")
             }
             try await store?.open(queue, rooms: found.count, filled: found.filled, hasForgotten: wasKnown)
         }

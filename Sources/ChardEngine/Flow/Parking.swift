@@ -102,7 +102,7 @@ final class Parking: WorkerPart {
             do {
                 left = try await put(left, store)
             } catch {
-                troubles.note("letting \(left.count) messages wait for their turn", error)
+                troubles.note("parking \(left.count) tasks", error)
             }
             // What came over a connection that is gone, the broker delivers again.
             left.removeAll { !$0.delivery.isCurrent }
@@ -128,7 +128,7 @@ final class Parking: WorkerPart {
         }
         let failures = try await flow.rooms.put(copies)
         let refused = Set(failures.map(\.index))
-        if let failure = failures.first { troubles.note("letting messages wait for their turn", failure.error) }
+        if let failure = failures.first { troubles.note("parking tasks", failure.error) }
         let there = all.enumerated().filter { !refused.contains($0.offset) }.map(\.element)
         var limits: OrderedDictionary<Group, Message> = [:]
         for one in there { limits[Group(lane: one.delivery.lane.index, line: one.line)] = one }

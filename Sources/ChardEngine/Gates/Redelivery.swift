@@ -48,7 +48,7 @@ final class Redelivery: WorkerPart, Gate {
         run.state.withLock { $0.starts = count }
         switch count {
         case 0, -1:
-            logger.info("Task \(run.message.label) was delivered again after it had ended; not run")
+            logger.info("Task \(run.message.label) was redelivered after it had finished; skipping it")
             if count == 0, await !workflow.finishChord(run) { return .abandon }
             return .discard
         case ...run.known.rules.maxDeliveries:
@@ -90,7 +90,7 @@ final class Redelivery: WorkerPart, Gate {
             } catch {
                 // Redis will not count for this user, whose other tasks run: the broker does.
                 if ErrorKind(error).isMending, !isWriteRefused(error) {
-                    troubles.note("counting the starts of tasks", error, isBypassed: true)
+                    troubles.note("counting task starts", error, isBypassed: true)
                     return await starts.countAtBroker(run)
                 }
                 logger.debug("counting starts of \(run.message.id): \(error)")

@@ -70,7 +70,7 @@ package final class Postponement: WorkerPart {
         isFine: Bool = false
     ) async -> Bool {
         let isRefused = Atomic<Bool>(false)
-        let isMoved = await repeater.untilDone(delivery, false, "putting \(message.label) off", hasSlot: false) {
+        let isMoved = await repeater.untilDone(delivery, false, "delaying \(message.label)", hasSlot: false) {
             // A worker's own queue is gone soon after it: what waits for its time waits here.
             guard delivery.lane.queue.broadcast == nil else { return isRefused.store(true, ordering: .relaxed) }
             let copy = try delivery.copy(adding: headers)
@@ -95,7 +95,7 @@ package final class Postponement: WorkerPart {
             return true
         } catch {
             guard let refusal = error as? AMQPError, refusal.code == .channelClosed(403) else { throw error }
-            repeater.troubles.note("putting tasks off", refusal, isBypassed: true)
+            repeater.troubles.note("delaying tasks", refusal, isBypassed: true)
             return false
         }
     }
@@ -139,7 +139,7 @@ package final class Postponement: WorkerPart {
 
     /// Sends the next try of a run. False when its message went back to the broker before that was done.
     func sendRetry(of run: TaskRun, after delay: Duration, isOnlyCopy: Bool) async -> Bool {
-        await repeater.untilDone(run.delivery, isOnlyCopy, "sending the next try of \(run.message.label)") {
+        await repeater.untilDone(run.delivery, isOnlyCopy, "sending the retry of \(run.message.label)") {
             try await self.publishRetry(of: run, after: delay)
         }
     }

@@ -84,7 +84,7 @@ package final class RateLimits: Sendable {
     /// Nil while Redis is away: the limit then holds for each worker by itself.
     private func reserveInCluster(_ limit: Limit) async -> Int64? {
         guard let cluster else {
-            warnOnce("\(limit.task) has a rate limit of the cluster, but no Redis counts for it")
+            warnOnce("\(limit.task) has a cluster-wide rate limit, but Redis is not configured")
             return nil
         }
         do {
@@ -92,7 +92,7 @@ package final class RateLimits: Sendable {
             state.withLock { $0.isRedisAway = false }
             return clock.now.advanced(byNanoseconds: wait).nanoseconds
         } catch {
-            warnOnce("reserving a start of \(limit.task): \(error)")
+            warnOnce("checking the rate limit of \(limit.task): \(error)")
             return nil
         }
     }
@@ -102,7 +102,7 @@ package final class RateLimits: Sendable {
             defer { state.isRedisAway = true }
             return !state.isRedisAway
         }
-        if isNews { logger.warning("\(what); until it does, such limits hold for each worker by itself") }
+        if isNews { logger.warning("\(what); until Redis is available, cluster-wide rate limits apply per worker") }
     }
 
     /// Counts a start now; if it would come too early, the time for another attempt.

@@ -126,7 +126,9 @@ package final class Revocations: Sendable {
                 do {
                     return try await body()
                 } catch  where attempt == 30 {
-                    logger.error("keeping the revocation of \(what) in Redis: \(error); it holds until the worker ends")
+                    logger.error(
+                        "storing the revocation of \(what) in Redis: \(error); it applies only until this worker exits"
+                    )
                 } catch {
                     try? await Task.sleep(for: .seconds(1))
                 }
@@ -153,7 +155,7 @@ package final class Revocations: Sendable {
             Task {
                 try? await Task.sleep(for: limit)
                 if !state.withLock({ $0.isRead }) {
-                    logger.warning("Redis does not say yet what was revoked; the worker begins without that")
+                    logger.warning("revoked tasks have not been loaded from Redis yet; starting without them")
                 }
                 once.call(())
             }
@@ -180,7 +182,7 @@ package final class Revocations: Sendable {
                     }
                 }
             } catch {
-                logger.debug("reading what was revoked: \(error)")
+                logger.debug("loading revoked tasks: \(error)")
             }
             try? await Task.sleep(for: .seconds(1))
         }

@@ -53,5 +53,5 @@ package final class LeaseHold: Sendable {
 public struct LeaseLost: Error, Sendable, Hashable, CustomStringConvertible {
     public init() {}
 
-    public var description: String { "the task's lease has lapsed, and another worker has the task now" }
+    public var description: String { "the task's lease expired, and another worker has taken over the task" }
 }

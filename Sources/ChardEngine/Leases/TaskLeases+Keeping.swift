@@ -14,7 +14,8 @@ extension TaskLeases {
                 try await renewAll(leases)
                 return nil
             },
-            BackgroundLoop("looking for lapsed leases", every: configuration.worker.leaseCheck, for: celery) { [self] _ in
+            BackgroundLoop("looking for expired leases", every: configuration.worker.leaseCheck, for: celery) {
+                [self] _ in
                 var until = patience.withLock { $0 }
                 defer { patience.withLock { $0 = until } }
                 try await moveLapsed(leases, &until)
@@ -51,7 +52,7 @@ extension TaskLeases {
         case .renewed: return
         case .lost: runs.loseLease(run)
         case .unknown:
-            logger.warning("Redis has lost the lease of \(run.message.label); putting it back")
+            logger.warning("Redis has lost the lease of \(run.message.label); restoring it")
             guard hold.isHeld else { return }
             if try await !leases.restore(hold, LeaseStore.Message(run), worker: nodename) { runs.loseLease(run) }
         }
@@ -92,7 +93,10 @@ extension TaskLeases {
         case .claimed(_, let starts, _, let worker):
             try await requeue(claim, entry, queue, leases)
             logger.warning(
-                "the lease of task \(entry.taskID) has lapsed (\(worker), start \(starts)); its message goes back to queue \(queue)"
+                """
+                the lease of task \(entry.taskID) has expired (\(worker), start \(starts)); returning its message to \
+                queue \(queue)
+                """
             )
         case .notLapsed(let expiry): try await leases.postpone(entry, queue, until: expiry)
         case .nothing: try await leases.unlist(entry, queue)

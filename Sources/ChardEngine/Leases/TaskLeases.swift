@@ -63,13 +63,13 @@ package final class TaskLeases: WorkerPart {
             if pool.isFull(run.delivery.lane) { broker.submit(.adjust(run.delivery.lane)) }
             outbox.append(answer)
             outbox.flush()
-            logger.debug("Task \(run.message.label) has its lease \(fence), start \(starts)")
+            logger.debug("Task \(run.message.label) acquired lease \(fence), start \(starts)")
             return await mayBegin(hold, run) ? .pass : .abandon
         case .hasSucceeded:
-            logger.info("Task \(run.message.label) was delivered again after it had ended; not run")
+            logger.info("Task \(run.message.label) was redelivered after it had finished; skipping it")
             return await workflow.finishChord(run) ? .discard : .abandon
         case .isDuplicate:
-            logger.info("Task \(run.message.label) is under way elsewhere, or over; this copy is dropped")
+            logger.info("Task \(run.message.label) is running elsewhere or has finished; dropping this copy")
             return .discard
         case .tooManyStarts(let starts):
             return .refuse(.tooManyDeliveries(run.message, starts: starts))
@@ -98,7 +98,7 @@ package final class TaskLeases: WorkerPart {
             } catch {
                 logger.log(
                     level: delays.pause > .seconds(2) ? .warning : .debug,
-                    "taking the lease of \(run.message.label): \(error); trying again"
+                    "acquiring the lease of \(run.message.label): \(error); trying again"
                 )
             }
             if broker.isDraining.load(ordering: .relaxed) {
@@ -164,7 +164,7 @@ package final class TaskLeases: WorkerPart {
     private func isStillHeld(_ hold: LeaseHold, _ run: TaskRun, _ leases: LeaseStore) async -> Bool {
         let isLost = Mutex(false)
         let isDone = await pool.runners.uncancelled {
-            await self.repeater.untilDone(run.delivery, false, "ending \(run.message.label)") {
+            await self.repeater.untilDone(run.delivery, false, "finishing \(run.message.label)") {
                 let renewal = try await leases.renew(hold)
                 isLost.withLock { $0 = renewal == .lost }
             }
@@ -200,7 +200,7 @@ package final class TaskLeases: WorkerPart {
         guard let leases = store else { return }
         let claim = Mutex(LeaseStore.Claim.nothing)
         _ = await pool.runners.uncancelled {
-            await self.repeater.untilDone(run.delivery, false, "handing back the lease of \(run.message.label)") {
+            await self.repeater.untilDone(run.delivery, false, "releasing the lease of \(run.message.label)") {
                 let answer = try await leases.claim(hold, counts: counts)
                 claim.withLock { $0 = answer }
             }
@@ -220,14 +220,16 @@ package final class TaskLeases: WorkerPart {
             do {
                 try await requeue(claim, LeaseStore.Entry(hold), hold.queue, leases)
                 return logger.info(
-                    "Task \(run.message.label) goes back to queue \(hold.queue), to be resumed by another worker"
+                    "Task \(run.message.label) was returned to queue \(hold.queue); another worker will resume it"
                 )
             } catch {
                 logger.warning("sending \(run.message.label) back to queue \(hold.queue): \(error)")
             }
             try? await Task.sleep(for: delay)
         }
-        logger.error("Task \(run.message.label) is enqueued again by another worker, when its lease has lapsed")
+        logger.error(
+            "Task \(run.message.label) could not be requeued; another worker will requeue it when its lease expires"
+        )
     }
 
     /// Publishes a message whose lease was taken away; returns when the broker has confirmed it.

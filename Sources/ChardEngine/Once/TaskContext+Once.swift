@@ -119,10 +119,10 @@ extension TaskContext {
 
     private func onceLedger() throws(OnceError) -> any OnceLedger {
         guard let results = services.results else {
-            throw .notAvailable("that needs Redis as the result backend; set result_backend.url")
+            throw .notAvailable("they need Redis as the result backend; set result_backend.url")
         }
         guard PoolMembership.current == nil else {
-            throw .notAvailable("tasks with pool: processes can't; let the task run on the worker's threads")
+            throw .notAvailable("they are not supported with pool: processes; run the task on the worker's threads")
         }
         return results.onceLedger
     }

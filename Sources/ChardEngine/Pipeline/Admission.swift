@@ -93,7 +93,7 @@ extension Admission.Refusal {
     }
 
     static func tooManyDeliveries(_ message: TaskMessage, starts: Int) -> Self {
-        let text = "Worker exited prematurely: the task was started \(starts - 1) times and never ended"
+        let text = "Worker exited prematurely: the task was started \(starts - 1) times and never finished"
         return Self(
             reason: .maxDeliveries,
             sender: Sender(message, .failure, .workerLost(text)),

@@ -111,7 +111,7 @@ package final class Intake: WorkerPart {
                 let verdict = try await gate.check(run)
                 guard case .pass = verdict else { return verdict }
             } catch {
-                celery.troubles.note("asking whether \(run.message.label) may begin", error)
+                celery.troubles.note("checking whether \(run.message.label) can start", error)
                 return .wait(.here(.milliseconds(500)))
             }
         }

@@ -78,9 +78,15 @@ package final class RunLog: WorkerPart {
             logger.info("\(task) revoked: \(reason)", metadata: details)
         case .python: break  // The app's own loggers have written it.
         case .cancelled:
-            logger.warning("\(task) was cancelled with the connection; the broker delivers it again", metadata: details)
+            logger.warning(
+                "\(task) was cancelled because the connection was lost; the broker will redeliver it",
+                metadata: details
+            )
         case .interrupted:
-            logger.warning("\(task) was stopped with the worker; the broker delivers it again", metadata: details)
+            logger.warning(
+                "\(task) was stopped by the worker's shutdown; the broker will redeliver it",
+                metadata: details
+            )
         }
     }
 }

@@ -45,7 +45,10 @@ package final class Runs: WorkerPart {
         guard let hold = run.delivery.hold, hold.isHeld else { return }
         hold.end()
         logger.warning(
-            "Task \(run.message.label) has lost its lease, for this worker was silent too long; another one has it, and this run is stopped"
+            """
+            Task \(run.message.label) lost its lease because this worker did not renew it in time; another worker \
+            has taken over, so this run is stopped
+            """
         )
         guard run.claimSettlement() else { return }
         totals.interrupted.add(1, ordering: .relaxed)

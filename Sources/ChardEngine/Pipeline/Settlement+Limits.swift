@@ -23,7 +23,8 @@ extension Settlement {
     private func exceedHardLimit(_ run: TaskRun, _ limit: Duration) {
         guard run.state.withLock({ !$0.isSettled }) else { return }
         let hint =
-            run.known.rules.pool == .processes ? "" : "; it was told to stop, and its thread is free again when it does"
+            run.known.rules.pool == .processes
+            ? "" : "; the task was cancelled, but its thread stays busy until it returns"
         // Celery writes the line for a Python task.
         if !run.known.rules.isPython {
             logger.error("Hard time limit (\(limit.secondsText)s) exceeded for \(run.message.label)\(hint)")
@@ -40,7 +41,10 @@ extension Settlement {
             return
         }
         logger.warning(
-            "\(runs.count) tasks go on without a broker; their messages will be delivered again, and those that succeed not run twice"
+            """
+            \(runs.count) tasks are still running without a broker connection; their messages will be redelivered, \
+            but tasks that succeed will not run again
+            """
         )
     }
 

@@ -94,7 +94,7 @@ package struct SettlementPlan: Sendable {
             break
         case .interrupted where delivery == .atMostOnce:
             // Nobody gets the message again; its sender shall not wait for ever.
-            let exception = ExceptionRecord.workerLost("Worker exited before the task had ended")
+            let exception = ExceptionRecord.workerLost("Worker exited before the task finished")
             store(exception, traceback: nil, isInWorkflow)
         case .interrupted:
             answer = .none

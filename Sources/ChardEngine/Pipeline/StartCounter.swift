@@ -34,7 +34,7 @@ struct StartCounter: WorkerPart {
             return before + 2
         } catch {
             // Better once too often than never.
-            logger.warning("counting the starts of \(run.message.label): \(error); it is started all the same")
+            logger.warning("counting the starts of \(run.message.label): \(error); starting it anyway")
             return 1
         }
     }

@@ -55,7 +55,10 @@ package final class StuckRuns: Sendable {
         guard record.isReported else { return }
         let late = Duration.nanoseconds(MonotonicTime.now.nanoseconds - record.entry.since)
         logger.warning(
-            "Task \(run.message.label) ended \(Int(late.secondsValue)) s after it was given up; its thread is free again"
+            """
+            Task \(run.message.label) finished \(Int(late.secondsValue)) s after it was abandoned; its thread is \
+            free again
+            """
         )
     }
 
@@ -68,7 +71,10 @@ package final class StuckRuns: Sendable {
         guard isStuck else { return }
         reported.add(1, ordering: .relaxed)
         logger.error(
-            "Task \(run.message.label) is stuck: it goes on \(Self.patience.secondsText) s after it was given up and holds a thread; let it ask context.isCancelled, or run it with pool: processes"
+            """
+            Task \(run.message.label) is stuck: it still occupies a thread \(Self.patience.secondsText) s after it \
+            was abandoned; check context.isCancelled in the task, or run it with pool: processes
+            """
         )
     }
 }

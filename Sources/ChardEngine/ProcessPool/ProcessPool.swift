@@ -144,7 +144,7 @@ package final class ProcessPool: Sendable {
         Task { [logger] in
             try? await Task.sleep(for: Self.startLimit)
             guard !child.isReady else { return }
-            logger.error("PoolWorker-\(child.number) did not start to serve within \(Self.startLimit.secondsText) s")
+            logger.error("PoolWorker-\(child.number) was not ready within \(Self.startLimit.secondsText) s")
             child.kill()
         }
     }
@@ -200,11 +200,11 @@ package final class ProcessPool: Sendable {
         guard !state.withLock({ $0.isStopped }) else { return }
         switch end {
         case .notStarted(let error):
-            logger.error("\(error); the tasks for it wait")
+            logger.error("\(error); tasks will wait until a child process starts")
         case .ended(let status):
             // billiard/pool.py, _join_exited_workers
             let pid = child.processID ?? 0
-            let hint = wasReady ? "" : " before it took tasks; they wait until one does"
+            let hint = wasReady ? "" : " while it was starting; tasks wait until a child has started"
             logger.error("Process 'PoolWorker-\(child.number)' pid:\(pid) exited with '\(status)'\(hint)")
         }
     }

@@ -30,7 +30,7 @@ struct PythonEndings: WorkerPart {
             let requeues = run.known.rules.rejectOnWorkerLost ?? false
             return await end(run, "lost", ["exception": exception.value, "requeues": .bool(requeues)], as: .failed)
         case .interrupted where !isLate:
-            let exception = ExceptionRecord.workerLost("Worker exited before the task had ended")
+            let exception = ExceptionRecord.workerLost("Worker exited before the task finished")
             return await end(run, "failed", ["exception": exception.value], as: .failed)
         case .revoked(let reason):
             // It may have been waiting for a child, before its early acknowledgement.

@@ -230,9 +230,10 @@ extension PythonPool {
     package var problem: String? {
         state.withLock { state in
             if state.isDraining || state.crews.allSatisfy(\.isServing) { return nil }
-            if state.loader == nil { return "the app is being loaded again; see the log if this lasts" }
+            if state.loader == nil { return "the app is reloading; check the log if this persists" }
             return state.failedStarts > 0
-                ? "Python child processes exit while they start; see the log" : "Python child processes are starting"
+                ? "Python child processes are exiting during startup; see the log"
+                : "Python child processes are starting"
         }
     }
 
@@ -244,7 +245,7 @@ extension PythonPool {
             ((state[.tasks].children + state[.asyncTasks].children).count(where: \.takesJobs), state.counts)
         }
         return [
-            HealthMetric("chard_worker_python_children", "Python children that take tasks", Double(ready)),
+            HealthMetric("chard_worker_python_children", "Python children that accept tasks", Double(ready)),
             HealthMetric(
                 "chard_worker_python_children_ended_total",
                 isCounter: true,

@@ -154,7 +154,10 @@ package final class PythonPool: Sendable {
         let fate =
             job.role == .asyncTasks ? "its child is killed if it blocks the event loop" : "only prefork can kill a task"
         logger.error(
-            "Task \(job.run?.message.label ?? "") still runs \(Self.exitLimit.secondsText) s after it was stopped; \(fate)"
+            """
+            Task \(job.run?.message.label ?? "") is still running \(Self.exitLimit.secondsText) s after it was \
+            stopped; \(fate)
+            """
         )
         maintain()
         if job.role == .asyncTasks { Task { await killIfLoopIsBlocked(by: job, fork) } }

@@ -73,8 +73,8 @@ final class RunSpan: Sendable {
             span.attributes["celery.revoked.reason"] = reason
             fail(reason)
         case .python(let end): record(end.counterpart)
-        case .cancelled: fail("stopped with the connection; the broker delivers the message again")
-        case .interrupted: fail("stopped with the worker; the broker delivers the message again")
+        case .cancelled: fail("cancelled because the connection was lost; the broker will redeliver the message")
+        case .interrupted: fail("stopped by the worker's shutdown; the broker will redeliver the message")
         }
     }
 

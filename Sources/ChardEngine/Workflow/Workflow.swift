@@ -64,7 +64,7 @@ struct Workflow: WorkerPart {
         let isDone = await repeater.untilDone(
             run.delivery,
             run.known.rules.delivery == .atMostOnce,
-            "publishing what \(run.message.label) causes"
+            "publishing the follow-up tasks of \(run.message.label)"
         ) { isRepeat in
             let mayRepeat = run.isRepeat || isRepeat
             do {
@@ -91,7 +91,7 @@ struct Workflow: WorkerPart {
     ) async -> Bool {
         let message = cause.message
         guard let embed = try? message.body.embed else { return true }
-        return await repeater.untilDone(cause.delivery, isOnlyCopy, "telling the workflow of \(message.label)") {
+        return await repeater.untilDone(cause.delivery, isOnlyCopy, "updating the workflow of \(message.label)") {
             isRepeat in
             var cause = cause
             cause.isRepeat = cause.isRepeat || isRepeat

@@ -33,7 +33,7 @@ struct BuiltinArguments {
 
     /// - Throws: TypeError when the argument is missing or no text.
     func text(_ name: String) throws -> String {
-        guard let text = self[name]?.stringValue else { throw wrong(name, "a text") }
+        guard let text = self[name]?.stringValue else { throw wrong(name, "a string") }
         return text
     }
 
