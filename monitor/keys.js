@@ -57,13 +57,13 @@ function help() {
   let dialog = document.querySelector("dialog[data-keys]");
   if (!dialog) {
     const rows = [
-      ["/", "search"], ["j k", "next and previous row"], ["Enter", "open it"],
-      ...Object.entries(pages).map(([key, [title]]) => [`g ${key}`, title]), ["?", "this list"], ["Esc", "close"],
+      ["/", "search"], ["j k", "next and previous row"], ["Enter", "open the row"],
+      ...Object.entries(pages).map(([key, [title]]) => [`g ${key}`, title]), ["?", "show shortcuts"], ["Esc", "close"],
     ];
     dialog = document.createElement("dialog");
     dialog.dataset.keys = "";
     dialog.setAttribute("aria-labelledby", "keys-title");
-    dialog.innerHTML = '<h2 id="keys-title">Keys</h2><table><tbody></tbody></table><form method="dialog"><button>Close</button></form>';
+    dialog.innerHTML = '<h2 id="keys-title">Keyboard shortcuts</h2><table><tbody></tbody></table><form method="dialog"><button>Close</button></form>';
     const body = dialog.querySelector("tbody");
     for (const [keys, text] of rows) {
       const row = body.insertRow();

@@ -59,9 +59,9 @@ function open() {
   source.addEventListener("end", () => {
     close();
     isPaused = true;
-    show("offline", "the login has ended: load the page again");
+    show("offline", "session expired: reload the page");
   });
-  source.addEventListener("failure", (event) => show("offline", event.data || "no answer"));
+  source.addEventListener("failure", (event) => show("offline", event.data || "no response"));
   source.addEventListener("error", () => {
     close();
     offlineSince ??= new Date();
@@ -75,7 +75,7 @@ function take(html) {
   pieces = html.split(/(?=<)/);
   const isHeld = update(html);
   if (isPaused) return;
-  isHeld ? show("held", "held while you read") : show("live", "live");
+  isHeld ? show("held", "paused while you read") : show("live", "live");
 }
 
 function close() {
@@ -262,7 +262,7 @@ document.addEventListener("click", async (event) => {
     await navigator.clipboard.writeText(button.dataset.copy);
     button.textContent = "Copied";
   } catch {
-    button.textContent = "Can't copy";
+    button.textContent = "Copy failed";
   }
   setTimeout(() => (button.textContent = text), 1500);
 });
@@ -278,7 +278,7 @@ document.addEventListener("input", (event) => {
   try {
     JSON.parse(withoutWords(event.target.value));
   } catch (error) {
-    problem = `This is not JSON: ${error.message}`;
+    problem = `Invalid JSON: ${error.message}`;
   }
   event.target.setCustomValidity(problem);
 });

@@ -19,11 +19,11 @@ package struct MonitorHealth: HealthSource {
         let isBrokerKnown = !isAsked || picture.time > 0 && picture.problem == nil
         let canRead = (try? await monitor.history.size()) != nil
         let upkeep: ProcessHealth.Verdict =
-            monitor.celery.troubles.verdict == .fine ? .fine : .impaired("a background job fails; see the log")
+            monitor.celery.troubles.verdict == .fine ? .fine : .impaired("a background job is failing; see the log")
         return ProcessHealth(checks: [
-            .init("history", canRead ? upkeep : .failing("the history can't be read")),
-            .init("broker", isBrokerKnown ? .fine : .impaired("the broker's figures are missing or few")),
-            .init("events", monitor.fleet.isListening ? .fine : .impaired("no events are heard")),
+            .init("history", canRead ? upkeep : .failing("cannot read the history")),
+            .init("broker", isBrokerKnown ? .fine : .impaired("broker metrics are missing or incomplete")),
+            .init("events", monitor.fleet.isListening ? .fine : .impaired("not receiving events")),
         ])
     }
 

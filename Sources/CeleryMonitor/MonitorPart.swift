@@ -16,10 +16,10 @@ struct MonitorPart: Sendable {
             do {
                 try await run()
                 if Task.isCancelled { return }
-                logger.error("monitor: \(name): ended by itself; it begins again in \(backoff.pause)")
+                logger.error("monitor: \(name): stopped unexpectedly; restarting in \(backoff.pause)")
             } catch {
                 if Task.isCancelled { return }
-                logger.error("monitor: \(name): \(error); it begins again in \(backoff.pause)")
+                logger.error("monitor: \(name): \(error); restarting in \(backoff.pause)")
             }
             if ContinuousClock.now - begin > .seconds(60) { backoff.reset() }
             guard (try? await Task.sleep(for: backoff.pause)) != nil else { return }

@@ -16,7 +16,7 @@ package struct MonitoredBroker: Sendable, Hashable {
         return reader.names.compactMap { name in
             let isPlain = name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-_".contains($0)) }
             guard isPlain, (1...40).contains(name.count) else {
-                reader.problem("a broker's name is up to 40 letters, digits, - and _", ConfigKey(name, "A broker."))
+                reader.problem("a broker name must be up to 40 letters, digits, - and _", ConfigKey(name, "A broker."))
                 return nil
             }
             let section = reader.section(named: name, known: keys.all)
@@ -39,8 +39,8 @@ package struct MonitoredBroker: Sendable, Hashable {
 
 extension ConfigKeys {
     enum MonitoredBroker {
-        static let url = ConfigKey("url", "Its URL, as in broker.url.")
-        static let resultBackend = ConfigKey("result_backend", "The Redis of its workers' results; default none.")
+        static let url = ConfigKey("url", "The broker's URL, as in broker.url.")
+        static let resultBackend = ConfigKey("result_backend", "The Redis URL of its result backend; default none.")
         static let management = ConfigKey("management", "The URL of its management API; default none.")
         static let all = [url, resultBackend, management]
     }

@@ -14,7 +14,7 @@ struct APIRequest: Sendable {
 
     /// A part of the path.
     func parameter(_ name: String) throws(APIError) -> String {
-        guard let value = parameters[name], !value.isEmpty else { throw .notFound("the address lacks \(name)") }
+        guard let value = parameters[name], !value.isEmpty else { throw .notFound("the URL has no \(name)") }
         return value
     }
 

@@ -19,7 +19,7 @@ extension HealthCheckAPI {
         APIDescription(
             tag: "Metrics",
             summary: summary,
-            details: "503 when not; the body is the same.",
+            details: "Returns 503 with the same body if the check fails.",
             schema: ["type": "object"]
         )
     }
@@ -37,17 +37,17 @@ extension HealthCheckAPI {
 /// `GET /health`: whether the monitor does its work; what Consul's check asks.
 enum HealthAPI: HealthCheckAPI {
     static let check = HealthAnswer.Path.health
-    static let summary = "Whether the monitor does its work"
+    static let summary = "Health check"
 }
 
 /// `GET /ready`: whether it knows all that it shows.
 enum ReadyAPI: HealthCheckAPI {
     static let check = HealthAnswer.Path.ready
-    static let summary = "Whether the monitor knows all that it shows"
+    static let summary = "Readiness check: whether all data sources are available"
 }
 
 /// `GET /live`: whether it lives; if not, it should be started anew.
 enum LiveAPI: HealthCheckAPI {
     static let check = HealthAnswer.Path.live
-    static let summary = "Whether the monitor lives"
+    static let summary = "Liveness check"
 }

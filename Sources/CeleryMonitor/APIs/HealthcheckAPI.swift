@@ -9,7 +9,7 @@ enum HealthcheckAPI: API {
     static let isPublic = true
     static let description = APIDescription(
         tag: "Metrics",
-        summary: "Whether the monitor answers",
+        summary: "Check that the monitor responds",
         schema: ["type": "string", "const": "OK"],
         contentType: "text/plain"
     )

@@ -12,8 +12,8 @@ enum MetricsAPI: API {
     static let isPublic = true
     static let description = APIDescription(
         tag: "Metrics",
-        summary: "Metrics for Prometheus",
-        details: "Flower's families under Flower's names, and those that begin with chard_.",
+        summary: "Prometheus metrics",
+        details: "Flower's metrics under their original names, and Chard's with the prefix chard_.",
         schema: ["type": "string"],
         contentType: "text/plain"
     )

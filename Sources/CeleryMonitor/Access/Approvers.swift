@@ -51,16 +51,16 @@ struct Approvers: Sendable, Hashable {
     /// - Parameter role: That the step names; nil: none.
     func objection(to identity: Identity, for role: String?) -> String? {
         guard let role, !roles.isEmpty else {
-            return identity.role >= .operator_ ? nil : "\(identity.name) is a viewer; this needs an operator"
+            return identity.role >= .operator_ ? nil : "\(identity.name) is a viewer; this requires the operator role"
         }
         guard !identity.approves.contains(role) else { return nil }
-        return "this needs a \(role), and \(identity.name) is none; \(text(role))"
+        return "this requires the \(role) role, which \(identity.name) does not have; approvers: \(text(role))"
     }
 
     /// Who may decide, for people.
     func text(_ role: String) -> String {
-        guard let members = roles[role] else { return "monitor.access.approvers names nobody for \(role)" }
+        guard let members = roles[role] else { return "none in monitor.access.approvers for \(role)" }
         let names = members.people.sorted() + members.groups.sorted().map { "the group \($0)" }
-        return names.isEmpty ? "nobody is named" : names.joined(separator: ", ")
+        return names.isEmpty ? "none configured" : names.joined(separator: ", ")
     }
 }

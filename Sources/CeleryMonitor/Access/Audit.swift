@@ -33,7 +33,7 @@ struct Audit: Sendable {
             try await monitor.history.add(entry)
             monitor.changes.announce(.audit)
         } catch {
-            monitor.logger.error("monitor: writing the audit log: \(error)")
+            monitor.logger.error("monitor: cannot write the audit log: \(error)")
         }
     }
 

@@ -68,7 +68,7 @@ struct Authenticator: Sendable {
     private func basic(_ encoded: String) async -> Result {
         guard let data = Data(base64Encoded: encoded), let text = String(data: data, encoding: .utf8),
             let colon = text.firstIndex(of: ":")
-        else { return .refused("", "the credentials can't be read") }
+        else { return .refused("", "malformed credentials") }
         let name = String(text[..<colon])
         switch await passwords.check(name, String(text[text.index(after: colon)...])) {
         case .right(let user):
@@ -86,19 +86,21 @@ struct Authenticator: Sendable {
         if let found {
             return .known(identity(found.name, found.role, .bearer), session: nil, until: nil)
         }
-        guard let tokens, let jwt = settings.jwt else { return .refused("", "the token is not known") }
+        guard let tokens, let jwt = settings.jwt else { return .refused("", "unknown token") }
         do {
             let claims = try await tokens.claims(token)
             let name = jwt.roles.name(claims)
             if let problem = claims.problem(issuer: jwt.issuer, audience: jwt.audience, now: WallClock.seconds) {
-                return .refused(name, "the token does not count: \(problem)")
+                return .refused(name, "invalid token: \(problem)")
             }
-            guard let role = jwt.roles.role(claims) else { return .refused(name, "the token gives no role here") }
+            guard let role = jwt.roles.role(claims) else {
+                return .refused(name, "the token grants no role in this monitor")
+            }
             let approves = settings.approvers.roles(claims, groups: jwt.roles.claim)
             let identity = Identity(name: name, role: role, method: .bearer, approves: approves)
             return .known(identity, session: nil, until: claims.number("exp"))
         } catch {
-            return .refused("", "the token does not count: \(error)")
+            return .refused("", "invalid token: \(error)")
         }
     }
 }

@@ -11,12 +11,14 @@ struct Claims: Decodable, Sendable {
 
     /// Why it does not count; nil: it does. All of `exp`, `iss`, `aud` must be there.
     func problem(issuer: String, audience: Set<String>, now: Double) -> String? {
-        guard let expiry = number("exp") else { return "it never expires" }
+        guard let expiry = number("exp") else { return "it has no expiry time (exp)" }
         guard expiry + Self.leeway > now else { return "it has expired" }
-        if let begin = number("nbf"), begin - Self.leeway > now { return "it does not count yet" }
+        if let begin = number("nbf"), begin - Self.leeway > now { return "it is not valid yet" }
         if let issued = number("iat"), issued - Self.leeway > now { return "it was issued in the future" }
-        guard text("iss") == issuer else { return "it is of another issuer" }
-        guard !audience.isDisjoint(with: texts("aud", splitting: false)) else { return "it is for somebody else" }
+        guard text("iss") == issuer else { return "its issuer (iss) is not \(issuer)" }
+        guard !audience.isDisjoint(with: texts("aud", splitting: false)) else {
+            return "its audience (aud) does not include this monitor"
+        }
         return nil
     }
 

@@ -21,8 +21,9 @@ struct CrossSite: Sendable {
             return nil
         }
         let asked = request.head.authority ?? ""
-        return "it comes from \(origin.prefix(100)), and was asked of \(asked.prefix(100)); if both are this monitor behind a "
-            + "proxy, add \(HostName.host(of: authority).prefix(100)) to monitor.hosts, or let the proxy pass Host with its port"
+        return "its origin \(origin.prefix(100)) does not match the host \(asked.prefix(100)); if the monitor is "
+            + "behind a proxy, add \(HostName.host(of: authority).prefix(100)) to monitor.hosts "
+            + "or forward the Host header with its port"
     }
 
     /// Why the name by which it was asked for is none of ours; nil: it is. Without a login this is what keeps away a
@@ -30,7 +31,7 @@ struct CrossSite: Sendable {
     func problem(ofHost authority: String?) -> String? {
         let host = HostName.host(of: authority ?? "")
         guard host != "localhost", !HostName.isAddress(host), !hosts.contains(host) else { return nil }
-        return "\"\(host.prefix(100))\" is no name of this monitor; if it is one, add it to monitor.hosts"
+        return "\"\(host.prefix(100))\" is not an allowed host name; to allow it, add it to monitor.hosts"
     }
 
 }

@@ -13,8 +13,8 @@ struct FlowerVariables: Sendable {
     private static let refused = [
         "AUTH": "monitor.access.oidc", "AUTH_PROVIDER": "monitor.access.oidc", "OAUTH2_KEY": "monitor.access.oidc",
         "OAUTH2_SECRET": "monitor.access.oidc", "OAUTH2_REDIRECT_URI": "monitor.access.oidc",
-        "CA_CERTS": "a proxy that asks for certificates", "UNIX_SOCKET": "monitor.address and monitor.access",
-        "CONF": "the settings under monitor, for what that file says",
+        "CA_CERTS": "a proxy that requires client certificates", "UNIX_SOCKET": "monitor.address and monitor.access",
+        "CONF": "the equivalent settings under monitor",
     ]
     /// What protects nothing: the setting in its place, empty where there is none.
     private static let ignored = [
@@ -41,7 +41,10 @@ struct FlowerVariables: Sendable {
     /// - Throws: `MonitorError` for what protects Flower and would not protect the monitor. It repeats no value.
     func apply(to settings: inout MonitorSettings) throws(MonitorError) -> [String] {
         for (name, instead) in Self.refused.sorted(by: { $0.key < $1.key }) where value(name) != nil {
-            throw Self.problem(name, "protects Flower and means nothing to chard monitor; use \(instead), and unset it")
+            throw Self.problem(
+                name,
+                "secures Flower but is not supported by chard monitor; use \(instead) and unset it"
+            )
         }
         for user in try users() where !settings.access.users.contains(where: { $0.name == user.name }) {
             settings.access.users.append(user)
@@ -53,11 +56,11 @@ struct FlowerVariables: Sendable {
         switch (value("CERTFILE"), value("KEYFILE")) {
         case (let certificate?, let key?): settings.access.tls = settings.access.tls ?? (certificate, key)
         case (nil, nil): break
-        case (nil, _): throw Self.problem("KEYFILE", "needs FLOWER_CERTFILE")
-        case (_, nil): throw Self.problem("CERTFILE", "needs FLOWER_KEYFILE")
+        case (nil, _): throw Self.problem("KEYFILE", "requires FLOWER_CERTFILE")
+        case (_, nil): throw Self.problem("CERTFILE", "requires FLOWER_KEYFILE")
         }
         if let address = value("ADDRESS"), address != settings.address, !HostName.isLoopback(settings.address) {
-            throw Self.problem("ADDRESS", "is not where the monitor listens; set monitor.address instead, and unset it")
+            throw Self.problem("ADDRESS", "differs from the monitor's listen address; set monitor.address and unset it")
         }
         return warnings(settings)
     }
@@ -68,7 +71,7 @@ struct FlowerVariables: Sendable {
         for pair in text.split(separator: ",", omittingEmptySubsequences: false) {
             let parts = pair.split(separator: ":", maxSplits: 1).map(String.init)
             guard parts.count == 2 else {
-                throw Self.problem("BASIC_AUTH", "must be name:password, several separated by commas; or unset it")
+                throw Self.problem("BASIC_AUTH", "must be name:password pairs separated by commas; fix it or unset it")
             }
             users.append(.init(name: parts[0], password: .plain(parts[1]), role: .operator_))
         }
@@ -79,20 +82,20 @@ struct FlowerVariables: Sendable {
         var warnings = Self.ignored.sorted { $0.key < $1.key }.compactMap { name, instead -> String? in
             // Kubernetes makes FLOWER_PORT=tcp://… for a service that is called flower.
             guard let value = value(name), !value.hasPrefix("tcp://") else { return nil }
-            return "environment variable FLOWER_\(name) is no setting"
+            return "environment variable FLOWER_\(name) is ignored"
                 + (instead.isEmpty ? "" : "; use \(instead)")
         }
         if let address = value("ADDRESS"), address != settings.address {
-            warnings.append("environment variable FLOWER_ADDRESS is no setting; use monitor.address")
+            warnings.append("environment variable FLOWER_ADDRESS is ignored; use monitor.address")
         }
         if value("COOKIE_SECRET") != nil, settings.access.sessionKey == nil {
-            warnings.append("environment variable FLOWER_COOKIE_SECRET is no setting; use monitor.access.session_key")
+            warnings.append("environment variable FLOWER_COOKIE_SECRET is ignored; use monitor.access.session_key")
         }
         return warnings
     }
 
     private static func problem(_ name: String, _ reason: String) -> MonitorError {
-        MonitorError("starting the monitor: the environment variable FLOWER_\(name) \(reason)")
+        MonitorError("cannot start the monitor: the environment variable FLOWER_\(name) \(reason)")
     }
 
     /// Python's `strtobool`, as Flower reads it.

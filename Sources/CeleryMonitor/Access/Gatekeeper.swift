@@ -42,14 +42,14 @@ struct Gatekeeper: RouterMiddleware {
         context.address = address(request, context)
         try limit(requests.take(context.address, now: WallClock.seconds))
         if let length = request.headers[.contentLength].flatMap(Int.init), length > Self.maxBody {
-            throw HTTPError(.contentTooLarge, headers: [.connection: "close"], message: "that is more than 8 MiB")
+            throw HTTPError(.contentTooLarge, headers: [.connection: "close"], message: "the request exceeds 8 MiB")
         }
         try await identify(request, &context)
         if let problem = crossSite.problem(request) {
             if context.identity != nil, strangers.take(context.address, now: WallClock.seconds) == nil {
                 await refuse(request, context, "a cross-site request: \(problem)")
             }
-            throw HTTPError(.forbidden, message: "The monitor takes no requests of other sites: \(problem).")
+            throw HTTPError(.forbidden, message: "Cross-site request rejected: \(problem).")
         }
         var response = try await next(request, context)
         if let session = context.session, sessions.isAlive(session), let cookie = sessions.renewal(session) {
@@ -82,7 +82,7 @@ struct Gatekeeper: RouterMiddleware {
         if !access.isConfigured { try checkWithoutLogin(endpoint, request) }
         guard let identity = context.identity else { return try challenge(request, context) }
         guard !endpoint.checksItself, identity.role < role else { return nil }
-        let reason = "\(identity.name) is a \(identity.role.rawValue); this needs an \(role.rawValue)"
+        let reason = "\(identity.name) is a \(identity.role.rawValue); this requires the \(role.rawValue) role"
         await refuse(request, context, reason)
         throw HTTPError(.forbidden, message: reason)
     }
@@ -95,7 +95,8 @@ struct Gatekeeper: RouterMiddleware {
         if endpoint.path.hasPrefix("/api/"), !access.unauthenticatedAPI {
             throw HTTPError(
                 .unauthorized,
-                message: "the API needs credentials: configure monitor.access, or set FLOWER_UNAUTHENTICATED_API=true"
+                message: "the API requires authentication: configure monitor.access or set "
+                    + "FLOWER_UNAUTHENTICATED_API=true"
             )
         }
     }
@@ -117,7 +118,7 @@ struct Gatekeeper: RouterMiddleware {
             }
             headers.append(HTTPField(name: .wwwAuthenticate, value: #"Bearer realm="chard""#))
         }
-        throw HTTPError(.unauthorized, headers: headers, message: context.refusal ?? "say who you are")
+        throw HTTPError(.unauthorized, headers: headers, message: context.refusal ?? "authentication required")
     }
 
     func refuse(_ request: Request, _ context: WebContext, _ reason: String) async {

@@ -42,14 +42,14 @@ actor KeySet {
             keys = try await task.value
             fetched = now
         } catch {
-            logger.error("monitor: fetching the keys of tokens from \(url): \(error)")
+            logger.error("monitor: cannot fetch the token signing keys from \(url): \(error)")
         }
         fetch = nil
     }
 
     /// Keys of kinds that are not known are left out.
     private static func parse(_ object: [String: ClaimValue]) throws -> [PublicKey] {
-        guard case .array(let items) = object["keys"] else { throw MonitorError("there is no list \"keys\"") }
+        guard case .array(let items) = object["keys"] else { throw MonitorError("the response has no \"keys\" list") }
         return items.prefix(maxKeys).compactMap(PublicKey.init)
     }
 }
@@ -66,7 +66,9 @@ enum JSONFetch {
         var call = call
         call.headers += [("accept", "application/json"), ("user-agent", "chard")]
         let answer = try await call.send()
-        guard answer.status == 200 else { throw MonitorError("it answers \(answer.status) \(answer.reason)") }
+        guard answer.status == 200 else {
+            throw MonitorError("the server returned HTTP \(answer.status) \(answer.reason)")
+        }
         return try JSONDecoder().decode([String: ClaimValue].self, from: Data(answer.body))
     }
 }

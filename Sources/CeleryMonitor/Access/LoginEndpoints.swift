@@ -86,7 +86,7 @@ struct LoginEndpoints: Sendable {
         let form = try await ActionRunner.form(request, context)
         let (name, next) = (form.value("name") ?? "", form.value("next") ?? "")
         guard sessions.isCSRF(form.value("csrf") ?? "", context.identity) else {
-            return try login(request, context, problem: "The page was too old; try again.", name: name, next: next)
+            return try login(request, context, problem: "The form has expired. Try again.", name: name, next: next)
         }
         switch await gatekeeper.authenticator.passwords.check(name, form.value("password") ?? "") {
         case .right(let user):
@@ -96,7 +96,7 @@ struct LoginEndpoints: Sendable {
             try gatekeeper.limit(gatekeeper.failures.take(context.address, now: WallClock.seconds))
             return try login(request, context, problem: "Wrong name or password.", name: name, next: next)
         case .busy:
-            throw HTTPError(.tooManyRequests, headers: [.retryAfter: "1"], message: "too many logins at once")
+            throw HTTPError(.tooManyRequests, headers: [.retryAfter: "1"], message: "too many concurrent logins")
         }
     }
 
@@ -121,7 +121,7 @@ struct LoginEndpoints: Sendable {
     private func logout(_ request: Request, _ context: WebContext) async throws -> Response {
         let form = try await ActionRunner.form(request, context)
         guard sessions.isCSRF(form.value("csrf") ?? "", context.identity) else {
-            throw HTTPError(.forbidden, message: "the page was too old; load it again")
+            throw HTTPError(.forbidden, message: "the page has expired; reload it")
         }
         var response = Self.redirect("\(sessions.prefix)/login")
         if let session = context.session {
@@ -151,9 +151,11 @@ struct LoginEndpoints: Sendable {
         do {
             guard let attempt: OpenIDConnect.Attempt = sessions.read(request, Self.attemptName),
                 attempt.until > WallClock.seconds, query.value("state") == attempt.state
-            else { throw TokenProblem("the login took too long, or was begun elsewhere; try again") }
-            if let error = query.value("error") { throw TokenProblem("the provider refused: \(error.prefix(100))") }
-            guard let code = query.value("code") else { throw TokenProblem("the provider sent no code") }
+            else { throw TokenProblem("the login timed out or was started in another browser; try again") }
+            if let error = query.value("error") {
+                throw TokenProblem("the provider denied the login: \(error.prefix(100))")
+            }
+            guard let code = query.value("code") else { throw TokenProblem("the provider sent no authorization code") }
             let identity = try await provider.finish(attempt, code: code, callback: callback(request))
             var response = await enter(identity, attempt.next, context)
             let cookie = sessions.cookie(Self.attemptName, "", maxAge: 0)

@@ -26,7 +26,7 @@ extension Monitor {
 
     private static func tooLarge(_ size: Int) -> MonitorError {
         MonitorError(
-            "The stored result has \(Format.bytes(size)), more than the monitor reads; chard result shows it."
+            "The stored result is too large for the monitor (\(Format.bytes(size))). Use chard result to view it."
         )
     }
 }

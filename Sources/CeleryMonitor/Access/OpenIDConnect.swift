@@ -67,11 +67,11 @@ actor OpenIDConnect {
         let claims = try await TokenVerifier(secrets: [], keys: provider.keys).claims(token)
         let (id, now) = (settings.clientID, WallClock.seconds)
         if let problem = claims.problem(issuer: settings.issuer, audience: [id], now: now) {
-            throw TokenProblem("the provider's token does not count: \(problem)")
+            throw TokenProblem("the provider's token is invalid: \(problem)")
         }
         let isShared = claims.texts("aud", splitting: false).count > 1
         guard claims.text("azp").map({ $0 == id }) ?? !isShared else {
-            throw TokenProblem("the provider's token is for somebody else")
+            throw TokenProblem("the provider's token was issued to another client")
         }
         guard claims.text("nonce") == attempt.nonce else {
             throw TokenProblem("the provider's token is not for this login")
@@ -97,11 +97,11 @@ actor OpenIDConnect {
                 )
             )
             guard let subject = claims.text("sub"), info.text("sub") == subject else {
-                throw MonitorError("it tells of somebody else")
+                throw MonitorError("the response is for a different user")
             }
             return claims.completed(by: info)
         } catch {
-            logger.warning("monitor: login at \(settings.issuer): asking its userinfo endpoint: \(error)")
+            logger.warning("monitor: login with \(settings.issuer): the userinfo request failed: \(error)")
             return claims
         }
     }
@@ -116,7 +116,9 @@ actor OpenIDConnect {
             email.map(settings.emails.contains) ?? false || domain.map(settings.domains.contains) ?? false
             || !settings.groups.isDisjoint(with: claims.texts(settings.roles.claim))
         guard isAdmitted, let role = settings.roles.role(claims, also: email) else {
-            throw TokenProblem("\(name) may not log in here; an operator can add him to monitor.access.oidc")
+            throw TokenProblem(
+                "\(name) is not allowed to log in; ask an operator to grant a role in monitor.access.oidc"
+            )
         }
         let approves = settings.approvers.roles(
             claims,
@@ -157,11 +159,13 @@ actor OpenIDConnect {
                     maxBytes: 1 << 20
                 )
             )
-            guard case .string(let token) = answer["id_token"] else { throw MonitorError("it gave no id_token") }
+            guard case .string(let token) = answer["id_token"] else {
+                throw MonitorError("the response has no id_token")
+            }
             guard case .string(let access) = answer["access_token"] else { return (token, nil) }
             return (token, access)
         } catch {
-            logger.warning("monitor: login at \(settings.issuer): exchanging the code: \(error)")
+            logger.warning("monitor: login with \(settings.issuer): the code exchange failed: \(error)")
             throw TokenProblem("the provider did not confirm the login; try again")
         }
     }
@@ -172,10 +176,12 @@ actor OpenIDConnect {
         let base = settings.issuer.hasSuffix("/") ? String(settings.issuer.dropLast()) : settings.issuer
         do {
             let found = Claims(try await JSONFetch.get("\(base)/.well-known/openid-configuration"))
-            guard found.text("issuer") == settings.issuer else { throw MonitorError("it calls itself something else") }
+            guard found.text("issuer") == settings.issuer else {
+                throw MonitorError("the discovery document names a different issuer")
+            }
             guard let authorization = found.text("authorization_endpoint"), let token = found.text("token_endpoint"),
                 let keys = found.text("jwks_uri"), [authorization, token, keys].allSatisfy(OwnPath.isSecure)
-            else { throw MonitorError("an endpoint is missing or not https") }
+            else { throw MonitorError("an endpoint is missing or does not use HTTPS") }
             let methods = found.texts("token_endpoint_auth_methods_supported")
             let made = Provider(
                 authorization: authorization,
@@ -188,10 +194,10 @@ actor OpenIDConnect {
             provider = made
             return made
         } catch {
-            logger.error("monitor: login at \(settings.issuer): \(error)")
+            logger.error("monitor: login with \(settings.issuer): \(error)")
             if let provider { return provider }
             throw PageError.unavailable(
-                "The login provider \(settings.issuer) does not answer; the monitor's log says why."
+                "The login provider \(settings.issuer) is unavailable. See the monitor's log for details."
             )
         }
     }

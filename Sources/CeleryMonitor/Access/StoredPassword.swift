@@ -56,7 +56,9 @@ enum StoredPassword: Sendable, Hashable {
             blockSize: blockSize,
             parallelism: parallelism
         )
-        guard let key else { throw MonitorError("hashing a password: not enough memory for these numbers") }
+        guard let key else {
+            throw MonitorError("cannot hash the password: not enough memory for these scrypt parameters")
+        }
         return Data(key)
     }
 }

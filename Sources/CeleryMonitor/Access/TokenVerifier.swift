@@ -27,13 +27,13 @@ struct TokenVerifier: Sendable {
         let parts = token.split(separator: ".", omittingEmptySubsequences: false)
         guard token.utf8.count <= Self.maxBytes, parts.count == 3, let data = Base64URL.decode(parts[0]),
             let header = try? JSONDecoder().decode(Header.self, from: data)
-        else { throw TokenProblem("it is no token") }
-        guard header.crit == nil else { throw TokenProblem("it needs what this monitor does not know") }
+        else { throw TokenProblem("it is not a JWT") }
+        guard header.crit == nil else { throw TokenProblem("it has an unsupported crit header") }
         guard try await candidates(header).contains(where: { Self.isSigned(token, by: $0) }) else {
-            throw TokenProblem("nobody known has signed it")
+            throw TokenProblem("it is not signed with a trusted key")
         }
         guard let body = Base64URL.decode(parts[1]), let claims = try? JSONDecoder().decode(Claims.self, from: body)
-        else { throw TokenProblem("it says nothing that can be read") }
+        else { throw TokenProblem("its claims are malformed") }
         return claims
     }
 
@@ -49,7 +49,7 @@ struct TokenVerifier: Sendable {
             }
         }
         guard let type = Self.keyType(header.alg), let keys else {
-            throw TokenProblem("it is signed by \(header.alg.prefix(20)), which does not count here")
+            throw TokenProblem("its signing algorithm \(header.alg.prefix(20)) is not allowed")
         }
         return await keys.keys(header.kid)
             .filter { $0.type == type && ($0.algorithm == nil || $0.algorithm == header.alg) }

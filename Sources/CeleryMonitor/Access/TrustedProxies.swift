@@ -49,7 +49,9 @@ final class TrustedProxies: Sendable {
             take(try await HostLookup.addresses(of: host), of: host)
         } catch {
             guard state.withLock({ $0.missing.insert(host).inserted }) else { return }
-            logger.warning("monitor.access.proxies: \(host) is not found (\(error)); until it is, it is not believed")
+            logger.warning(
+                "monitor.access.proxies: cannot resolve \(host) (\(error)); it is not trusted until it resolves"
+            )
         }
     }
 
@@ -60,6 +62,7 @@ final class TrustedProxies: Sendable {
             state.missing.remove(host)
             return state.found[host]?.addresses != addresses
         }
-        if isNew { logger.info("monitor.access.proxies: \(host): \(addresses.count) addresses are believed") }
+        let trusted = Format.number(addresses.count, "address", "addresses")
+        if isNew { logger.info("monitor.access.proxies: \(host): trusting \(trusted)") }
     }
 }

@@ -52,14 +52,14 @@ struct ActionForm: Sendable {
     func values(_ key: String) -> [String] { fields.filter { $0.key == key && !$0.value.isEmpty }.map(\.value) }
 
     func text(_ key: String) throws(PageError) -> String {
-        guard let value = value(key) else { throw .badRequest("the field \(key) is missing") }
+        guard let value = value(key) else { throw .badRequest("the \(key) field is required") }
         return value
     }
 
     func integer(_ key: String, in range: ClosedRange<Int>) throws(PageError) -> Int {
         let text = try text(key)
         guard let value = Int(text), range.contains(value) else {
-            throw .badRequest("\(key) must be a whole number from \(range.lowerBound) to \(range.upperBound)")
+            throw .badRequest("\(key) must be an integer from \(range.lowerBound) to \(range.upperBound)")
         }
         return value
     }

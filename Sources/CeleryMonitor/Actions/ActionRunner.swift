@@ -56,7 +56,7 @@ struct ActionRunner: Sendable {
         if monitor.settings.isReadOnly {
             reason = "the monitor is read-only"
         } else if !A.isFor(identity) {
-            reason = "\(identity.name) is a viewer; this needs an operator"
+            reason = "\(identity.name) is a viewer; this requires the operator role"
         } else {
             return identity
         }
@@ -69,7 +69,7 @@ struct ActionRunner: Sendable {
         let form = try await Self.form(request, context)
         let identity = try await allowed(A.self, "", context)
         if identity.method != .bearer, !sessions.isCSRF(form.value("csrf") ?? "", identity) {
-            let reason = "the form is too old or was not made by this monitor; load the page again"
+            let reason = "the form has expired or did not come from this monitor; reload the page"
             await audit.note(context, action: A.name, outcome: "refused: \(reason)", isError: true)
             throw HTTPError(.forbidden, message: reason)
         }
@@ -122,7 +122,7 @@ struct ActionRunner: Sendable {
     static func form(_ request: Request, _ context: WebContext) async throws -> ActionForm {
         let type = request.headers[.contentType]?.split(separator: ";").first?.lowercased()
         guard type == nil || type == "application/x-www-form-urlencoded" else {
-            throw HTTPError(.unsupportedMediaType, message: "post a form, application/x-www-form-urlencoded")
+            throw HTTPError(.unsupportedMediaType, message: "Content-Type must be application/x-www-form-urlencoded")
         }
         let channel = context.channel
         let timer = channel.eventLoop.scheduleTask(in: patience) { channel.close(promise: nil) }

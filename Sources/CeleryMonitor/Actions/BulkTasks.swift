@@ -17,8 +17,10 @@ struct BulkTasks: Sendable {
         guard form.value("scope") == "all" else {
             ids = Array(Set(form.values("id")))
             query = nil
-            guard !ids.isEmpty else { throw .badRequest("No task was marked.") }
-            guard ids.count <= Self.most else { throw .badRequest("At most \(Self.most) tasks can be marked at once.") }
+            guard !ids.isEmpty else { throw .badRequest("No tasks are selected.") }
+            guard ids.count <= Self.most else {
+                throw .badRequest("You can select at most \(Self.most) tasks at once.")
+            }
             return
         }
         guard form.value("confirm") == word else { throw .badRequest("Type \(word) to confirm.") }
@@ -79,7 +81,7 @@ struct TasksRetry: Action {
         var sent = 0
         var refusals: [String: Int] = [:]
         if tasks.repeated > 0 {
-            refusals["It was sent again before; mark it to send it once more."] = tasks.repeated
+            refusals["Already retried. Select a task to retry it again."] = tasks.repeated
         }
         for id in tasks.ids {
             do {
@@ -90,9 +92,9 @@ struct TasksRetry: Action {
             }
         }
         let refused = refusals.values.reduce(0, +)
-        let why = refusals.max { $0.value < $1.value }.map { " \(Format.count(refused)) could not be: \($0.key)" } ?? ""
-        guard sent > 0 || refused == 0 else { throw PageError.badRequest("None was sent again.\(why)") }
-        return "\(Format.number(sent, "task was", "tasks were")) sent again.\(why)"
+        let why = refusals.max { $0.value < $1.value }.map { " \(Format.count(refused)) skipped: \($0.key)" } ?? ""
+        guard sent > 0 || refused == 0 else { throw PageError.badRequest("No tasks were retried.\(why)") }
+        return "\(Format.number(sent, "task was", "tasks were")) retried.\(why)"
     }
 }
 
@@ -111,6 +113,6 @@ struct TasksRevoke: Action {
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         if !tasks.ids.isEmpty { try await monitor.celery.control.revoke(tasks.ids) }
-        return "Workers were asked not to run \(Format.number(tasks.ids.count, "task"))."
+        return "Revoked \(Format.number(tasks.ids.count, "task"))."
     }
 }

@@ -9,8 +9,8 @@ struct CancelDeadJob: Action {
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         guard monitor.deadLetters.cancel(job) else {
-            throw PageError.badRequest("cancelling: that job has ended already, or began before the monitor's restart")
+            throw PageError.badRequest("cannot cancel the job: it has finished, or the monitor has restarted")
         }
-        return "It ends after the messages that are under way; the others stay where they are."
+        return "The job will stop after the messages in progress. The rest stay in the queue."
     }
 }

@@ -12,7 +12,7 @@ struct DropDeadLetters: Action {
         queue = try form.text("queue")
         selection = .init(form)
         guard form.value("confirm") == queue else {
-            throw .badRequest("dropping messages of \(queue): nothing was done; type the queue's name to confirm")
+            throw .badRequest("no messages were dropped from \(queue); type the queue's name to confirm")
         }
     }
 

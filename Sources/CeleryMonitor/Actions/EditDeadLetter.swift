@@ -18,10 +18,10 @@ struct EditDeadLetter: Action {
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         guard let message = try await monitor.deadLetters.message(key, in: queue) else {
-            throw PageError.notFound("requeueing an edited message: it is no longer in \(queue)")
+            throw PageError.notFound("cannot requeue the edited message: it is no longer in \(queue)")
         }
         if let objection = DeadEdit.objection(to: message) {
-            throw PageError.badRequest("requeueing an edited message: \(objection)")
+            throw PageError.badRequest("cannot requeue the edited message: \(objection)")
         }
         let edit = try DeadEdit(headers: headers, body: body, of: message)
         let order = DeadOrder(queue: queue, selection: .one(key), deed: .requeue(edit), who: identity.name)

@@ -10,7 +10,9 @@ struct PauseDetails: Sendable {
         reason = String((form.value("reason") ?? "").prefix(500))
         guard let text = form.value("for")?.trimmingCharacters(in: .whitespaces), !text.isEmpty else { return }
         guard let time = Duration(settingText: text), (.seconds(1) ... .seconds(315_360_000)).contains(time) else {
-            throw .badRequest("\"\(text)\" is no time; write 30m, 2h or 7d, or nothing: until somebody resumes it")
+            throw .badRequest(
+                "\"\(text)\" is not a valid duration; use 30m, 2h or 7d, or leave it empty to pause until resumed"
+            )
         }
         until = Timestamp.fromNow(time)
     }
@@ -36,13 +38,13 @@ struct PauseTasks: Action {
         for text in form.values("where").flatMap({ $0.split(whereSeparator: \.isNewline) }) {
             let parts = text.split(separator: "=", maxSplits: 1).map { $0.trimmingCharacters(in: .whitespaces) }
             guard parts.count == 2, !parts[0].isEmpty else {
-                throw .badRequest("\"\(text)\" is no argument; write name=value, such as customer_id=42")
+                throw .badRequest("\"\(text)\" is not a valid argument; use name=value, such as customer_id=42")
             }
             arguments[parts[0]] = parts[1]
         }
         let task = form.value("task")?.trimmingCharacters(in: .whitespaces)
         guard task != nil || !arguments.isEmpty else {
-            throw .badRequest("name the tasks, such as mail.*, or an argument, such as customer_id=42")
+            throw .badRequest("enter a task name, such as mail.*, or an argument, such as customer_id=42")
         }
         pause = Pause(
             queue: form.value("queue"),
@@ -78,8 +80,8 @@ struct ResumeTasks: Action {
     }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
-        guard try await monitor.flow().resume(id) else { throw PageError.badRequest("\(id) is not paused any more") }
-        return "Resumed: \(subject). What waited goes back to its queue, in its order."
+        guard try await monitor.flow().resume(id) else { throw PageError.badRequest("\(id) is no longer paused") }
+        return "Resumed: \(subject). Parked tasks return to their queues in order."
     }
 }
 
@@ -99,7 +101,7 @@ struct SetFlowRules: Action {
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         try await tellingRefusals {
             try await monitor.flow().set(task, to: definition)
-            return "The rules of \(task) are set; workers know them within a second."
+            return "Saved the rules for \(task). Workers apply them within a second."
         }
     }
 }
@@ -114,8 +116,10 @@ struct ResetFlowRules: Action {
     init(_ form: ActionForm) throws(PageError) { task = try form.text("task") }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
-        guard try await monitor.flow().reset(task) else { throw PageError.badRequest("nothing was set for \(task)") }
-        return "The rules of \(task) are as in queues.yaml again."
+        guard try await monitor.flow().reset(task) else {
+            throw PageError.badRequest("\(task) has no runtime rules to reset")
+        }
+        return "Reset the rules for \(task) to those in queues.yaml."
     }
 }
 

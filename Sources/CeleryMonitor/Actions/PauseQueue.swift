@@ -16,7 +16,7 @@ struct PauseQueue: Action {
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         if try await monitor.broker.status(queue) == nil, monitor.broker.paused.all[queue] == nil {
-            throw PageError.notFound("pausing \(queue): the broker has no such queue")
+            throw PageError.notFound("cannot pause \(queue): the broker has no such queue")
         }
         let pause = Pause(queue: queue, reason: note.reason, until: note.until, who: identity.name)
         let (count, silent) = try await monitor.broker.pauser.pause(pause)
@@ -24,10 +24,12 @@ struct PauseQueue: Action {
         await monitor.broker.look()
         guard silent.isEmpty else {
             throw PageError.unavailable(
-                "Queue \(queue) is paused, but \(silent.joined(separator: ", ")) did not answer; pause it again to repeat that."
+                "Queue \(queue) is paused, but \(silent.joined(separator: ", ")) did not reply. "
+                    + "Pause it again to retry."
             )
         }
         return count == 0
-            ? "Queue \(queue) is paused; no worker consumed it." : "Queue \(queue) is paused at \(Format.number(count, "worker"))."
+            ? "Queue \(queue) is paused. No worker was consuming it."
+            : "Queue \(queue) is paused on \(Format.number(count, "worker"))."
     }
 }

@@ -11,17 +11,17 @@ struct PurgeQueue: Action {
     init(_ form: ActionForm) throws(PageError) {
         queue = try form.text("queue")
         guard form.value("confirm") == queue else {
-            throw .badRequest("purging \(queue): nothing was done; type the queue's name to confirm")
+            throw .badRequest("\(queue) was not purged; type the queue's name to confirm")
         }
     }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         guard var count = try await monitor.broker.purge(queue) else {
-            throw PageError.notFound("purging \(queue): the broker has no such queue")
+            throw PageError.notFound("cannot purge \(queue): the broker has no such queue")
         }
         count += try await monitor.celery.purgeParked(of: queue)
         monitor.deadLetters.expire(queue)
         await monitor.broker.look()
-        return "\(Format.number(count, "message")) of queue \(queue) dropped."
+        return "Purged \(Format.number(count, "message")) from queue \(queue)."
     }
 }

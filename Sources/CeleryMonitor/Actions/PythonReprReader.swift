@@ -19,12 +19,12 @@ struct PythonReprReader {
 
     /// A tuple or list of positional arguments.
     static func arguments(_ text: String) throws(Refusal) -> [CeleryValue] {
-        guard case .array(let values) = try whole(text) else { throw Refusal(reason: "they are no tuple") }
+        guard case .array(let values) = try whole(text) else { throw Refusal(reason: "they are not a tuple") }
         return values
     }
 
     static func keywords(_ text: String) throws(Refusal) -> CeleryMap {
-        guard case .map(let map) = try whole(text) else { throw Refusal(reason: "they are no dictionary") }
+        guard case .map(let map) = try whole(text) else { throw Refusal(reason: "they are not a dictionary") }
         return map
     }
 
@@ -33,7 +33,7 @@ struct PythonReprReader {
         let value = try reader.value(0)
         reader.skipBlanks()
         guard reader.place == reader.text.count else {
-            throw Refusal(reason: "they were cut, or hold a value without a literal form")
+            throw Refusal(reason: "they are truncated or contain a non-literal value")
         }
         return value
     }
@@ -76,7 +76,7 @@ struct PythonReprReader {
         while !take(end) {
             values.append(try value(depth + 1))
             if take(",") { continue }
-            guard take(end) else { throw Refusal(reason: "they were cut, or hold a value without a literal form") }
+            guard take(end) else { throw Refusal(reason: "they are truncated or contain a non-literal value") }
             break
         }
         return values
@@ -86,12 +86,12 @@ struct PythonReprReader {
         var map: CeleryMap = [:]
         while !take("}") {
             guard case .string(let key) = try value(depth + 1) else {
-                throw Refusal(reason: "a dictionary has a key that is no text, or was cut")
+                throw Refusal(reason: "a dictionary has a non-string key or is truncated")
             }
-            guard take(":") else { throw Refusal(reason: "a dictionary was cut, or is a set") }
+            guard take(":") else { throw Refusal(reason: "a dictionary is truncated or is a set") }
             map[key] = try value(depth + 1)
             if take(",") { continue }
-            guard take("}") else { throw Refusal(reason: "they were cut, or hold a value without a literal form") }
+            guard take("}") else { throw Refusal(reason: "they are truncated or contain a non-literal value") }
             break
         }
         return map
@@ -105,12 +105,12 @@ struct PythonReprReader {
             place += 1
             if scalar == quote {
                 let string = String(result)
-                guard !string.hasSuffix("...") else { throw Refusal(reason: "a text was cut in the event") }
+                guard !string.hasSuffix("...") else { throw Refusal(reason: "a string is truncated in the event") }
                 return string
             }
             if scalar == "\\" {
                 guard next == quote else {
-                    throw Refusal(reason: "a text has a backslash, which the event does not tell from an escape")
+                    throw Refusal(reason: "a string contains a backslash, which is ambiguous in an event")
                 }
                 result.append(quote)
                 place += 1
@@ -118,7 +118,7 @@ struct PythonReprReader {
                 result.append(scalar)
             }
         }
-        throw Refusal(reason: "a text was cut in the event")
+        throw Refusal(reason: "a string is truncated in the event")
     }
 
     /// A number or one of Python's names.
@@ -131,14 +131,14 @@ struct PythonReprReader {
         case "None": return .null
         case "True": return .bool(true)
         case "False": return .bool(false)
-        case "...", "": throw Refusal(reason: "they were cut in the event")
+        case "...", "": throw Refusal(reason: "they are truncated in the event")
         case let text:
             if let number = Int(text) { return .int(number) }
             let digits = text.hasPrefix("-") ? text.dropFirst() : Substring(text)
             if !digits.isEmpty, digits.allSatisfy({ ("0"..."9").contains($0) }) { return .bigInt(text) }
             let isDecimal = digits.first.map { ("0"..."9").contains($0) } ?? false
             if isDecimal, !text.contains("x"), let number = Double(text), number.isFinite { return .double(number) }
-            throw Refusal(reason: "they hold a value without a literal form: \(Format.short(text, 40))")
+            throw Refusal(reason: "they contain a non-literal value: \(Format.short(text, 40))")
         }
     }
 }

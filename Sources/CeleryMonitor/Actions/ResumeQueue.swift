@@ -12,12 +12,12 @@ struct ResumeQueue: Action {
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         guard let (count, gone) = try await monitor.broker.pauser.resume(queue) else {
-            throw PageError.badRequest("resuming \(queue): it is not paused")
+            throw PageError.badRequest("cannot resume \(queue): it is not paused")
         }
         monitor.inspector.expire()
         await monitor.broker.look()
-        let text = "Queue \(queue) is resumed at \(Format.number(count, "worker"))"
-        return gone.isEmpty ? "\(text)." : "\(text); \(gone.joined(separator: ", ")) did not answer and may be gone."
+        let text = "Queue \(queue) is resumed on \(Format.number(count, "worker"))"
+        return gone.isEmpty ? "\(text)." : "\(text); \(gone.joined(separator: ", ")) did not reply and may be offline."
     }
 }
 

@@ -77,11 +77,11 @@ enum RetryQueue: Sendable, Hashable {
         case .named(let name): return name
         case .routes:
             if let guess { return guess }
-            throw .badRequest("It can't be sent again: the monitor's routes name no queue that its worker consumes.")
+            throw .badRequest("Cannot retry the task: its worker consumes none of the queues in the monitor's routes.")
         case nil:
             let names = choices.isEmpty ? "" : ": \(choices.prefix(5).joined(separator: ", "))"
             throw .badRequest(
-                "It can't be sent again by itself: nothing tells which queue it came from. Choose one\(names)."
+                "Cannot retry the task: its original queue is unknown. Choose one\(names)."
             )
         }
     }
@@ -110,6 +110,6 @@ extension Monitor {
     /// - Throws: `PageError.badRequest` for a queue that is not there: it would be made, and nobody would serve it.
     func expectQueue(_ name: String) async throws {
         guard broker.queue(name) == nil, try await broker.status(name) == nil else { return }
-        throw PageError.badRequest("It can't be sent again: there is no queue \(Format.short(name, 100)) any more.")
+        throw PageError.badRequest("Cannot retry the task: queue \(Format.short(name, 100)) no longer exists.")
     }
 }

@@ -11,7 +11,7 @@ struct PauseSchedule: Action {
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         try await monitor.schedules(with: entry).pause(entry, BeatPause(reason: "by \(identity.name)"))
-        return "\(entry) is paused: what falls due is left out until it is resumed."
+        return "\(entry) is paused. Its runs are skipped until you resume it."
     }
 }
 
@@ -26,7 +26,7 @@ struct ResumeSchedule: Action {
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         try await monitor.schedules(with: entry).resume(entry)
-        return "\(entry) goes on with its next time."
+        return "\(entry) is resumed and will run at its next scheduled time."
     }
 }
 
@@ -59,7 +59,7 @@ struct SetSchedule: Action {
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         try await tellingRefusals {
             let set = try await BeatControl(monitor.celery).set(entry, to: definition)
-            return "\(entry) is set: \(ScheduleWords.text(set.schedule))."
+            return "Saved \(entry): \(ScheduleWords.text(set.schedule))."
         }
     }
 }
@@ -76,7 +76,8 @@ struct DeleteSchedule: Action {
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         let control = try await monitor.schedules(with: entry)
         do {
-            return try await control.delete(entry) ? "\(entry) is as in queues.yaml again." : "\(entry) is deleted."
+            return try await control.delete(entry)
+                ? "\(entry) is reset to its definition in queues.yaml." : "\(entry) is deleted."
         } catch let error as CeleryError {
             throw PageError.badRequest("\(error)")
         }

@@ -27,6 +27,6 @@ struct SilenceAlert: Action {
             monitor
         )
         return minutes == 0
-            ? "\(subject) is told of again" : "\(subject) is silent for \(Format.duration(Double(minutes) * 60))"
+            ? "\(subject) is no longer silenced" : "\(subject) is silenced for \(Format.duration(Double(minutes) * 60))"
     }
 }

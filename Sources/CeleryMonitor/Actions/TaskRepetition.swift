@@ -18,7 +18,7 @@ struct TaskRepetition: Sendable {
     /// - Throws: `PageError.badRequest` with why it can't be sent again.
     init(_ task: TaskRecord, stored: ResultMeta?) throws(PageError) {
         guard let name = task.name ?? stored?.extended?.name else {
-            throw .badRequest("It can't be sent again: no event has told its name.")
+            throw .badRequest("Cannot retry the task: no event contains its name.")
         }
         id = task.id
         self.name = name
@@ -32,19 +32,19 @@ struct TaskRepetition: Sendable {
         }
         guard let args = task.args, let kwargs = task.kwargs else {
             throw .badRequest(
-                "It can't be sent again: no event has told its arguments, and the stored result has none."
+                "Cannot retry the task: its arguments are not in any event or in the stored result."
             )
         }
         for text in [args, kwargs] where text.contains(Redaction.mark) {
-            throw .badRequest("It can't be sent again: some of its arguments are hidden here.")
+            throw .badRequest("Cannot retry the task: some of its arguments are redacted.")
         }
         do throws(PythonReprReader.Refusal) {
             self.args = try PythonReprReader.arguments(args)
             self.kwargs = try PythonReprReader.keywords(kwargs)
         } catch {
             throw .badRequest(
-                "It can't be sent again from its event's arguments: \(error.reason). Set result_backend.extended in the "
-                    + "workers, and the stored result will have them whole."
+                "Cannot retry the task with the arguments in its event: \(error.reason). Set "
+                    + "result_backend.extended on the workers to store the full arguments with each result."
             )
         }
         origin = "its event"
@@ -55,7 +55,7 @@ struct TaskRepetition: Sendable {
     private func expectWhole() throws(PageError) {
         guard CeleryValue.array(args).holds("\u{FFFD}") || CeleryValue.map(kwargs).holds("\u{FFFD}") else { return }
         throw .badRequest(
-            "It can't be sent again: a text in its arguments has U+FFFD, which may stand for a character that got lost."
+            "Cannot retry the task: an argument contains U+FFFD, which may have replaced a lost character."
         )
     }
 
@@ -71,7 +71,7 @@ struct TaskRepetition: Sendable {
         orElse choice: RetryQueue.Choice? = nil
     ) async throws -> TaskRepetition {
         guard let task = try await monitor.history.task(id) else {
-            throw PageError.notFound("No task \(id) is in the history.")
+            throw PageError.notFound("Task \(id) is not in the history.")
         }
         let stored = try? await monitor.storedResult(id)
         var repetition = try TaskRepetition(task, stored: stored)
@@ -91,7 +91,7 @@ struct TaskRepetition: Sendable {
             try await monitor.history.add(Repetition(newID: new, who: identity.name, time: Format.now), of: id)
             monitor.changes.announce(.tasks)
         } catch {
-            monitor.logger.error("monitor: \(id) was sent again as \(new), which its page does not tell: \(error)")
+            monitor.logger.error("monitor: \(id) was retried as \(new), but the retry could not be recorded: \(error)")
         }
         return new
     }

@@ -18,6 +18,6 @@ struct TaskRetry: Action {
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         let repetition = try await TaskRepetition.find(id, monitor, queue: queue)
         let new = try await repetition.send(monitor, as: identity)
-        return "\(repetition.name) was sent again as \(new)."
+        return "\(repetition.name) was retried as \(new)."
     }
 }

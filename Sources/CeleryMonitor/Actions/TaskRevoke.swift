@@ -15,7 +15,9 @@ struct TaskRevoke: Action {
         id = try form.text("id")
         isTerminating = form.value("terminate") == "yes"
         signal = form.value("signal") ?? "SIGTERM"
-        guard Self.signals.contains(signal) else { throw .badRequest("\(signal) is no signal that ends a task") }
+        guard Self.signals.contains(signal) else {
+            throw .badRequest("\(signal) is not a supported termination signal")
+        }
     }
 
     var subject: String { id }
@@ -23,7 +25,7 @@ struct TaskRevoke: Action {
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         try await monitor.celery.control.revoke(id, terminate: isTerminating, signal: signal)
-        return isTerminating ? "Workers were asked to terminate \(id)." : "Workers were asked not to run \(id)."
+        return isTerminating ? "Workers were asked to terminate \(id)." : "Revoked \(id)."
     }
 }
 
@@ -39,6 +41,6 @@ struct TaskAbort: Action {
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         try await monitor.celery.result(id).abort()
-        return "\(id) was asked to stop; only an abortable task heeds it."
+        return "Requested an abort of \(id). Only abortable tasks respond to it."
     }
 }

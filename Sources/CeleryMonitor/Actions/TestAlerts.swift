@@ -9,8 +9,10 @@ struct TestAlerts: Action {
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         let notifiers = monitor.alerts.test(now: Format.now)
         guard !notifiers.isEmpty else {
-            throw PageError.badRequest("nobody is told of alerts: name a webhook, slack or email under monitor.alerts")
+            throw PageError.badRequest(
+                "no notifications are configured: set webhook, slack or email under monitor.alerts"
+            )
         }
-        return "a test is on its way by \(notifiers.map(\.name).joined(separator: ", ")); see below what becomes of it"
+        return "sending a test notification by \(notifiers.map(\.name).joined(separator: ", ")); see the result below"
     }
 }

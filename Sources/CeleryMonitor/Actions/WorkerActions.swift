@@ -27,7 +27,7 @@ struct WorkerShutdown: Action {
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         try await monitor.celery.control.shutdown(.init(to: [command.worker]))
-        return "\(command.worker) was told to shut down."
+        return "Sent a shutdown command to \(command.worker)."
     }
 }
 
@@ -86,7 +86,7 @@ struct WorkerAutoscale: WorkerAction {
         command = try WorkerCommand(form)
         minimum = try form.integer("minimum", in: 0...10_000)
         maximum = try form.integer("maximum", in: 1...10_000)
-        guard minimum <= maximum else { throw .badRequest("The least size is above the greatest.") }
+        guard minimum <= maximum else { throw .badRequest("The minimum must not be greater than the maximum.") }
     }
 
     var details: String { "\(minimum) to \(maximum)" }
@@ -109,7 +109,7 @@ struct WorkerAddConsumer: WorkerAction {
         (exchange, routingKey) = (form.value("exchange"), form.value("routing_key"))
         // AMQP 0-9-1, §4.2.5.3: short strings.
         for name in [queue, exchange ?? "", routingKey ?? ""] where name.utf8.count > 255 {
-            throw .badRequest("Names of queues, exchanges and keys have at most 255 bytes.")
+            throw .badRequest("Queue names, exchange names and routing keys are limited to 255 bytes.")
         }
     }
 
@@ -175,7 +175,7 @@ struct WorkerTimeLimit: WorkerAction {
     private static func seconds(_ form: ActionForm, _ key: String) throws(PageError) -> Double? {
         guard let text = form.value(key) else { return nil }
         guard let seconds = Double(text), seconds > 0, seconds <= 31_536_000 else {
-            throw .badRequest("The \(key) time limit is a number of seconds up to a year, not \(text).")
+            throw .badRequest("The \(key) time limit must be a number of seconds up to one year, not \(text).")
         }
         return seconds
     }
@@ -231,11 +231,11 @@ struct WorkerForget: Action {
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         guard monitor.fleet.worker(command.worker)?.isAlive != true else {
-            throw PageError.badRequest("\(command.worker) is alive; only workers that are gone can be forgotten.")
+            throw PageError.badRequest("\(command.worker) is online. You can remove only offline or lost workers.")
         }
         monitor.fleet.forget(command.worker)
         monitor.changes.announce(.workers)
-        return "\(command.worker) is forgotten until it is heard of again."
+        return "Removed \(command.worker). It will reappear if it sends an event."
     }
 }
 
@@ -251,6 +251,6 @@ struct WorkerForgetDead: Action {
         let dead = monitor.fleet.workers.filter { !$0.isAlive }
         for worker in dead { monitor.fleet.forget(worker.name) }
         monitor.changes.announce(.workers)
-        return "\(Format.number(dead.count, "worker is", "workers are")) forgotten."
+        return "Removed \(Format.number(dead.count, "worker"))."
     }
 }

@@ -35,10 +35,10 @@ struct WorkerCommand: Sendable {
     func outcome(_ replies: [ControlClient.Reply], _ monitor: Monitor) async throws -> String {
         guard !isForAll else { return try await outcomeOfAll(replies, monitor) }
         guard let reply = replies.first(where: { $0.node == worker }) else {
-            throw PageError.unavailable("\(worker) did not answer within 3 seconds; it may do it later.")
+            throw PageError.unavailable("\(worker) did not reply within 3 seconds. It may still run the command.")
         }
         if let error = reply.value["error"] {
-            throw PageError.badRequest("\(worker) refused: \(FactGroup.text(error))")
+            throw PageError.badRequest("\(worker) rejected the command: \(FactGroup.text(error))")
         }
         // What was known of it is old now.
         _ = try? await monitor.inspector.report(worker, age: 0)
@@ -48,13 +48,15 @@ struct WorkerCommand: Sendable {
 
     private func outcomeOfAll(_ replies: [ControlClient.Reply], _ monitor: Monitor) async throws -> String {
         let refusals = replies.filter { $0.value["error"] != nil }
-        let words = refusals.first.map { "\($0.node) refused: \(FactGroup.text($0.value["error"] ?? .null))" }
+        let words = refusals.first.map {
+            "\($0.node) rejected the command: \(FactGroup.text($0.value["error"] ?? .null))"
+        }
         guard replies.count > refusals.count else {
-            throw words.map(PageError.badRequest) ?? .unavailable("No worker answered within 3 seconds.")
+            throw words.map(PageError.badRequest) ?? .unavailable("No worker replied within 3 seconds.")
         }
         _ = try? await monitor.inspector.survey(age: 0)
         monitor.changes.announce(.workers)
         let done = Format.number(replies.count - refusals.count, "worker")
-        return "Done by \(done).\(words.map { " \(Format.number(refusals.count, "worker")) did not: \($0)" } ?? "")"
+        return "Applied on \(done).\(words.map { " \(Format.number(refusals.count, "worker")) failed: \($0)" } ?? "")"
     }
 }

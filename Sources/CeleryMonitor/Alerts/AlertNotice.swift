@@ -40,13 +40,13 @@ struct AlertNotice: Sendable, Hashable, Codable {
     }
 
     private var summary: String {
-        if isTest { return "a test of alerts" }
+        if isTest { return "test notification" }
         return switch (firedCount, resolvedCount) {
         case (1, 0): fired[0].text
-        case (0, 1): "over: \(resolved[0].text)"
+        case (0, 1): "resolved: \(resolved[0].text)"
         case (let fired, 0): "\(fired) alerts"
-        case (0, let resolved): "\(resolved) alerts are over"
-        case (let fired, let resolved): "\(fired) new alerts, \(resolved) are over"
+        case (0, let resolved): "\(resolved) alerts resolved"
+        case (let fired, let resolved): "\(Format.number(fired, "new alert")), \(resolved) resolved"
         }
     }
 
@@ -59,7 +59,7 @@ struct AlertNotice: Sendable, Hashable, Codable {
         }
         for alert in resolved {
             let lasted = Format.duration(max(0, alert.resolved - alert.fired))
-            lines.append("OVER \(alert.rule): \(alert.text) (it lasted \(lasted))")
+            lines.append("RESOLVED \(alert.rule): \(alert.text) (lasted \(lasted))")
         }
         if more > 0 { lines.append("and \(Format.count(more)) more") }
         if let link { lines.append(link) }

@@ -131,13 +131,15 @@ final class AlertPost: Sendable {
         while !Task.isCancelled {
             do {
                 let gap = try await receivers[index].notifier.send(notice)
-                if let gap { logger.warning("telling of alerts by \(receivers[index].name): \(gap)") }
+                if let gap {
+                    logger.warning("alert notification by \(receivers[index].name) was only partly delivered: \(gap)")
+                }
                 finish(notice, index, problem: gap, wasTaken: true)
                 return
             } catch {
                 if Task.isCancelled { return }
-                let failure = error as? AlertDeliveryError ?? AlertDeliveryError("it failed: \(type(of: error))")
-                logger.error("telling of alerts by \(receivers[index].name): \(failure)")
+                let failure = error as? AlertDeliveryError ?? AlertDeliveryError("unexpected error: \(type(of: error))")
+                logger.error("cannot send an alert notification by \(receivers[index].name): \(failure)")
                 let isOver = failure.isFinal || WallClock.seconds - notice.time > Self.maxAge
                 finish(isOver ? notice : nil, index, problem: failure.description, wasTaken: false)
                 if isOver { return }

@@ -29,11 +29,11 @@ struct AlertSubscription: Sendable, Hashable {
         (webhook, slack) = (AlertSettings.Webhook(webhookOf: reader), AlertSettings.Webhook(slackOf: reader))
         email = (reader.values(keys.email) ?? []).map(\.text)
         if !email.allSatisfy(EmailSettings.isAddress) {
-            reader.problem("must be addresses such as ops@example.org", keys.email)
+            reader.problem("must be email addresses such as ops@example.org", keys.email)
             email = []
         }
         if webhook == nil, slack == nil, email.isEmpty {
-            reader.problem("is missing: say how to tell, by webhook, slack or email", keys.webhook)
+            reader.problem("is missing: a subscription needs webhook, slack or email", keys.webhook)
         }
     }
 

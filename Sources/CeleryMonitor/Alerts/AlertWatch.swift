@@ -91,7 +91,9 @@ final class AlertWatch: Sendable {
         do {
             try await monitor.history.forget(notice, notifier)
         } catch {
-            logger.error("a notification by \(notifier) will be sent again after a restart: \(error)")
+            logger.error(
+                "cannot record a notification by \(notifier) as delivered, so a restart will resend it: \(error)"
+            )
         }
     }
 
@@ -106,7 +108,7 @@ final class AlertWatch: Sendable {
             let inputs = await gatherer.gather(monitor, settings, now: now)
             try await step(inputs, monitor)
         } catch {
-            logger.error("looking at the rules of alerts: \(error)")
+            logger.error("cannot evaluate the alert rules: \(error)")
         }
     }
 
@@ -157,7 +159,7 @@ final class AlertWatch: Sendable {
             do {
                 guard try await save(monitor, past: changes.resolved, notices: notices) else { return }
             } catch {
-                logger.error("alerts are told and not stored: \(error)")
+                logger.error("cannot store alerts, but notifications are still sent: \(error)")
             }
             monitor.changes.announce(.alerts)
         }
@@ -203,7 +205,7 @@ final class AlertWatch: Sendable {
     func acknowledge(_ key: AlertKey, by who: String, _ monitor: Monitor) async throws {
         try expectWriter()
         guard state.withLock({ $0.states.acknowledge(key, by: who) }) else {
-            throw PageError.notFound("\(key.rule) \(key.subject) does not fire")
+            throw PageError.notFound("\(key.rule) \(key.subject) is not firing")
         }
         _ = try await save(monitor)
         monitor.changes.announce(.alerts)
@@ -217,7 +219,7 @@ final class AlertWatch: Sendable {
             if silence.until > WallClock.seconds {
                 guard silences.count < Self.maxSilences else {
                     throw PageError.badRequest(
-                        "there are \(Self.maxSilences) silences already; end some, or silence a rule"
+                        "the limit of \(Self.maxSilences) silences is reached; end some, or silence a whole rule"
                     )
                 }
                 silences.append(silence)
@@ -237,7 +239,7 @@ final class AlertWatch: Sendable {
 
     private func expectWriter() throws {
         guard isWriter else {
-            throw PageError.unavailable("another monitor watches these alerts; do it there")
+            throw PageError.unavailable("another monitor evaluates these alerts; use that monitor instead")
         }
     }
 }

@@ -20,7 +20,7 @@ struct EmailOAuth: Sendable, Hashable {
             return value
         }
         guard let url = required[0], let id = required[1], let secret = required[2] else { return nil }
-        if !OwnPath.isSecure(url) { reader.problem("must begin with https://", keys.tokenURL) }
+        if !OwnPath.isSecure(url) { reader.problem("must start with https://", keys.tokenURL) }
         (self.url, clientID, clientSecret) = (url, id, secret)
         scope = reader.text(keys.scope)?.text
         refreshToken = reader.text(keys.refreshToken)?.text
@@ -39,7 +39,7 @@ struct EmailOAuth: Sendable, Hashable {
         let problem = try? JSONDecoder().decode(Problem.self, from: Data(answer.body))
         let words = problem.map { " (\(Format.short($0.error, 60)))" } ?? ""
         throw AlertDeliveryError(
-            "\(HTTPPost.host(url)): it answered \(answer.status)\(words) and gave no access token; see "
+            "\(HTTPPost.host(url)): returned HTTP \(answer.status)\(words) without an access token; check "
                 + "monitor.alerts.email.oauth"
         )
     }

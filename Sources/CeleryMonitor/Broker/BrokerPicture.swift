@@ -180,7 +180,7 @@ extension QueuePicture {
 extension RabbitMQManagement.Node {
     /// The alarms that stop publishers.
     var alarmTexts: [String] {
-        (memoryAlarm == true ? ["\(name) is short of memory"] : [])
-            + (diskAlarm == true ? ["\(name) is short of disk space"] : [])
+        (memoryAlarm == true ? ["\(name) is low on memory"] : [])
+            + (diskAlarm == true ? ["\(name) is low on disk space"] : [])
     }
 }

@@ -109,17 +109,18 @@ final class BrokerWatch: Sendable {
     private func ask() async -> BrokerPicture {
         guard let management else {
             return await askOverAMQP(
-                "No management API is configured, so only the depths of the configured queues are known.",
-                "Name it with management.url in queues.yaml or CHARD_MANAGEMENT_URL, e.g. http://user:password@host:15672."
+                "No management API is configured, so only the depths of the configured queues are available.",
+                "Set management.url in queues.yaml or CHARD_MANAGEMENT_URL, "
+                    + "for example to http://user:password@host:15672."
             )
         }
         do {
             return try await ask(management)
         } catch {
             return await askOverAMQP(
-                "The management API does not answer.",
-                "Reason: \(error) Figures are the depths that AMQP tells; correct management.url (CHARD_MANAGEMENT_URL) to "
-                    + "see all."
+                "The management API is unavailable.",
+                "Reason: \(error) Only queue depths from AMQP are shown. Check management.url "
+                    + "(CHARD_MANAGEMENT_URL)."
             )
         }
     }
@@ -181,9 +182,9 @@ final class BrokerWatch: Sendable {
         } catch {
             new = last
             new.isPartial = false
-            new.problem = "The broker does not answer: \(error)."
+            new.problem = "The broker is unavailable: \(error)."
             new.advice =
-                last.time > 0 ? "The figures are the last that were known." : "Start it, or correct broker.url."
+                last.time > 0 ? "Showing the last known values." : "Start it, or check broker.url."
         }
         return new
     }

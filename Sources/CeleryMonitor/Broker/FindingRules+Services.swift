@@ -10,8 +10,8 @@ extension FindingRules {
             return [
                 Finding(
                     severity: .warning,
-                    text: "Consul does not answer.",
-                    advice: "Work goes on without it, but nobody new is found and no lock there can be taken. "
+                    text: "Consul is unavailable.",
+                    advice: "Tasks still run, but service discovery and Consul locks do not work. "
                         + "Reason: \(problem)",
                     link: page
                 )
@@ -25,9 +25,9 @@ extension FindingRules {
             return [
                 Finding(
                     severity: .critical,
-                    text: "Consul's servers have elected no leader.",
-                    advice: "Without one nothing is registered and no lock is given: start those that are missing, "
-                        + "for a majority must run.",
+                    text: "Consul has no leader.",
+                    advice: "Registrations and locks fail without a leader. Start the missing servers "
+                        + "to restore a majority.",
                     link: page
                 )
             ]
@@ -37,9 +37,10 @@ extension FindingRules {
         return [
             Finding(
                 severity: .warning,
-                text: "Consul's server \(list(missing)) \(missing.count == 1 ? "does" : "do") not answer the others.",
-                advice: "Start it again, or take it out with consul operator raft remove-peer; "
-                    + "when more than half are gone, nothing can be registered.",
+                text: "Consul \(missing.count == 1 ? "server" : "servers") \(list(missing)) "
+                    + "\(missing.count == 1 ? "is" : "are") unreachable.",
+                advice: "Restart each server, or remove it with consul operator raft remove-peer. "
+                    + "Registrations fail if Consul loses its majority.",
                 link: page
             )
         ]
@@ -53,9 +54,9 @@ extension FindingRules {
             let output = instance.decisive?.output.split(separator: "\n").first.map { Format.short("\($0)", 200) }
             return Finding(
                 severity: .warning,
-                text: "\(worker.name) works, but its check in Consul is \(instance.health).",
-                advice: "Look at /health of it, and whether Consul's agent reaches that address."
-                    + (output.map { " It got: \($0)" } ?? ""),
+                text: "\(worker.name) is running, but its Consul health check is \(instance.health).",
+                advice: "Check its /health endpoint, and that the Consul agent can reach it."
+                    + (output.map { " Check output: \($0)" } ?? ""),
                 link: page
             )
         }
@@ -73,10 +74,10 @@ extension FindingRules {
         return [
             Finding(
                 severity: .note,
-                text: "\(list(missing.map(\.name))) work\(missing.count == 1 ? "s" : "") and "
-                    + "\(missing.count == 1 ? "is" : "are") not registered in Consul.",
-                advice: "A worker that was told to end leaves Consul before its last tasks have ended; "
-                    + "else look at consul.url in its settings.",
+                text: "\(list(missing.map(\.name))) \(missing.count == 1 ? "is" : "are") running but "
+                    + "not registered in Consul.",
+                advice: "A worker that is shutting down deregisters before its last tasks finish. "
+                    + "Otherwise, check its consul.url setting.",
                 link: page
             )
         ]

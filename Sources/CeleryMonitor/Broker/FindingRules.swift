@@ -41,8 +41,8 @@ enum FindingRules {
                 return [
                     Finding(
                         severity: .critical,
-                        text: "The broker's node \(node.name) is down.",
-                        advice: "Start it; queues that had their only copy there are not available until then.",
+                        text: "Broker node \(node.name) is down.",
+                        advice: "Start it. Queues with no replica on another node are unavailable until then.",
                         link: "/broker",
                         alert: AlertKey(rule: BrokerNodeRule.name, subject: node.name)
                     )
@@ -51,8 +51,8 @@ enum FindingRules {
             let alarms = node.alarmTexts.map { text in
                 Finding(
                     severity: .critical,
-                    text: "The broker takes no messages: \(text).",
-                    advice: "Free what is short there, or raise its limit; senders wait until then.",
+                    text: "The broker is blocking publishers: \(text).",
+                    advice: "Free memory or disk space on that node, or change the alarm threshold.",
                     link: "/broker"
                 )
             }
@@ -60,8 +60,8 @@ enum FindingRules {
             return alarms + [
                 Finding(
                     severity: .critical,
-                    text: "The broker's cluster is split: \(node.name) has lost sight of \(list(lost)).",
-                    advice: "Restart the side that is to be given up (rabbitmq.com/docs/partitions).",
+                    text: "The broker has a network partition: \(node.name) cannot reach \(list(lost)).",
+                    advice: "Restart the side whose state you want to discard (rabbitmq.com/docs/partitions).",
                     link: "/broker"
                 )
             ]
@@ -78,12 +78,12 @@ enum FindingRules {
             return Finding(
                 severity: first.hasMajority ? .warning : .critical,
                 text: queues.count == 1
-                    ? "Queue \(first.name) is not in step on \(list(first.missing))."
-                    : "\(queues.count) queues are not in step on \(list(first.missing)): \(names).",
+                    ? "Queue \(first.name) is not in sync on \(list(first.missing))."
+                    : "\(queues.count) queues are not in sync on \(list(first.missing)): \(names).",
                 advice: first.hasMajority
-                    ? "If \(leader) fails now, messages may get lost; wait for the copies or start them."
-                    : "Without a majority of \(queues.count == 1 ? "its" : "their") members nothing is taken and "
-                        + "nothing given: start them.",
+                    ? "If \(leader) fails now, messages may be lost. Start the replicas or wait for them to sync."
+                    : "A queue without a majority of its members cannot accept or deliver messages. "
+                        + "Start the missing nodes.",
                 link: queues.count == 1 ? link(first.name) : "/broker"
             )
         }
@@ -101,9 +101,9 @@ enum FindingRules {
         return [
             Finding(
                 severity: .note,
-                text: "\(node) leads \(most.value) of \(copied.count) queues that have copies.",
+                text: "\(node) leads \(most.value) of \(copied.count) replicated queues.",
                 advice:
-                    "Leaders stay where they went when a node was restarted; rabbitmq-queues rebalance all spreads them.",
+                    "Leaders do not move back after a node restarts. Run rabbitmq-queues rebalance all.",
                 link: "/broker"
             )
         ]
@@ -120,8 +120,9 @@ enum FindingRules {
                 return Finding(
                     severity: .critical,
                     text:
-                        "The broker knows no consumer of queue \(queue.name), which \(list(claiming)) claim\(claiming.count == 1 ? "s" : "") to consume.",
-                    advice: "Their connection may be lost without their noticing: look at their logs, restart them.",
+                        "The broker reports no consumer for queue \(queue.name), "
+                            + "but \(list(claiming)) report\(claiming.count == 1 ? "s" : "") consuming it.",
+                    advice: "The connection may have been lost. Check the worker logs, then restart the workers.",
                     link: link(queue.name)
                 )
             }
@@ -129,8 +130,8 @@ enum FindingRules {
             return Finding(
                 severity: .critical,
                 text:
-                    "\(count(queue.ready, "message")) wait\(queue.ready == 1 ? "s" : "") in queue \(queue.name), and nobody consumes it.",
-                advice: "Start a worker for it: chard worker -Q \(queue.name), or add it to one on its page.",
+                    "Queue \(queue.name) has \(count(queue.ready, "message")) but no consumer.",
+                advice: "Start a worker with chard worker -Q \(queue.name), or add the queue on a worker's page.",
                 link: link(queue.name),
                 alert: AlertKey(rule: NoConsumerRule.name, subject: queue.name),
                 messages: queue.ready
@@ -147,10 +148,10 @@ enum FindingRules {
             return Finding(
                 severity: .warning,
                 text:
-                    "\(count(queue.unacknowledged, "message")) of queue \(queue.name) are with somebody who consumes it no longer.",
+                    "Queue \(queue.name) has \(count(queue.unacknowledged, "unacknowledged message")) but no consumer.",
                 advice: claiming.isEmpty
-                    ? "They are running at workers that stopped consuming, or being looked at; they come back when that ends."
-                    : "Restart \(list(claiming)); the broker then gives them to others.",
+                    ? "A worker that stopped consuming is finishing these tasks, or a client is inspecting them."
+                    : "Restart \(list(claiming)). The broker will then redeliver the messages.",
                 link: link(queue.name)
             )
         }
@@ -160,8 +161,9 @@ enum FindingRules {
         situation.paused.values.sorted { $0.queue < $1.queue }.flatMap { paused -> [Finding] in
             let note = Finding(
                 severity: .note,
-                text: "Queue \(paused.queue) is paused by \(paused.who).",
-                advice: "Resume it on its page; \(count(paused.consumers.count, "worker")) will consume it again.",
+                text: "Queue \(paused.queue) was paused by \(paused.who).",
+                advice: "Resume it on the queue's page. \(count(paused.consumers.count, "worker")) will consume it "
+                    + "again.",
                 link: link(paused.queue)
             )
             let consuming = claims(paused.queue, situation)
@@ -171,8 +173,9 @@ enum FindingRules {
                 Finding(
                     severity: .warning,
                     text:
-                        "Queue \(paused.queue) is paused, but \(list(consuming)) consume\(consuming.count == 1 ? "s" : "") it.",
-                    advice: "Workers that started later consume what their settings say: pause it again.",
+                        "Queue \(paused.queue) is paused, but \(list(consuming)) still "
+                            + "consume\(consuming.count == 1 ? "s" : "") it.",
+                    advice: "Workers started after the pause consume their configured queues. Pause it again.",
                     link: link(paused.queue)
                 ),
             ]
@@ -189,8 +192,9 @@ enum FindingRules {
             let source = QueueNaming.source(ofDeadLetters: queue.name)
             return Finding(
                 severity: .warning,
-                text: "\(count(grown, "message")) of queue \(source) could not be run in the last ten minutes.",
-                advice: "Their reasons are with the dead letters.",
+                text: "\(count(grown, "message")) from queue \(source) \(grown == 1 ? "was" : "were") dead-lettered in "
+                    + "the last ten minutes.",
+                advice: "See the Dead letters page for the reasons.",
                 link: "/dead-letters/\(Format.path(queue.name))",
                 alert: AlertKey(rule: DeadLettersRule.name, subject: queue.name),
                 messages: grown
@@ -205,8 +209,9 @@ enum FindingRules {
         return [
             Finding(
                 severity: .note,
-                text: "Workers can't be asked or steered: the broker's user may not use remote control.",
-                advice: "Events are heard all the same. It needs rights on celery.pidbox and reply.celery.pidbox (\(reason)).",
+                text: "Cannot inspect or control workers: the broker user has no permission for remote control.",
+                advice: "Events are still received. Grant permissions on celery.pidbox and reply.celery.pidbox "
+                    + "(\(reason)).",
                 link: "/workers"
             )
         ]
@@ -221,16 +226,16 @@ enum FindingRules {
         return silent.map { worker in
             Finding(
                 severity: .warning,
-                text: "\(worker.name) sends heartbeats, but did not answer when it was asked.",
-                advice: "It is very busy, or its remote control is off (worker_enable_remote_control).",
+                text: "\(worker.name) sends heartbeats but does not reply to inspect commands.",
+                advice: "It is overloaded, or its remote control is disabled (worker_enable_remote_control).",
                 link: "/workers/\(Format.path(worker.name))"
             )
         }
             + unheard.map { name in
                 Finding(
                     severity: .warning,
-                    text: "\(name) answers, but no heartbeat of it is heard.",
-                    advice: "It was started without heartbeats, or its events do not come through.",
+                    text: "\(name) replies to inspect commands, but no heartbeats arrive from it.",
+                    advice: "It was started without heartbeats, or its events do not reach the monitor.",
                     link: "/workers/\(Format.path(name))"
                 )
             }
@@ -247,9 +252,10 @@ enum FindingRules {
         return [
             Finding(
                 severity: .warning,
-                text: "\(list(mute.map(\.name))) run\(mute.count == 1 ? "s" : "") tasks without telling of them.",
+                text: "\(list(mute.map(\.name))) run\(mute.count == 1 ? "s" : "") tasks without sending task events.",
                 advice:
-                    "Start workers with -E, or switch task events on at their pages; until then their tasks are missing here.",
+                    "Their tasks are not shown here. Start workers with -E, "
+                        + "or enable task events on each worker's page.",
                 link: mute.count == 1 ? "/workers/\(Format.path(mute[0].name))" : "/workers"
             )
         ]
@@ -262,7 +268,7 @@ enum FindingRules {
                 severity: .warning,
                 text:
                     "The clock of \(worker.name) is \(count(seconds, "second")) \(worker.drift > 0 ? "ahead" : "behind").",
-                advice: "Let both machines keep their time (ntp, chrony); ETAs and durations are wrong until then.",
+                advice: "Synchronize both clocks (NTP, chrony). ETAs and durations are wrong until then.",
                 link: "/workers/\(Format.path(worker.name))"
             )
         }
@@ -274,8 +280,8 @@ enum FindingRules {
         return [
             Finding(
                 severity: .note,
-                text: "Nobody listened to events for \(Format.duration(length)) of the last hour: \(last.reason).",
-                advice: "What happened then is missing in counts and charts; results and queues are not affected.",
+                text: "The history has a gap of \(Format.duration(length)) in the last hour: \(last.reason).",
+                advice: "Counts and charts omit that period. Results and queues are not affected.",
                 link: "/"
             )
         ]
@@ -288,9 +294,10 @@ enum FindingRules {
             Finding(
                 severity: .note,
                 text: tasks.count == 1
-                    ? "Task \(first.id) is \(first.stored) in the result store, and \(first.state) by its events."
-                    : "\(tasks.count) tasks have ended by the result store, and not by their events.",
-                advice: "Events got lost, while the monitor or the broker was away; the result store is right.",
+                    ? "Task \(first.id) is \(first.stored) in the result backend, but \(first.state) in its events."
+                    : "\(tasks.count) tasks are finished in the result backend, but not in their events.",
+                advice: "Events were lost while the monitor or the broker was unavailable. "
+                    + "The result backend is correct.",
                 link: "/tasks/\(Format.path(first.id))"
             )
         ]

@@ -16,17 +16,17 @@ struct TaskQueue: Sendable, Hashable {
         guard let name = task.queue ?? route else { return nil }
         self.name = name
         if task.knowsQueue { return }
-        doubt = "by the monitor's routes; no event tells it"
+        doubt = "inferred from the monitor's routes; no event names it"
         if let worker = task.worker, let queues = consumed[worker], !queues.isEmpty {
             if queues.contains(name) {
-                doubt = "by the monitor's routes, and \(worker) consumes it"
+                doubt = "inferred from the monitor's routes, and \(worker) consumes it"
             } else if queues.count == 1 {
-                (self.name, doubt) = (queues[0], "as the only one that \(worker) consumes")
+                (self.name, doubt) = (queues[0], "inferred as the only queue that \(worker) consumes")
             } else {
-                doubt = "by the monitor's routes, but \(worker) consumes \(Self.list(queues))"
+                doubt = "inferred from the monitor's routes, but \(worker) consumes \(Self.list(queues))"
             }
         } else if !consumed.isEmpty, !consumed.values.contains(where: { $0.contains(name) }) {
-            doubt = "by the monitor's routes, but no worker that answers consumes it"
+            doubt = "inferred from the monitor's routes, but no responding worker consumes it"
         }
     }
 

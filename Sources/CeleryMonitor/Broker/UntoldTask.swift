@@ -23,7 +23,7 @@ struct UntoldTask: Sendable {
         let members = (try? await monitor.history.members(ofChord: id, limit: 1)) ?? []
         if let meta {
             record = TaskRecord(stored: meta, id: id, redaction, now: now)
-            origin = "the result store"
+            origin = "the result backend"
             // A chord's body that never ran because a member has failed is known by that alone.
             if let member = members.first { record.join(member) }
             return

@@ -17,57 +17,59 @@ enum WhereaboutsRules {
 
     private static func verdict(_ traces: TaskTraces) -> String {
         if let reason = traces.deadReason {
-            return "It could not be run and lies with the dead letters of \(queueText(traces)): \(reason)."
+            return "It was dead-lettered from \(queueText(traces)): \(reason)."
         }
-        if let stored = traces.stored, TaskState(rawValue: stored).isReady { return "It has ended: \(stored)." }
+        if let stored = traces.stored, TaskState(rawValue: stored).isReady { return "It has finished: \(stored)." }
         let holders = traces.holders.sorted { $0.key < $1.key }
-        if let (worker, _) = holders.first(where: { $0.value == "active" }) { return "It is running at \(worker)." }
+        if let (worker, _) = holders.first(where: { $0.value == "active" }) { return "It is running on \(worker)." }
         if let (worker, _) = holders.first(where: { $0.value == "reserved" }) {
-            return "\(worker) has fetched it, and it waits there for a free slot."
+            return "It is reserved by \(worker) and waiting for a free slot."
         }
         if let (worker, _) = holders.first(where: { $0.value == "scheduled" }), !traces.isPutOff {
-            return "\(worker) has it and waits for its time\(etaText(traces))\(lonely(traces))."
+            return "It is scheduled on \(worker) and waiting for its ETA\(etaText(traces))\(lonely(traces))."
         }
-        if traces.isRevoked == true { return "It is revoked: the worker that gets it will drop it." }
-        if let record = traces.record, record.isEnded { return "It has ended: \(record.state)." }
-        if traces.isBody { return "It is the body of a chord, and runs when all members have ended." }
-        if isEarly(traces) || traces.isPutOff { return "It waits in the broker for its time\(etaText(traces))\(lonely(traces))." }
-        if traces.record?.state == "RETRY" { return "It failed and waits for its next try." }
+        if traces.isRevoked == true { return "It is revoked. The worker that receives it will discard it." }
+        if let record = traces.record, record.isEnded { return "It has finished: \(record.state)." }
+        if traces.isBody { return "It is a chord body and will run when all header tasks have finished." }
+        if isEarly(traces) || traces.isPutOff {
+            return "It is waiting in the broker for its ETA\(etaText(traces))\(lonely(traces))."
+        }
+        if traces.record?.state == "RETRY" { return "It failed and is waiting to be retried." }
         return waiting(traces)
     }
 
     private static func waiting(_ traces: TaskTraces) -> String {
         guard traces.record != nil || traces.stored != nil else {
-            let early = (traces.delayed ?? 0) > 0 ? ", or it waits for its time and no worker has seen it yet" : ""
-            return "Nobody knows it: it was never sent, or so long ago that it is forgotten\(early), or its sender tells "
-                + "no events (task_send_sent_event)."
+            let early = (traces.delayed ?? 0) > 0 ? "it is delayed and no worker has seen it yet, " : ""
+            return "No record of it was found. It was never sent, its records have expired, \(early)or its producer "
+                + "does not send events (task_send_sent_event)."
         }
         guard let queue = traces.queue else {
-            return "It is probably in \(queueText(traces)), which the broker does not show."
+            return "It is probably in \(queueText(traces)), which the broker does not list."
         }
-        if queue.isPaused { return "It probably waits in queue \(queue.name), which is paused." }
+        if queue.isPaused { return "It is probably in queue \(queue.name), which is paused." }
         if queue.ready == 0, traces.parked > 0 {
-            return "It probably waits for its turn or for the end of a pause, as \(messages(traces.parked)) of queue \(queue.name) "
-                + "do\(traces.parked == 1 ? "es" : ""): the page Flow tells which."
+            return "It is probably parked by a pause or a concurrency limit. Queue \(queue.name) has "
+                + "\(Format.number(traces.parked, "parked task")). See the Flow page."
         }
         if queue.ready == 0, queue.unacknowledged == 0 {
             return
-                "Nobody has it: queue \(queue.name) is empty. It was lost with a worker that acknowledges early, was "
-                + "purged, or went to another queue."
+                "It is not on any worker, and queue \(queue.name) is empty. It was lost with a worker that "
+                + "acknowledges early, was purged, or went to another queue."
         }
-        if queue.consumers == 0 { return "It probably waits in queue \(queue.name), which nobody consumes." }
+        if queue.consumers == 0 { return "It is probably in queue \(queue.name), which has no consumer." }
         if queue.ready == 0 {
             return
-                "It is probably at a worker that did not answer: queue \(queue.name) has only messages that workers hold."
+                "It is probably on a worker that did not reply. Queue \(queue.name) has only unacknowledged messages."
         }
-        return "It probably waits in queue \(queue.name)."
+        return "It is probably waiting in queue \(queue.name)."
     }
 
     // MARK: The evidence
 
     private static func events(_ traces: TaskTraces) -> Whereabouts.Evidence? {
         guard let record = traces.record, traces.origin == nil else {
-            return .init(source: "events", text: "no event of it was heard")
+            return .init(source: "events", text: "no events received")
         }
         var text = "\(record.state), \(Format.duration(max(0, traces.now - record.timestamp))) ago"
         if let worker = record.worker { text += ", by \(worker)" }
@@ -77,20 +79,20 @@ enum WhereaboutsRules {
 
     private static func store(_ traces: TaskTraces) -> Whereabouts.Evidence? {
         if let problem = traces.resultProblem {
-            return .init(source: "result store", text: "could not be asked: \(problem)")
+            return .init(source: "result store", text: "query failed: \(problem)")
         }
-        return .init(source: "result store", text: traces.stored.map { "has \($0)" } ?? "has nothing of it")
+        return .init(source: "result store", text: traces.stored.map { "has \($0)" } ?? "has no result")
     }
 
     private static func workers(_ traces: TaskTraces) -> Whereabouts.Evidence? {
         if let problem = traces.workersProblem {
-            return .init(source: "workers", text: "could not be asked: \(problem)")
+            return .init(source: "workers", text: "query failed: \(problem)")
         }
         if traces.holders.isEmpty {
             let count = traces.workers
             return .init(
                 source: "workers",
-                text: count == 0 ? "none answers" : "none of \(count == 1 ? "one" : "\(count)") has it"
+                text: count == 0 ? "no worker replied" : "not found on \(Format.number(count, "worker"))"
             )
         }
         let text = traces.holders.sorted { $0.key < $1.key }.map { "\($0.key): \($0.value)" }.joined(separator: ", ")
@@ -98,7 +100,7 @@ enum WhereaboutsRules {
     }
 
     private static func revoked(_ traces: TaskTraces) -> Whereabouts.Evidence? {
-        traces.isRevoked.map { .init(source: "revoked tasks", text: $0 ? "it is among them" : "it is not among them") }
+        traces.isRevoked.map { .init(source: "revoked tasks", text: $0 ? "listed" : "not listed") }
     }
 
     private static func delays(_ traces: TaskTraces) -> Whereabouts.Evidence? {
@@ -106,30 +108,30 @@ enum WhereaboutsRules {
         return .init(
             source: "delay queues",
             text:
-                "\(messages(delayed)) of all tasks together wait\(delayed == 1 ? "s" : "") for their time in the broker"
+                "\(Format.number(delayed, "delayed message")) in the broker, for all tasks combined"
         )
     }
 
     /// Which place it has can't be known without taking the messages in front of it out of the queue.
     private static func queue(_ traces: TaskTraces) -> Whereabouts.Evidence? {
         guard let name = traces.queueName else { return nil }
-        let doubt = traces.queueDoubt.map { "; that it is the task's queue is known \($0)" } ?? ""
+        let doubt = traces.queueDoubt.map { "; the task's queue is \($0)" } ?? ""
         guard let queue = traces.queue else {
             return .init(source: "queue \(name)", text: (traces.brokerProblem ?? "there is no such queue") + doubt)
         }
-        var text = "\(messages(queue.ready)) wait\(queue.ready == 1 ? "s" : "") there"
-        if queue.ready > 0 { text += ", ahead of it or behind it" }
-        text += "; workers hold \(queue.unacknowledged); \(queue.consumers) consumer\(queue.consumers == 1 ? "" : "s")"
+        var text = "\(messages(queue.ready)) ready"
+        if queue.ready > 0 { text += ", ahead of or behind this task" }
+        text += "; \(queue.unacknowledged) unacknowledged; \(Format.number(queue.consumers, "consumer"))"
         if queue.isPaused { text += "; paused" }
         return .init(source: "queue \(name)", text: text + doubt)
     }
 
     private static func dead(_ traces: TaskTraces) -> Whereabouts.Evidence? {
-        if let reason = traces.deadReason { return .init(source: "dead letters", text: "it is there: \(reason)") }
+        if let reason = traces.deadReason { return .init(source: "dead letters", text: "found: \(reason)") }
         guard let seen = traces.deadSeen else { return nil }
         return .init(
             source: "dead letters",
-            text: seen == 0 ? "there are none" : "not among the \(seen) that were read"
+            text: seen == 0 ? "none" : "not found in \(messages(seen)) checked"
         )
     }
 
@@ -157,7 +159,7 @@ enum WhereaboutsRules {
     /// When its time comes, somebody must be there.
     private static func lonely(_ traces: TaskTraces) -> String {
         guard let queue = traces.queue, queue.consumers == 0 else { return "" }
-        return queue.isPaused ? "; but queue \(queue.name) is paused" : "; but nobody consumes queue \(queue.name)"
+        return queue.isPaused ? ", but queue \(queue.name) is paused" : ", but queue \(queue.name) has no consumer"
     }
 
     private static func isEarly(_ traces: TaskTraces) -> Bool {

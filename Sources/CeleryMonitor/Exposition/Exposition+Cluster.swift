@@ -6,21 +6,21 @@ import ChardIO
 extension Exposition {
     func writeCluster(to text: inout PrometheusText) async {
         let picture = monitor.broker.picture
-        text.family("chard_broker_node_up", .gauge, "Whether a node of the broker's cluster runs")
+        text.family("chard_broker_node_up", .gauge, "1 if the broker node is running")
         for node in picture.nodes { text.sample([("node", node.name)], node.running ? 1 : 0) }
-        text.family("chard_broker_queues_without_majority", .gauge, "Quorum queues that take and give nothing")
+        text.family("chard_broker_queues_without_majority", .gauge, "Quorum queues that have lost their majority")
         text.sample([], Double(picture.queues.count { !$0.hasMajority }))
         if monitor.services.agent != nil { writeServices(monitor.services.picture, to: &text) }
         await writeReplicas(to: &text)
     }
 
     private func writeServices(_ picture: ServicesPicture, to text: inout PrometheusText) {
-        text.family("chard_consul_up", .gauge, "Whether Consul answers the monitor")
+        text.family("chard_consul_up", .gauge, "1 if Consul responds to the monitor")
         text.sample([], picture.time > 0 && picture.problem == nil ? 1 : 0)
         text.family(
             "chard_consul_service_instances",
             .gauge,
-            "Instances of a service in Consul, by what their checks say"
+            "Instances of a service in Consul, by health status"
         )
         for service in picture.services {
             let (healthy, all) = (service.healthy, service.instances.count)
@@ -31,11 +31,11 @@ extension Exposition {
 
     private func writeReplicas(to text: inout PrometheusText) async {
         let leader = try? await monitor.history.autoscalers().first
-        text.family("chard_autoscaler_up", .gauge, "Whether an autoscaler that leads is heard of")
+        text.family("chard_autoscaler_up", .gauge, "1 if a leading autoscaler is reporting")
         let isUp = leader.map { $0.isLeader && $0.isAlive(at: WallClock.seconds) } ?? false
         text.sample([], isUp ? 1 : 0)
         guard isUp, let leader else { return }
-        text.family("chard_service_replicas", .gauge, "Replicas of a service that the autoscaler looks after")
+        text.family("chard_service_replicas", .gauge, "Replicas of an autoscaled service")
         for service in leader.services {
             let values = [
                 ("ordered", service.replicas), ("running", service.running ?? service.replicas),

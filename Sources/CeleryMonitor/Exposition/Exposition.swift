@@ -50,7 +50,7 @@ struct Exposition: Sendable {
         for worker in shown {
             if let active = worker.active { text.sample([("worker", worker.name)], Double(active)) }
         }
-        text.family("chard_workers", .gauge, "Workers by state: alive, offline (said goodbye) or lost (fell silent)")
+        text.family("chard_workers", .gauge, "Workers by state: alive, offline (shut down) or lost (no heartbeats)")
         let alive = workers.filter(\.isAlive).count
         let offline = workers.filter { !$0.isAlive && $0.isOffline }.count
         text.sample([("state", "alive")], Double(alive))
@@ -63,39 +63,39 @@ struct Exposition: Sendable {
         // Each process that comes and goes would leave series behind.
         let queues = picture.queues.filter { !QueueNaming.isTemporary($0.name) && !$0.isExclusive }
             .sorted { $0.ready + $0.unacknowledged > $1.ready + $1.unacknowledged }.prefix(Self.maxQueues)
-        text.family("chard_queue_messages", .gauge, "Messages in a queue, ready or delivered and not acknowledged")
+        text.family("chard_queue_messages", .gauge, "Messages in a queue, ready or unacknowledged")
         for queue in queues {
             text.sample([("queue", queue.name), ("state", "ready")], Double(queue.ready))
             text.sample([("queue", queue.name), ("state", "unacked")], Double(queue.unacknowledged))
         }
         text.family("chard_queue_consumers", .gauge, "Consumers of a queue")
         for queue in queues { text.sample([("queue", queue.name)], Double(queue.consumers)) }
-        text.family("chard_queue_oldest_message_seconds", .gauge, "Age of the message at a queue's head, where known")
+        text.family("chard_queue_oldest_message_seconds", .gauge, "Age of the oldest message in a queue, if known")
         let now = WallClock.seconds
         for queue in queues {
             if let oldest = queue.oldest { text.sample([("queue", queue.name)], max(0, now - oldest)) }
         }
-        text.family("chard_broker_up", .gauge, "Whether the broker's management API answers")
+        text.family("chard_broker_up", .gauge, "1 if the broker's management API responds")
         text.sample([], picture.time > 0 && picture.problem == nil ? 1 : 0)
-        text.family("chard_broker_alarms", .gauge, "Alarms in force at the broker")
+        text.family("chard_broker_alarms", .gauge, "Active memory and disk alarms on the broker")
         text.sample([], Double(picture.alarms.count))
     }
 
     private func writeMonitor(_ state: EventMetrics.State, to text: inout PrometheusText) async {
-        text.family("chard_alerts_firing", .gauge, "Alerts that fire, by severity")
+        text.family("chard_alerts_firing", .gauge, "Firing alerts, by severity")
         let firing = monitor.alerts.firing
         for severity in [Finding.Severity.note, .warning, .critical] {
             let count = firing.filter { $0.severity == severity }.count
             text.sample([("severity", "\(severity)")], Double(count))
         }
-        text.family("chard_monitor_events_total", .counter, "Events that this monitor has taken in")
+        text.family("chard_monitor_events_total", .counter, "Events received by this monitor")
         text.sample([], Double(state.events))
-        text.family("chard_monitor_series", .gauge, "Pairs of worker and task that are counted")
+        text.family("chard_monitor_series", .gauge, "Tracked pairs of worker and task name")
         text.sample([], Double(state.series))
-        text.family("chard_monitor_writer", .gauge, "Whether this monitor writes the history")
+        text.family("chard_monitor_writer", .gauge, "1 if this monitor writes the history")
         text.sample([], monitor.history.isWriter ? 1 : 0)
         guard let size = try? await monitor.history.size() else { return }
-        text.family("chard_monitor_events_dropped_total", .counter, "Events that came faster than they were stored")
+        text.family("chard_monitor_events_dropped_total", .counter, "Events dropped because storage was too slow")
         text.sample([], Double(size.dropped))
         text.family("chard_history_tasks", .gauge, "Tasks in the history")
         text.sample([], Double(size.tasks))

@@ -10,7 +10,7 @@ struct DeedFeed: Sendable {
             do {
                 try await take()
             } catch {
-                monitor.logger.debug("monitor: reading what was done on the command line: \(error)")
+                monitor.logger.debug("monitor: cannot read command-line actions for the audit log: \(error)")
             }
             try? await Task.sleep(for: .seconds(2))
         }

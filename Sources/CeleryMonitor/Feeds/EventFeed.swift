@@ -57,7 +57,7 @@ final class EventFeed: Sendable {
     /// Ends when the task is cancelled.
     func run() async {
         fleet.deafen()
-        do { fleet.restore(try await history.knownWorkers()) } catch { logger.error("reading the workers: \(error)") }
+        do { fleet.restore(try await history.knownWorkers()) } catch { logger.error("cannot load workers: \(error)") }
         let watch = FleetWatch(history: history, fleet: fleet, changes: changes, settings: settings, logger: logger)
         await withTaskGroup(of: Void.self) { group in
             group.addTask {
@@ -79,7 +79,9 @@ final class EventFeed: Sendable {
         for note in batch.notes { await take(note) }
         if batch.dropped > 0 {
             history.drop(batch.dropped)
-            logger.error("\(batch.dropped) events came faster than they could be written and are lost")
+            logger.error(
+                "dropped \(Format.number(batch.dropped, "event")): events arrive faster than they can be written"
+            )
         }
         if batch.unreadable > 0 { history.drop(batch.unreadable) }
         guard !batch.events.isEmpty else { return }
@@ -146,7 +148,7 @@ final class EventFeed: Sendable {
             fleet.deafen(reason)
             listening.withLock { $0 = nil }
             do { try await history.listened(until: time) } catch { logger.debug("\(error)") }
-            logger.warning("no events are heard: \(reason)")
+            logger.warning("not receiving events: \(reason)")
         case .paused(let from, let to):
             guard to - from > patience else { return }
             await add(ListeningGap(from: from, to: to, reason: "the history could not be written quickly enough"))
@@ -186,7 +188,7 @@ final class EventFeed: Sendable {
 
     private func add(_ gap: ListeningGap) async {
         guard history.isWriter else { return }
-        logger.warning("nobody listened for \(Int(gap.to - gap.from)) s: \(gap.reason)")
+        logger.warning("the history has a gap of \(Int(gap.to - gap.from)) s: \(gap.reason)")
         do { try await history.add(gap) } catch { logger.error("\(error)") }
     }
 
@@ -197,7 +199,7 @@ final class EventFeed: Sendable {
         while !Task.isCancelled {
             do {
                 if try history.takeOver() {
-                    logger.notice("this monitor writes the history from now on")
+                    logger.notice("this monitor now writes the history")
                     let events = standby.withLock { $0.takeAll() }
                     if let since = try await history.listenedUntil(),
                         let first = events.first?.time ?? listening.withLock({ $0 }),
@@ -227,10 +229,10 @@ final class EventFeed: Sendable {
                     try await celery.control.broadcast("enable_events")
                 } catch let error as AMQPError where error.code == .channelClosed(403) {
                     // The pages tell it; whoever may not ask need not try so often.
-                    logger.debug("asking workers for events: \(error)")
+                    logger.debug("cannot ask workers to send events: \(error)")
                     try? await Task.sleep(for: Self.refusedInterval)
                 } catch {
-                    logger.debug("asking workers for events: \(error)")
+                    logger.debug("cannot ask workers to send events: \(error)")
                 }
             }
             try? await Task.sleep(for: Self.enableInterval)

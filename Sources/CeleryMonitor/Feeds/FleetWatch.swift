@@ -39,7 +39,7 @@ struct FleetWatch: Sendable {
                     hasLookedBack = true
                 }
             } catch {
-                logger.debug("looking after the workers: \(error)")
+                logger.debug("cannot refresh worker status: \(error)")
             }
         }
     }

@@ -16,7 +16,7 @@ struct GraphDrawing: Sendable {
             <svg viewBox="0 0 \(Self.text(width)) \(Self.text(height))" width="\(Self.text(width))" \
             height="\(Self.text(height))" role="group" aria-labelledby="graph-title graph-desc">\
             <title id="graph-title">The workflow's tasks</title>\
-            <desc id="graph-desc">\(graph.nodes.count) nodes; the list below says the same in words.</desc>\
+            <desc id="graph-desc">\(Format.number(graph.nodes.count, "node")), also listed in the table below.</desc>\
             \(GraphLayout.arrow)
             """
         for members in graph.groups.values { svg += groupBox(members) }

@@ -61,11 +61,11 @@ final class Graphviz: Sendable {
     func layout(_ text: String) async throws -> GraphLayout {
         if let known = kept.withLock({ kept in kept.first { $0.text == text }?.layout }) { return known }
         guard FileManager.default.isExecutableFile(atPath: Self.program) else {
-            throw PageError.unavailable("The graph can't be drawn: \(Self.program) is missing; install graphviz.")
+            throw PageError.unavailable("Cannot draw the graph: \(Self.program) is missing. Install graphviz.")
         }
         let answer = try await Self.run(text)
         guard let layout = GraphLayout(plain: answer) else {
-            throw PageError.unavailable("The graph can't be drawn: dot took too long for it.")
+            throw PageError.unavailable("Cannot draw the graph: dot timed out.")
         }
         kept.withLock { kept in
             kept.append((text, layout))
@@ -87,7 +87,7 @@ final class Graphviz: Sendable {
                 do {
                     try process.run()
                 } catch {
-                    continuation.resume(throwing: PageError.unavailable("The graph can't be drawn: \(error)"))
+                    continuation.resume(throwing: PageError.unavailable("Cannot draw the graph: \(error)"))
                     return
                 }
                 let pid = process.processIdentifier

@@ -116,7 +116,7 @@ extension History {
 
     /// It was delivered, or given up.
     func forget(_ notice: AlertNotice, _ notifier: String) async throws {
-        _ = try await write("noting that a notification was delivered") { db in
+        _ = try await write("recording a delivered notification") { db in
             try db.execute(
                 sql: "DELETE FROM undelivered WHERE notifier = ? AND id = ?",
                 arguments: [notifier, notice.id]

@@ -28,7 +28,7 @@ extension History {
     /// Writes down what became of workers.
     func annotate(_ annotations: [Annotation]) async throws {
         guard !annotations.isEmpty else { return }
-        _ = try await write("writing down what became of workers") { db in
+        _ = try await write("recording worker changes") { db in
             for one in annotations {
                 try db.cachedStatement(sql: "INSERT INTO annotations (time, worker, text) VALUES (?, ?, ?)")
                     .execute(arguments: [one.time, one.subject, one.text])

@@ -10,7 +10,7 @@ extension History {
     /// Of each queue the first sample of a span is kept, in spans of seconds for some hours, of minutes for days.
     func add(_ samples: [QueueSample]) async throws {
         guard !samples.isEmpty else { return }
-        _ = try await write("adding the depths of \(samples.count) queues") { db in
+        _ = try await write("recording queue depths") { db in
             let statement = try db.cachedStatement(
                 sql: "INSERT OR IGNORE INTO depths VALUES (?, ?, ?, ?, ?, ?, ?, ?)"
             )

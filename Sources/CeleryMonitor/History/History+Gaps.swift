@@ -30,15 +30,16 @@ extension History {
         var findings: [Finding] = []
         if let problem {
             let patience = Format.duration(settings.eventPatience.inSeconds)
-            let advice = "Until then events wait in the broker for \(patience), and are lost after that."
+            let advice = "Until this is fixed, events wait in the broker for up to \(patience) and are then lost."
             findings.append(Finding(severity: .critical, text: problem, advice: advice))
         }
         if dropped > 0 {
             findings.append(
                 Finding(
                     severity: .warning,
-                    text: "\(FindingRules.count(dropped, "event")) lost since this monitor began: not readable, or not written",
-                    advice: "Counts are too low by that; see the monitor's log."
+                    text: "\(FindingRules.count(dropped, "event")) lost since this monitor started (unreadable or not "
+                        + "stored)",
+                    advice: "Counts are too low by that number. See the monitor's log."
                 )
             )
         }
@@ -46,7 +47,7 @@ extension History {
     }
 
     func add(_ gap: ListeningGap) async throws {
-        _ = try await write("noting that nobody listened") { db in
+        _ = try await write("recording a gap") { db in
             try db.execute(
                 sql: "INSERT INTO gaps (begins, ends, reason) VALUES (?, ?, ?)",
                 arguments: [gap.from, gap.to, gap.reason]
@@ -56,7 +57,7 @@ extension History {
 
     /// Notes that everything up to now was heard, so that whoever writes next knows since when it was not.
     func listened(until time: Double) async throws {
-        _ = try await write("noting the time") { db in
+        _ = try await write("recording the time") { db in
             try Facts.set(time, "listened", db)
             try db.cachedStatement(sql: "INSERT OR IGNORE INTO facts VALUES ('since', ?)").execute(arguments: [time])
         }

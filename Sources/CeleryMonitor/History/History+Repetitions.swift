@@ -13,7 +13,7 @@ extension History {
     private static let type = "sent-again"
 
     func add(_ repetition: Repetition, of id: String) async throws {
-        _ = try await write("noting that \(id) was sent again", byAnybody: true) { db in
+        _ = try await write("recording the retry of \(id)", byAnybody: true) { db in
             try db.execute(
                 sql: """
                     INSERT INTO moments (task, number, type, time, worker, text)

@@ -13,7 +13,7 @@ extension History {
     func prune(now: Double = WallClock.seconds) async throws -> Bool {
         let (settings, maxTasks) = (settings, settings.maxTasks)
         let maxAge = Double(settings.maxAge.components.seconds)
-        return try await write("taking old tasks away") { db in
+        return try await write("deleting old tasks") { db in
             let tasks = Int(try Facts.number("tasks", db) ?? 0)
             var numbers: [Int64] = []
             if tasks > maxTasks {

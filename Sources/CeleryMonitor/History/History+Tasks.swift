@@ -16,7 +16,7 @@ extension History {
     ) async throws -> TaskPage {
         let place = try after.map { text in
             guard let place = TaskPlace(text, filter.order) else {
-                throw PageError.badRequest("this page of tasks is not there any more; begin with the first one")
+                throw PageError.badRequest("this page of tasks no longer exists; start again from the first page")
             }
             return place
         }

@@ -24,7 +24,7 @@ extension History {
         let lines = LineBatch(events, now: now, redact: redact)
         guard !readings.isEmpty || !scaling.isEmpty || !lines.isEmpty else { return Accepted() }
         let (settings, redact, route) = (settings, redact, route)
-        return try await write("adding \(events.count) events") { db in
+        return try await write("adding \(Format.number(events.count, "event"))") { db in
             try scaling.write(to: db)
             try lines.write(to: db)
             var batch = EventBatch(db, maxText: settings.maxText, redact: redact, route: route, now: now)

@@ -54,7 +54,7 @@ final class History: Sendable {
         database = try HistoryFile.open(path)
         lock = WriterLock(path: isKept ? "\(path).lock" : nil)
         try lock.take()
-        if isKept { logger.info("the history is \(path)") }
+        if isKept { logger.info("using the history file \(path)") }
     }
 
     /// Whether this process is the one that writes.
@@ -95,10 +95,10 @@ final class History: Sendable {
                 defer { state.problem = nil }
                 return state.problem != nil
             }
-            if wasBroken { logger.notice("the history can be written again") }
+            if wasBroken { logger.notice("the history is writable again") }
             return value
         } catch let error as DatabaseError {
-            let text = "\(attempt) in the history \(path): \(HistoryFile.explanation(error))"
+            let text = "error \(attempt) in the history \(path): \(HistoryFile.explanation(error))"
             let isNew = state.withLock { state in
                 defer { state.problem = text }
                 return state.problem == nil

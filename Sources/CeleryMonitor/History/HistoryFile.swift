@@ -19,8 +19,8 @@ enum HistoryFile {
             let pool = try DatabasePool(path: path, configuration: configuration)
             if try pool.read(HistorySchema.migrator.hasBeenSuperseded) {
                 throw MonitorError(
-                    "opening the history \(path): a newer version of chard wrote it; run that version, or name another "
-                        + "file with monitor.history"
+                    "cannot open the history \(path): a newer version of Chard wrote it; run that version, or set "
+                        + "monitor.history to another file"
                 )
             }
             try HistorySchema.migrator.migrate(pool)
@@ -32,23 +32,25 @@ enum HistoryFile {
         } catch let error as MonitorError {
             throw error
         } catch {
-            throw MonitorError("opening the history \(path): \(explanation(error))")
+            throw MonitorError("cannot open the history \(path): \(explanation(error))")
         }
     }
 
     /// What is wrong and how to mend it, in one line.
     static func explanation(_ error: any Error) -> String {
         guard let error = error as? DatabaseError else {
-            return "\(error.localizedDescription) Make its folder, or name another file with monitor.history (--history)."
+            return "\(error.localizedDescription) Create its directory, "
+                + "or set monitor.history (--history) to another file."
         }
         let reason = error.message ?? "\(error.resultCode)"
         return switch error.resultCode {
         case .SQLITE_NOTADB, .SQLITE_CORRUPT:
-            "it is damaged or no SQLite file (\(reason)); move it away together with its -wal and -shm, and a new one is begun"
-        case .SQLITE_FULL: "the disk is full (\(reason)); make room, or keep less with monitor.max_tasks and max_age"
+            "it is corrupt or not a SQLite file (\(reason)); "
+                + "move it and its -wal and -shm files away to start a new one"
+        case .SQLITE_FULL: "the disk is full (\(reason)); free some space, or lower monitor.max_tasks and max_age"
         case .SQLITE_CANTOPEN, .SQLITE_READONLY, .SQLITE_PERM:
-            "it can't be written (\(reason)); make the file and its folder writable, or name another with monitor.history"
-        case .SQLITE_BUSY, .SQLITE_LOCKED: "another program holds it (\(reason)); end that program"
+            "it is not writable (\(reason)); make the file and its directory writable, or change monitor.history"
+        case .SQLITE_BUSY, .SQLITE_LOCKED: "another program has locked it (\(reason)); stop that program"
         default: reason
         }
     }

@@ -70,11 +70,11 @@ extension History {
 
     func remember(_ workers: [WorkerTable.Entry]) async throws {
         guard !workers.isEmpty else { return }
-        _ = try await write("writing down \(workers.count) workers") { try WorkerTable.remember(workers, in: $0) }
+        _ = try await write("saving workers") { try WorkerTable.remember(workers, in: $0) }
     }
 
     func forget(_ workers: [String]) async throws {
         guard !workers.isEmpty else { return }
-        _ = try await write("forgetting \(workers.count) workers") { try WorkerTable.forget(workers, in: $0) }
+        _ = try await write("removing workers") { try WorkerTable.forget(workers, in: $0) }
     }
 }

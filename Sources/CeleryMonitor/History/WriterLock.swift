@@ -25,8 +25,8 @@ final class WriterLock: Sendable {
             let file = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
             guard file >= 0 else {
                 throw MonitorError(
-                    "opening the history's lock \(path): \(String(cString: strerror(errno))); make its folder writable, "
-                        + "or name another file with monitor.history"
+                    "cannot open the history lock \(path): \(String(cString: strerror(errno))); "
+                        + "make its directory writable, or set monitor.history to another file"
                 )
             }
             guard flock(file, LOCK_EX | LOCK_NB) == 0 else {

@@ -146,10 +146,10 @@ struct AlertsPage: Page {
     }
 
     private static func verdict(_ firing: [FiringAlert], _ open: Int) -> String {
-        if firing.isEmpty { return "Nothing fires" }
+        if firing.isEmpty { return "No alerts firing" }
         let known = firing.count(where: \.isAcknowledged)
         let silent = firing.count - open - known
-        let text = "\(Format.number(firing.count, "alert")) \(firing.count == 1 ? "fires" : "fire")"
+        let text = "\(Format.number(firing.count, "alert")) firing"
         func part(_ count: Int, _ word: String) -> String {
             count == 0 ? "" : ", \(count == firing.count ? "all" : Format.count(count)) \(word)"
         }
@@ -206,13 +206,13 @@ struct AlertsPage: Page {
             if !settings.isEnabled {
                 ("off", "off")
             } else if rule.isEvent {
-                ("good", "tells")
+                ("good", "notifies")
             } else if fires {
-                ("\(settings.severity)", "fires")
+                ("\(settings.severity)", "firing")
             } else if readings?.contains(where: { $0.level == .bad }) == true {
                 ("warning", "pending")
             } else {
-                readings == nil ? ("note", "not measured") : ("good", "good")
+                readings == nil ? ("note", "no data") : ("good", "good")
             }
         return Rule(
             name: rule.name,
@@ -221,7 +221,7 @@ struct AlertsPage: Page {
             severity: "\(settings.severity)",
             threshold: rule.unit == .flag
                 ? "" : "\(rule.name == CacheHitsRule.name ? "below" : "above") \(rule.unit.text(settings.threshold))",
-            hold: settings.hold > 0 ? "for \(Format.duration(settings.hold))" : "at once",
+            hold: settings.hold > 0 ? "for \(Format.duration(settings.hold))" : "immediately",
             values: (readings ?? []).prefix(5).map { Self.value($0, rule.unit) },
             more: (readings?.count ?? 0) > 5 ? "and \(Format.count((readings?.count ?? 0) - 5)) more" : nil,
             stateKind: kind,
@@ -247,8 +247,8 @@ struct AlertsPage: Page {
 
     private static func notifier(_ status: AlertPost.Status) -> Notifier {
         let (kind, text): (String, String) =
-            if status.problem != nil { ("critical", "fails") } else {
-                status.delivered == nil ? ("off", "nothing sent yet") : ("good", "delivers")
+            if status.problem != nil { ("critical", "failing") } else {
+                status.delivered == nil ? ("off", "nothing sent yet") : ("good", "working")
             }
         return Notifier(
             name: status.name,

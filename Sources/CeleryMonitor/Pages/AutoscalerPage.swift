@@ -83,14 +83,14 @@ struct AutoscalerPage: Page {
         guard let newest = scalers.map(\.heard).max() else { return (nil, nil) }
         guard scalers.contains(where: { $0.isAlive(at: now) }) else {
             return (
-                "No autoscaler has told anything for \(Format.duration((now - newest).rounded())).",
-                "Replicas stay as they are. Start one with chard autoscale; what follows is what the last one said."
+                "No autoscaler has reported for \(Format.duration((now - newest).rounded())).",
+                "Replica counts will not change. Start one with chard autoscale. Showing the last report."
             )
         }
         guard !scalers.contains(where: { $0.isLeader && $0.isAlive(at: now) }) else { return (nil, nil) }
         return (
-            "No autoscaler leads.",
-            "Those that run wait for the lock: who held it may have died, which takes a while to be noticed."
+            "No autoscaler is the leader.",
+            "The running autoscalers are waiting for the lock. If its owner crashed, the lock takes a while to expire."
         )
     }
 
@@ -104,9 +104,9 @@ struct AutoscalerPage: Page {
         return [
             Figure("Replicas", Format.count(replicas), under: "\(Format.count(running)) running"),
             Figure(
-                "At their maximum",
+                "At maximum",
                 Format.count(full.count),
-                under: full.first?.name ?? "every service can grow",
+                under: full.first?.name ?? "all can scale up",
                 kind: full.isEmpty ? "" : "warning"
             ),
             Figure("Changes", Format.count(applied), under: "in 24 hours"),
@@ -126,14 +126,14 @@ struct AutoscalerPage: Page {
         return [
             .highest(
                 "Replicas",
-                note: "as ordered",
+                note: "requested",
                 kind: .steps,
                 samples.map { ($0.service, $0.time, Double($0.replicas)) },
                 times: times,
                 step: range.step
             ),
             .highest(
-                "What waits for them",
+                "Backlog",
                 note: "messages",
                 kind: .line,
                 samples.compactMap { one in one.waiting.map { (one.service, one.time, $0) } },
@@ -147,7 +147,7 @@ struct AutoscalerPage: Page {
         let isAlive = status.isAlive(at: now)
         return Scaler(
             scalerName: status.name,
-            scalerState: !isAlive ? "silent" : leads ? "leads" : "stands by",
+            scalerState: !isAlive ? "not reporting" : leads ? "leader" : "standby",
             scalerKind: !isAlive ? "off" : leads ? "good" : "note",
             isDry: status.isDryRun,
             heard: Format.time(status.heard, now: now)

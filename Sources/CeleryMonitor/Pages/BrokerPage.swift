@@ -99,14 +99,14 @@ struct BrokerPage: Page {
             alarms: picture.alarms,
             findings: rules.map(FindingRow.init),
             facts: FactGroup(
-                "What it is",
+                "Details",
                 [
                     ("RabbitMQ", picture.version),
                     ("Erlang", picture.erlangVersion),
                     ("Cluster", picture.clusterName),
                     ("AMQP", urls.joined(separator: ", ")),
                     ("Management", monitor.celery.configuration.management.url.map { "\($0)" } ?? "not configured"),
-                    ("Asked", picture.time > 0 ? Format.time(picture.time).ago : "never with success"),
+                    ("Last updated", picture.time > 0 ? Format.time(picture.time).ago : "never"),
                 ]
             ),
             nodesProblem: picture.nodesProblem,
@@ -135,7 +135,7 @@ struct BrokerPage: Page {
             runQueue: node.runQueue.map(Format.count) ?? "–",
             // Where more wait than there are processors, everything waits.
             isBusy: node.runQueue.flatMap { run in node.processors.map { run > 2 * $0 } } ?? false,
-            queuesText: "\(Format.count(queues.led)) led, \(Format.count(queues.held)) held",
+            queuesText: "leads \(Format.count(queues.led)), hosts \(Format.count(queues.held))",
             uptime: node.uptime.map { Format.duration(Double($0) / 1000) } ?? "–",
             partitions: node.partitions.flatMap { $0.isEmpty ? nil : $0.joined(separator: ", ") },
             alarms: node.alarmTexts

@@ -81,7 +81,8 @@ struct DeadLetterPage: Page {
         }
         guard let letter = found else {
             throw PageError.notFound(
-                "This message is not among the first \(DeadSnapshot.maxCount) of \(queue): it was requeued or dropped, or is being worked on."
+                "This message is not among the first \(DeadSnapshot.maxCount) in \(queue). It was requeued or dropped, "
+                    + "or a job is processing it."
             )
         }
         let redaction = Redaction(monitor.settings.redactedFields)
@@ -91,7 +92,7 @@ struct DeadLetterPage: Page {
             key: key,
             queueName: queue,
             queuePath: "/dead-letters/\(Format.path(queue))",
-            taskName: Format.short(letter.task ?? "no task that can be read", 300),
+            taskName: Format.short(letter.task ?? "unknown task", 300),
             taskPath: letter.taskID.map { "/tasks/\(Format.path($0))" },
             reasonName: Format.short(letter.reason, 60),
             errorText: letter.error,
@@ -122,14 +123,14 @@ struct DeadLetterPage: Page {
 
     private func facts(_ letter: DeadMessage) -> FactGroup {
         FactGroup(
-            "What it is",
+            "Details",
             [
-                ("Task id", letter.taskID),
-                ("Comes from", letter.source),
+                ("Task ID", letter.taskID),
+                ("Source queue", letter.source),
                 ("Worker", letter.worker),
-                ("Died", letter.time.map { "\(Format.time($0).full), \(Format.ago(Format.now - $0))" }),
+                ("Dead-lettered", letter.time.map { "\(Format.time($0).full), \(Format.ago(Format.now - $0))" }),
                 ("Retries", "\(letter.retries)"),
-                ("Requeued from here", letter.requeues > 0 ? Format.number(letter.requeues, "time") : nil),
+                ("Requeued", letter.requeues > 0 ? Format.number(letter.requeues, "time") : nil),
                 ("Content type", letter.properties?.contentType),
                 ("Encoding", letter.properties?.contentEncoding),
                 ("Priority", letter.properties?.priority.map { "\($0)" }),
@@ -141,7 +142,7 @@ struct DeadLetterPage: Page {
 
     /// The texts of arguments that senders put into headers are shown decoded, and redacted, elsewhere.
     private func header(_ name: String, _ value: CeleryValue, _ redaction: Redaction) -> Pair {
-        if ["argsrepr", "kwargsrepr"].contains(name) { return Pair(pairName: name, pairValue: "see the arguments") }
+        if ["argsrepr", "kwargsrepr"].contains(name) { return Pair(pairName: name, pairValue: "see Arguments") }
         return Pair(
             pairName: Format.short(name, 100),
             pairValue: PythonRepr.repr(redaction.value(value, named: name), maxLength: 2000)
@@ -171,7 +172,7 @@ struct DeadLetterPage: Page {
         return Bytes(
             bodyText: text ?? HexDump.text(shown.prefix(4096)),
             bodyForm: text == nil ? "hexadecimal" : "text",
-            bodyNote: shown.count < letter.size ? "The first of \(Format.bytes(letter.size))." : nil,
+            bodyNote: shown.count < letter.size ? "Truncated. The full body is \(Format.bytes(letter.size))." : nil,
             downloadPath: "/dead-letters/\(Format.path(queue))/\(key)/body"
         )
     }

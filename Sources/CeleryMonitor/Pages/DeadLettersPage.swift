@@ -48,9 +48,9 @@ struct DeadLettersPage: Page {
                 Figure(
                     "Dead letters",
                     Format.count(all.reduce(0) { $0 &+ $1.ready }),
-                    under: "messages that could not be run"
+                    under: "messages that could not run"
                 ),
-                Figure("Queues", Format.count(filled.count), under: "of \(all.count) have some"),
+                Figure("Queues", Format.count(filled.count), under: "non-empty, of \(all.count)"),
             ],
             queues: cards,
             isEmpty: cards.isEmpty,
@@ -74,7 +74,7 @@ struct DeadLettersPage: Page {
             let groups = DeadGroup.groups(snapshot.letters)
             card.groups = groups.prefix(Self.most.groups).map { DeadGroupRow($0, queue: queue.name) }
             card.oldestText = snapshot.letters.compactMap(\.time).min().map {
-                "the oldest \(Format.ago(Format.now - $0))"
+                "oldest \(Format.ago(Format.now - $0))"
             }
             let hidden = groups.count - card.groups.count
             let rest = [
@@ -83,7 +83,7 @@ struct DeadLettersPage: Page {
             ].compactMap { $0 }
             card.moreText = rest.isEmpty ? nil : rest.joined(separator: ", ")
         } catch {
-            card.readProblem = "It can't be read now: \(ActionRunner.text(error))"
+            card.readProblem = "Cannot read the queue: \(ActionRunner.text(error))"
         }
         return card
     }

@@ -41,7 +41,7 @@ struct DeadQueuePage: Page {
 
     var topics: Set<Topic> { [.queues] }
 
-    func title(_ model: Model) -> String { "Dead letters of \(model.sourceName)" }
+    func title(_ model: Model) -> String { "Dead letters from \(model.sourceName)" }
 
     func model(_ monitor: Monitor) async throws -> Model {
         do {
@@ -63,7 +63,7 @@ struct DeadQueuePage: Page {
             sourceName: source,
             sourcePath: "/queues/\(Format.path(source))",
             countText: Format.number(count, "message"),
-            readText: snapshot.unread > 0 ? "The first \(Format.count(snapshot.letters.count)) were read." : nil,
+            readText: snapshot.unread > 0 ? "Showing the first \(Format.count(snapshot.letters.count))." : nil,
             groups: groups.prefix(100).map { DeadGroupRow($0, queue: queue, chosen: group) },
             letters: letters.prefix(Self.most).map(DeadLetterRow.init),
             moreText: letters.count > Self.most ? "and \(Format.count(letters.count - Self.most)) more" : nil,
@@ -74,7 +74,7 @@ struct DeadQueuePage: Page {
             canOperate: canOperate,
             hasTools: canOperate && !letters.isEmpty,
             selection: group ?? "",
-            selectionText: chosen.map { "the \(Format.count($0.count)) of this group" } ?? "all \(Format.count(count))",
+            selectionText: chosen.map { "this group (\(Format.count($0.count)))" } ?? "all \(Format.count(count))",
             groupsPath: "/dead-letters/\(Format.path(queue))"
         )
     }
@@ -85,6 +85,6 @@ extension DeadLetters {
     static func pageError(_ error: any Error, _ queue: String) -> PageError {
         if let error = error as? PageError { return error }
         if "\(error)".contains("404") { return .notFound("The broker has no queue \(queue).") }
-        return .unavailable("Reading \(queue): \(error)")
+        return .unavailable("Cannot read \(queue): \(error)")
     }
 }

@@ -42,7 +42,8 @@ struct FailuresPage: Page {
             },
             rows: groups.map { FailureRow($0, span: span.key, now: now) },
             summary:
-                "\(count >= History.mostFailures ? "the newest " : "")\(Format.number(count, "failure")) of the \(span.text)",
+                "\(count >= History.mostFailures ? "the newest " : "")\(Format.number(count, "failure")) in the "
+                    + "\(span.text)",
             isEmpty: groups.isEmpty,
             canOperate: canOperate,
             mostAtOnce: Format.count(BulkTasks.most),

@@ -58,7 +58,7 @@ struct FlowPage: Page {
             (pauses, rules, lines) = (try await flow.pauses(), try await flow.rules(), try await flow.lines())
         } catch {
             throw PageError.unavailable(
-                "What is paused can't be read from Redis: \(error). Start it, or correct result_backend.url."
+                "Cannot read pauses from Redis: \(error). Start Redis, or check result_backend.url."
             )
         }
         let picture = monitor.broker.picture
@@ -76,7 +76,7 @@ struct FlowPage: Page {
                     who: pause.who,
                     since: Format.time(pause.since.secondsSince1970, now: now),
                     untilText: pause.until.map { Format.ago(now - $0.secondsSince1970) }
-                        ?? "somebody resumes it",
+                        ?? "resumed",
                     until: pause.until.map { Format.time($0.secondsSince1970, now: now) },
                     waiting: Format.count(inQueue ?? held[pause.id] ?? 0)
                 )
@@ -87,7 +87,7 @@ struct FlowPage: Page {
                     lineKey: "\(line.queue) \(line.task ?? "") \(line.key)",
                     taskName: line.task ?? "",
                     tasksPath: "/tasks\(Format.query([("name", line.task ?? "")]))",
-                    key: line.key.isEmpty ? "all together" : line.key,
+                    key: line.key.isEmpty ? "(all)" : line.key,
                     queueName: line.queue,
                     queuePath: "/queues/\(Format.path(line.queue))",
                     running: Format.count(line.running),
@@ -95,7 +95,7 @@ struct FlowPage: Page {
                 )
             },
             linesNote: limited.count > Self.mostLines
-                ? "The longest \(Self.mostLines) of \(Format.count(limited.count))." : nil,
+                ? "Showing the \(Self.mostLines) longest of \(Format.count(limited.count))." : nil,
             isEmpty: pauses.isEmpty && rules.isEmpty && limited.isEmpty,
             canOperate: canOperate
         )

@@ -38,12 +38,12 @@ struct LimitsPage: Page {
         do {
             found = LimitRow.all(workers.isEmpty ? [] : try await monitor.inspector.limits(of: workers))
         } catch {
-            problem = "The workers could not be asked: \(error)"
+            problem = "Cannot inspect the workers: \(error)"
         }
         let shown = found.filter { words.isEmpty || $0.taskName.lowercased().contains(words.lowercased()) }
         return Model(
             limits: Array(shown.prefix(Self.most)),
-            summary: "\(Format.number(shown.count, "task")) at \(Format.number(workers.count, "worker"))",
+            summary: "\(Format.number(shown.count, "task")) on \(Format.number(workers.count, "worker"))",
             words: words,
             problem: problem,
             canOperate: canOperate

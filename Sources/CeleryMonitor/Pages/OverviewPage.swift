@@ -62,9 +62,9 @@ struct OverviewPage: Page {
 
     private static func workerNote(_ count: Int) -> String {
         switch count {
-        case 0: "No worker has been heard of yet."
-        case 1: "The one worker is well."
-        default: "All \(Format.count(count)) are well."
+        case 0: "No workers seen yet."
+        case 1: "The only worker is healthy."
+        default: "All \(Format.count(count)) workers are healthy."
         }
     }
 
@@ -118,7 +118,7 @@ struct OverviewPage: Page {
 
     private static func failureNote(_ groups: [FailureGroup], _ range: TimeRange) -> String {
         let count = groups.reduce(0) { $0 + $1.count }
-        return "\(count >= mostFailures ? "the newest " : "")\(Format.count(count)) of the \(range.words)"
+        return "\(count >= mostFailures ? "the newest " : "")\(Format.count(count)) in the \(range.words)"
     }
 
     /// What is wrong at further brokers.
@@ -158,7 +158,7 @@ struct OverviewPage: Page {
         let oldest = queues.compactMap(\.oldest).min()
         let isBrokerKnown = picture.time > 0
         return [
-            Figure("Throughput", Format.rate(Double(ended) / max(1, now - since)), under: "ended, last minute"),
+            Figure("Throughput", Format.rate(Double(ended) / max(1, now - since)), under: "finished, last minute"),
             Figure(
                 "Failures",
                 Format.percent(share),
@@ -170,18 +170,18 @@ struct OverviewPage: Page {
                 "Run time p95",
                 newest?.runtime.map { Format.duration($0.p95) } ?? "–",
                 under: newest == nil
-                    ? "nothing has run" : newest?.waiting.map { "waited \(Format.duration($0.p95))" } ?? "newest"
+                    ? "no tasks have run" : newest?.waiting.map { "waited \(Format.duration($0.p95))" } ?? "latest"
             ),
             Figure(
                 "Messages in queues",
                 isBrokerKnown ? Format.count(ready + unacknowledged) : "–",
                 under: !isBrokerKnown
-                    ? "the broker has not told"
+                    ? "no broker data"
                     : oldest.map { "oldest \(Format.duration(max(0, now - $0)))" } ?? "\(Format.count(ready)) ready",
                 path: "/queues"
             ),
             Figure(
-                "Workers alive",
+                "Workers online",
                 Format.count(alive),
                 under: "of \(Format.count(workers.count)), "
                     + "\(Format.number(workers.filter(\.isAlive).compactMap(\.active).reduce(0, +), "task")) running",

@@ -54,8 +54,8 @@ struct QueuePage: Page {
         guard let queue = picture.queue(name) else {
             throw PageError.notFound(
                 picture.time > 0
-                    ? "The broker has no queue \(name). The first worker or sender that names it makes it."
-                    : "The broker has not answered yet. \(picture.problem ?? "")"
+                    ? "The broker has no queue \(name). The first worker or producer that uses it will create it."
+                    : "The broker has not responded yet. \(picture.problem ?? "")"
             )
         }
         let paused = monitor.broker.paused.all[name]
@@ -77,12 +77,12 @@ struct QueuePage: Page {
             pausedText: paused.map { paused in
                 "Paused by \(paused.who) \(Format.ago(Format.now - paused.since))"
                     + (paused.reason.map { $0.isEmpty ? "" : ": \($0)" } ?? "") + "; "
-                    + (paused.until.map { "it goes on \(Format.ago(Format.now - $0))" }
-                        ?? "\(Format.number(paused.consumers.count, "worker")) will be given it again") + "."
+                    + (paused.until.map { "it resumes \(Format.ago(Format.now - $0))" }
+                        ?? "\(Format.number(paused.consumers.count, "worker")) will consume it when resumed") + "."
             },
             pausedOthers: paused.flatMap { _ in
                 claiming.isEmpty
-                    ? nil : "\(claiming.prefix(5).joined(separator: ", ")) consumes it all the same: pause it again."
+                    ? nil : "Still consumed by \(claiming.prefix(5).joined(separator: ", ")). Pause it again."
             },
             problem: picture.problem,
             advice: picture.advice,
@@ -94,12 +94,12 @@ struct QueuePage: Page {
     private func figures(_ queue: QueuePicture, _ picture: BrokerPicture) -> [Figure] {
         let row = QueueRow(queue, in: picture)
         return [
-            Figure("Ready", row.ready, under: queue.bytes.map { "\(Format.bytes($0)) in all" } ?? ""),
-            Figure("Unacknowledged", row.unacknowledged, under: "with workers"),
+            Figure("Ready", row.ready, under: queue.bytes.map { "\(Format.bytes($0)) total" } ?? ""),
+            Figure("Unacknowledged", row.unacknowledged, under: "held by workers"),
             Figure("In", row.inRate, under: "published"),
             Figure("Out", row.outRate, under: "acknowledged \(Format.rate(queue.acknowledged))"),
             Figure("Consumers", row.consumers, under: row.stateText, kind: row.isBad ? "critical" : ""),
-            Figure("Oldest waits", row.oldest, under: queue.oldestIsAtLeast ? "at least" : ""),
+            Figure("Oldest message", row.oldest, under: queue.oldestIsAtLeast ? "at least" : ""),
         ]
     }
 
@@ -141,37 +141,37 @@ struct QueuePage: Page {
         return Consumer(
             workerName: worker,
             workerPath: "/workers/\(Format.path(worker))",
-            workerState: isGone ? "gone" : status == nil ? "answers" : "alive",
+            workerState: isGone ? "offline" : status == nil ? "responding" : "alive",
             workerKind: isGone ? "off" : "good"
         )
     }
 
     /// The broker counts connections, workers say their names: both are told.
     private func note(_ queue: QueuePicture, _ claiming: [String]) -> String {
-        let broker = "The broker knows \(Format.number(queue.consumers, "consumer"))"
+        let broker = "The broker reports \(Format.number(queue.consumers, "consumer"))"
         if claiming.count == queue.consumers {
-            return claiming.isEmpty ? "Nobody consumes it." : "\(broker), and the workers say the same."
+            return claiming.isEmpty ? "This queue has no consumers." : "\(broker), and the workers report the same."
         }
-        if claiming.isEmpty { return "\(broker); no worker has said yet that it consumes it." }
-        return "\(broker), and \(Format.number(claiming.count, "worker")) say that they consume it."
+        if claiming.isEmpty { return "\(broker), but no worker has reported consuming this queue yet." }
+        return "\(broker), but the queue is listed by \(Format.number(claiming.count, "worker"))."
     }
 
     private func details(_ queue: QueuePicture, _ monitor: Monitor) -> FactGroup {
         let configured = monitor.celery.configuration.catalogue[name]
         let routes = configured?.routes.map(\.text).joined(separator: ", ")
         return FactGroup(
-            "What it is",
+            "Details",
             [
                 ("Type", queue.type),
-                ("State at the broker", queue.state),
+                ("Broker state", queue.state),
                 ("Leader", queue.leader),
-                ("Copies", queue.members.isEmpty ? nil : queue.members.joined(separator: ", ")),
-                ("In step", queue.members.isEmpty ? nil : queue.synchronized.joined(separator: ", ")),
+                ("Replicas", queue.members.isEmpty ? nil : queue.members.joined(separator: ", ")),
+                ("In sync", queue.members.isEmpty ? nil : queue.synchronized.joined(separator: ", ")),
                 ("Durable", queue.isDurable ? "yes" : "no"),
                 ("Priority", configured.map { "\($0.priority)" }),
                 ("Routes", routes.flatMap { $0.isEmpty ? nil : $0 }),
                 ("Routing key", configured?.routingKey),
-                ("Runs at once, per worker", configured.map { "\($0.concurrency)" }),
+                ("Concurrency per worker", configured.map { "\($0.concurrency)" }),
                 ("Prefetch", configured.map { "\($0.prefetch)" }),
                 ("Delivery", configured.map { $0.delivery == .atLeastOnce ? "at least once" : "at most once" }),
             ]

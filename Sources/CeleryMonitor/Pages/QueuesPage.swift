@@ -51,14 +51,14 @@ struct QueuesPage: Page {
         let paused = work.filter(\.isPaused).count
         return [
             Figure(
-                "Waiting",
+                "Ready",
                 Format.count(work.reduce(0) { $0 &+ $1.ready }),
                 under: "in \(Format.number(work.count, "queue"))"
             ),
             Figure(
-                "With workers",
+                "Unacknowledged",
                 Format.count(work.reduce(0) { $0 &+ $1.unacknowledged }),
-                under: "not acknowledged yet"
+                under: "held by workers"
             ),
             Figure(
                 "In",
@@ -66,15 +66,15 @@ struct QueuesPage: Page {
                 under: "out \(Format.rate(work.reduce(0) { $0 + $1.delivered }))"
             ),
             Figure(
-                "Not consumed",
+                "No consumer",
                 Format.count(alone.count),
-                under: alone.first?.name ?? (paused > 0 ? "\(paused) paused" : "every queue is served"),
+                under: alone.first?.name ?? (paused > 0 ? "\(paused) paused" : "all queues have consumers"),
                 kind: alone.isEmpty ? "" : "critical"
             ),
             Figure(
                 "Dead letters",
                 Format.count(dead),
-                under: dead > 0 ? "could not be run" : "none",
+                under: dead > 0 ? "could not run" : "none",
                 kind: dead > 0 ? "warning" : "",
                 path: Section.deadLetters.path
             ),

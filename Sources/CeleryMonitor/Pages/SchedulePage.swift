@@ -52,7 +52,7 @@ struct SchedulePage: Page {
             runs = entries.contains { $0.name == name } ? try await control.runs(of: name) : []
         } catch {
             throw PageError.unavailable(
-                "Its runs can't be read from Redis: \(error). Start it, or correct result_backend.url."
+                "Cannot read the runs from Redis: \(error). Start Redis, or check result_backend.url."
             )
         }
         guard let entry = entries.first(where: { $0.name == name }) else {
@@ -74,7 +74,7 @@ struct SchedulePage: Page {
     private static func facts(_ entry: BeatEntry, _ monitor: Monitor) -> FactGroup {
         func text(_ value: CeleryValue) -> String { monitor.history.redact(PythonRepr.repr(value, maxLength: 2000)) }
         return FactGroup(
-            "What it sends",
+            "Details",
             [
                 ("Task", entry.task), ("Arguments", entry.args.isEmpty ? nil : text(.array(entry.args))),
                 ("Keyword arguments", entry.kwargs.isEmpty ? nil : text(.map(entry.kwargs))),
@@ -83,7 +83,7 @@ struct SchedulePage: Page {
                     entry.options.queue ?? monitor.celery.configuration.catalogue.queue(forTask: entry.task).name
                 ),
                 ("Schedule", "\(entry.schedule)"), ("Time zone", entry.zone.identifier),
-                ("Missed runs", entry.catchUp.rawValue), ("While the last one runs", entry.overlap.rawValue),
+                ("Missed runs", entry.catchUp.rawValue), ("Overlapping runs", entry.overlap.rawValue),
             ]
         )
     }
@@ -93,7 +93,7 @@ struct SchedulePage: Page {
         return Run(
             runID: run.id,
             runPath: "/tasks/\(Format.path(run.id))",
-            runState: run.state?.rawValue ?? "not known",
+            runState: run.state?.rawValue ?? "unknown",
             runClass: run.state.map { Format.stateClass($0.rawValue) } ?? "off",
             time: Format.time(run.time.secondsSince1970, now: now),
             ended: ended.map { Format.time($0.secondsSince1970, now: now) }

@@ -62,7 +62,7 @@ struct SchedulesPage: Page {
             listing = try await BeatListing(monitor.celery)
         } catch {
             throw PageError.unavailable(
-                "The last runs can't be read from Redis: \(error). Start it, or correct result_backend.url."
+                "Cannot read the last runs from Redis: \(error). Start Redis, or check result_backend.url."
             )
         }
         let runs = listing.leader != nil
@@ -79,10 +79,10 @@ struct SchedulesPage: Page {
             rows: rows,
             isEmpty: rows.isEmpty,
             canOperate: canOperate,
-            leaderText: listing.leader.map { "\($0) sends" }
+            leaderText: listing.leader.map { "\($0) is the active beat" }
                 ?? (listing.knowsLeader
-                    ? "no beat sends: start one with chard beat or chard worker -B"
-                    : "without Redis nobody knows which beat sends"),
+                    ? "no beat is running: start one with chard beat or chard worker -B"
+                    : "the active beat is unknown without Redis"),
             leaderKind: runs ? "good" : listing.knowsLeader && !rows.isEmpty ? "critical" : "off"
         )
     }
@@ -103,7 +103,7 @@ struct SchedulesPage: Page {
             exact: "\(row.entry.schedule)",
             last: row.last.map { Format.time($0.secondsSince1970, now: now) },
             next: next.map { Format.time($0, now: now) },
-            nextText: isOverdue ? "overdue for \(Format.duration(late))" : next.map { Format.ago(now - $0) } ?? "never",
+            nextText: isOverdue ? "overdue by \(Format.duration(late))" : next.map { Format.ago(now - $0) } ?? "never",
             stateText: state,
             stateKind: kind,
             isOverdue: isOverdue,
@@ -119,7 +119,7 @@ struct SchedulesPage: Page {
         if !row.entry.isEnabled { return ("disabled", "off") }
         if let pause = row.pause { return (pause.reason.isEmpty ? "paused" : "paused: \(pause.reason)", "warning") }
         if isOverdue { return ("overdue", "critical") }
-        if !isSent { return ("nobody sends it", "warning") }
+        if !isSent { return ("no active beat", "warning") }
         return row.isPending ? ("being sent", "started") : ("on time", "good")
     }
 }

@@ -53,11 +53,11 @@ struct ServicesPage: Page {
             isConfigured: agent != nil,
             agent: agent,
             asOf: Format.time(picture.time > 0 ? picture.time : nil, now: now),
-            problem: picture.problem.map { _ in "Consul does not answer." },
+            problem: picture.problem.map { _ in "Consul is unavailable." },
             advice: picture.problem.map { reason in
                 picture.time > 0
-                    ? "What follows is what it said last, \(Format.ago(now - picture.time)). Reason: \(reason)"
-                    : "Start its agent, or correct consul.url. Reason: \(reason)"
+                    ? "Showing its last response, from \(Format.ago(now - picture.time)). Reason: \(reason)"
+                    : "Start the Consul agent, or check consul.url. Reason: \(reason)"
             },
             findings: picture.problem == nil ? disagreements.map(FindingRow.init) : [],
             figures: picture.time > 0 ? Self.figures(picture) : [],
@@ -76,9 +76,9 @@ struct ServicesPage: Page {
         return [
             Figure("Services", Format.count(picture.services.count), under: Format.number(instances, "instance")),
             Figure(
-                "Not healthy",
+                "Unhealthy",
                 Format.count(ill),
-                under: dead.first.map { "\($0.name) has no healthy one" } ?? (ill == 0 ? "every check passes" : ""),
+                under: dead.first.map { "\($0.name) has no healthy instance" } ?? (ill == 0 ? "all checks pass" : ""),
                 kind: !dead.isEmpty ? "critical" : ill > 0 ? "warning" : ""
             ),
             Figure(
@@ -87,7 +87,7 @@ struct ServicesPage: Page {
                 under: "of \(Format.number(picture.leaders.count, "election"))"
             ),
             Figure(
-                "Consul's servers",
+                "Consul servers",
                 "\(answering) / \(picture.servers.count)",
                 under: picture.hasLeader ? "with a leader" : "no leader",
                 kind: !picture.hasLeader ? "critical" : answering < picture.servers.count ? "warning" : ""
@@ -106,7 +106,7 @@ struct ServicesPage: Page {
                 leaderText: first.name,
                 leaderKind: "good",
                 since: nil,
-                place: "by its own word",
+                place: "self-reported",
                 lockKey: nil
             )
         ]
@@ -115,7 +115,7 @@ struct ServicesPage: Page {
     private static func leader(_ record: LeaderRecord, _ now: Double) -> Leader {
         Leader(
             leads: record.name,
-            leaderText: record.holder ?? "nobody",
+            leaderText: record.holder ?? "none",
             leaderKind: record.holder == nil ? "off" : "good",
             since: Format.time(record.since, now: now),
             place: record.isInConsul ? "Consul" : "Redis",
@@ -127,9 +127,9 @@ struct ServicesPage: Page {
         Server(
             serverAddress: server.address,
             serverName: server.instance?.consul.node ?? "not registered",
-            serverState: server.isHealthy ? "answers" : "no answer",
+            serverState: server.isHealthy ? "reachable" : "unreachable",
             serverKind: server.isHealthy ? "good" : "critical",
-            role: server.isLeader ? "leader" : hasLeader ? "follower" : "no leader is elected",
+            role: server.isLeader ? "leader" : hasLeader ? "follower" : "no leader elected",
             serverVersion: server.instance?.consul.meta["version"] ?? "–"
         )
     }

@@ -214,7 +214,7 @@ struct TaskDetailPage: Page {
 
     private func missing(_ traces: TaskTraces?) -> PageError {
         let text = traces.map { WhereaboutsRules.judge($0).verdict } ?? ""
-        return .notFound("No event has told of the task \(Format.short(id, 100)). \(text)")
+        return .notFound("No events were received for task \(Format.short(id, 100)). \(text)")
     }
 
     private func whereabouts(_ traces: TaskTraces?, _ monitor: Monitor) async -> WhereaboutsModel {
@@ -224,7 +224,7 @@ struct TaskDetailPage: Page {
 
     private static func untold(_ traces: TaskTraces?) -> [Note] {
         guard let origin = traces?.origin else { return [] }
-        return [Note(noteKind: "", noteText: "No event has told of it: what stands here is known from \(origin).")]
+        return [Note(noteKind: "", noteText: "No events were received for this task. The details are from \(origin).")]
     }
 
     private func stored(_ monitor: Monitor) async -> (ResultMeta?, String?) {
@@ -233,7 +233,7 @@ struct TaskDetailPage: Page {
         } catch let error as MonitorError {
             return (nil, "\(error)")
         } catch {
-            return (nil, "The result store could not be asked: \(error)")
+            return (nil, "Cannot query the result backend: \(error)")
         }
     }
 
@@ -275,8 +275,8 @@ struct TaskDetailPage: Page {
                 Note(
                     noteKind: "warning",
                     noteText:
-                        "\(task.worker ?? "Its worker") is gone or does not know it any more, so no event will tell how it "
-                        + "ended. Its message came back to the queue, or its result is stored already."
+                        "\(task.worker ?? "Its worker") is offline or no longer has this task, so no final event "
+                        + "will arrive. The message was requeued, or the result is already stored."
                 )
             ]
         }
@@ -288,8 +288,8 @@ struct TaskDetailPage: Page {
             Note(
                 noteKind: "warning",
                 noteText:
-                    "\(name), which began it, was last heard \(heard): it may be lost, and its message comes back "
-                    + "to the queue when the broker notices."
+                    "\(name) started this task and was last seen \(heard). If the worker is lost, the broker "
+                    + "will requeue the message when it detects the lost connection."
             )
         ]
     }
@@ -348,7 +348,7 @@ struct TaskDetailPage: Page {
         _ now: Double
     ) -> FactGroup {
         FactGroup(
-            "Facts",
+            "Details",
             [
                 ("Queue", queue?.text),
                 ("Exchange", task.exchange.map { $0.isEmpty ? "(default)" : $0 }),
@@ -357,8 +357,8 @@ struct TaskDetailPage: Page {
                 ("Expires", moment(task.expires, now)),
                 ("Run time", Format.duration(task.runtime)),
                 ("Clock", task.clock == 0 ? nil : Format.count(task.clock)),
-                ("Newest event", isTold ? Format.time(task.timestamp, now: now).full : nil),
-                ("Result store", stored.isSame ? "has the same" : nil),
+                ("Last event", isTold ? Format.time(task.timestamp, now: now).full : nil),
+                ("Result backend", stored.isSame ? "matches the events" : nil),
             ]
         )
     }

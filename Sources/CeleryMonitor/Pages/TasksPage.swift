@@ -109,7 +109,7 @@ struct TasksPage: Page {
             isSearch: query.isSearch,
             isFurther: !query.trail.isEmpty,
             bulkQuery: String(Format.query(query.pairs()).dropFirst()),
-            bulkCount: page.total.map { Format.number($0, "task") } ?? "all tasks that match",
+            bulkCount: page.total.map { Format.number($0, "task") } ?? "all matching tasks",
             bulkNames: Self.names(page),
             mostAtOnce: Format.count(BulkTasks.most),
             hasDetails: details,
@@ -135,7 +135,7 @@ struct TasksPage: Page {
         )
         guard let text = filter.text, SearchWords.words(text).isEmpty else { return (page, nil) }
         let short = Format.short(text, 60)
-        return (page, "There is nothing to search for in “\(short)”: words of letters and digits are found.")
+        return (page, "“\(short)” has no searchable words. Use letters or digits.")
     }
 
     private static func names(_ page: TaskPage) -> String {
@@ -146,7 +146,7 @@ struct TasksPage: Page {
     }
 
     private func summary(_ page: TaskPage) -> String {
-        let total = page.total.map { Format.number($0, "task") } ?? "More tasks than are counted"
+        let total = page.total.map { Format.number($0, "task") } ?? "Too many tasks to count"
         let number = query.trail.count + 1
         return page.next == nil && number == 1 ? total : "\(total) · page \(Format.count(number))"
     }
@@ -198,7 +198,7 @@ struct TasksPage: Page {
     private func row(_ task: TaskRecord, _ isRepeated: Bool, _ prefix: String, _ now: Double) -> Row {
         let line = TaskLine(task, now: now)
         var cells = query.columns.map { cell($0, line, prefix) }
-        if isRepeated, !cells.isEmpty { cells[0].cellHTML += " <span class=\"tag\" data-again>sent again</span>" }
+        if isRepeated, !cells.isEmpty { cells[0].cellHTML += " <span class=\"tag\" data-again>retried</span>" }
         return Row(id: task.id, cells: cells)
     }
 
@@ -221,7 +221,7 @@ struct TasksPage: Page {
             if let due = line.due {
                 return cell("nowrap", "<span class=\"state pending\" title=\"\(line.state)\">scheduled</span> \(due)")
             }
-            let lost = line.isLost ? " <span class=\"tag\">lost sight of</span>" : ""
+            let lost = line.isLost ? " <span class=\"tag\">lost</span>" : ""
             return cell("", "<span class=\"state \(line.stateClass)\">\(Sparkline.escape(line.state))</span>\(lost)")
         case .received: return moment(line.received ?? line.sent)
         case .started: return moment(line.started)

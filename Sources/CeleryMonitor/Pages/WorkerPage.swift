@@ -60,7 +60,7 @@ struct WorkerPage: Page {
     func model(_ monitor: Monitor) async throws -> Model {
         guard let worker = monitor.fleet.worker(name) else {
             throw PageError.notFound(
-                "No worker \(name) has been heard of; it may send no events (-E), or was forgotten."
+                "Worker \(name) is unknown. It may not be sending events (-E), or it was removed from the list."
             )
         }
         let now = Format.now
@@ -92,24 +92,24 @@ struct WorkerPage: Page {
     private static func eventSwitch(_ worker: WorkerStatus) -> EventSwitch {
         EventSwitch(
             areOn: worker.areEventsOn == true,
-            eventsText: worker.areEventsOn.map { $0 ? "on" : "off" } ?? "not known"
+            eventsText: worker.areEventsOn.map { $0 ? "on" : "off" } ?? "unknown"
         )
     }
 
     private func report(_ monitor: Monitor, _ worker: WorkerStatus) async -> (WorkerReport?, String?) {
         let known = monitor.inspector.known[name]
         guard worker.isAlive else {
-            let text = "It is not alive; what it said of itself is from "
+            let text = "The worker is not online. Showing its last report, from "
             return (known, known.map { text + Format.time($0.asked).ago + "." })
         }
         do {
             let report = try await monitor.inspector.report(name, age: 4)
             return (
                 report,
-                report.stats == nil ? "It did not answer within a second: its control queue may be blocked." : nil
+                report.stats == nil ? "The worker did not reply within 1 s. Its control queue may be blocked." : nil
             )
         } catch {
-            return (known, "It could not be asked: \(error)")
+            return (known, "Cannot inspect the worker: \(error)")
         }
     }
 
@@ -119,9 +119,9 @@ struct WorkerPage: Page {
             Figure(
                 "Running",
                 stats.slots.map { "\(Format.count(active)) / \(Format.count($0))" } ?? Format.count(active),
-                under: stats.slots == nil ? "tasks" : "of its slots"
+                under: stats.slots == nil ? "tasks" : "slots in use"
             ),
-            Figure("Processed", worker.processed.map(Format.count) ?? "–", under: "since it began"),
+            Figure("Processed", worker.processed.map(Format.count) ?? "–", under: "since it started"),
             Figure(
                 "Failed",
                 Format.count(worker.counts.failed),
@@ -129,9 +129,9 @@ struct WorkerPage: Page {
                 path: "/tasks?state=FAILURE&worker=\(Format.query(worker.name))"
             ),
             Figure("Load", WorkerLine(worker, nil, now: now).load, under: "machine, 1 min"),
-            Figure("Memory", stats.memory.map(Format.bytes) ?? "–", under: "at most"),
+            Figure("Memory", stats.memory.map(Format.bytes) ?? "–", under: "peak"),
             Figure(
-                "Up for",
+                "Uptime",
                 stats.uptime.map { Format.duration(Double($0)) } ?? "–",
                 under: "pid \(worker.pid.map(String.init) ?? "–")"
             ),
@@ -151,7 +151,7 @@ struct WorkerPage: Page {
         case .system:
             let shown: Set = ["pool", "broker", "rusage", "total", "autoscaler"]
             return [
-                FactGroup("Resources used", report?.stats?["rusage"]?.mapValue),
+                FactGroup("Resource usage", report?.stats?["rusage"]?.mapValue),
                 FactGroup("Runs by task", report?.stats?["total"]?.mapValue),
                 FactGroup("Other", report?.stats?.filter { !shown.contains($0.key) }),
             ].compactMap { $0 }

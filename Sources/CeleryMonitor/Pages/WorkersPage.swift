@@ -106,7 +106,7 @@ struct WorkersPage: Page {
             newerQuery: page > 1 ? query(page: page - 1) : nil,
             olderQuery: found.count > page * Self.perPage ? query(page: page + 1) : nil,
             dead: dead,
-            deadText: dead == 1 ? "the one that is gone" : "the \(Format.count(dead)) that are gone",
+            deadText: Format.number(dead, "inactive worker"),
             canForget: canOperate && dead > 0,
             isNobody: all.isEmpty,
             unheard: monitor.fleet.deafness.map { Format.short($0, 500) },
@@ -164,7 +164,7 @@ struct WorkersPage: Page {
         [
             ("Worker", "name", ""), ("State", "state", ""), ("Running", "active", "num"), ("Busy, 1 h", "", "num"),
             ("Processed", "processed", "num"), ("Failed", "failed", "num"), ("p50", "", "num"), ("p95", "", "num"),
-            ("Load", "load", "num opt"), ("Memory", "", "num opt"), ("Version", "", "opt"), ("Last heard", "heard", ""),
+            ("Load", "load", "num opt"), ("Memory", "", "num opt"), ("Version", "", "opt"), ("Last seen", "heard", ""),
         ].map { title, key, style in
             let isCurrent = key == sort
             // A figure is looked at from its greatest value first.
@@ -207,9 +207,9 @@ struct WorkersPage: Page {
             Figure(
                 "Succeeded",
                 Format.count(all.reduce(0) { $0 + $1.counts.succeeded }),
-                under: "since the history begins"
+                under: "in the history"
             ),
-            Figure("Failed", Format.count(all.reduce(0) { $0 + $1.counts.failed }), under: "since the history begins"),
+            Figure("Failed", Format.count(all.reduce(0) { $0 + $1.counts.failed }), under: "in the history"),
         ]
     }
 }

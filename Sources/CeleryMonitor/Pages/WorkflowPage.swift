@@ -46,7 +46,7 @@ struct WorkflowPage: Page {
         let now = Format.now
         var tasks = try await monitor.history.workflow(root, limit: Self.mostTasks)
         guard let first = tasks.first(where: { $0.id == $0.workflowID }) ?? tasks.first else {
-            throw PageError.notFound("No event has told of a workflow with the root \(Format.short(root, 100)).")
+            throw PageError.notFound("No events were received for a workflow with root \(Format.short(root, 100)).")
         }
         tasks += await bodies(of: tasks, monitor, now)
         let (groups, problem) = await groups(tasks, monitor)
@@ -70,7 +70,7 @@ struct WorkflowPage: Page {
                 Line(
                     task: TaskLine(task, now: now),
                     parentName: bodies.contains(task.id)
-                        ? "all of the group" : task.parentID.map { names[$0].flatMap { $0 } ?? Format.short($0, 9) },
+                        ? "the whole group" : task.parentID.map { names[$0].flatMap { $0 } ?? Format.short($0, 9) },
                     parentPath: bodies.contains(task.id) ? nil : task.parentID.map { "/tasks/\(Format.path($0))" }
                 )
             },
@@ -109,7 +109,7 @@ struct WorkflowPage: Page {
             do {
                 if let group = try await monitor.storedResult(task.id)?.groupID { groups[task.id] = group }
             } catch {
-                return (groups, "The result store could not be asked for groups: \(error)")
+                return (groups, "Cannot read groups from the result backend: \(error)")
             }
         }
         return (groups, nil)
@@ -123,7 +123,7 @@ struct WorkflowPage: Page {
         } catch PageError.unavailable(let text) {
             return (nil, text)
         } catch {
-            return (nil, "The graph can't be drawn: \(error)")
+            return (nil, "Cannot draw the graph: \(error)")
         }
     }
 
@@ -134,15 +134,15 @@ struct WorkflowPage: Page {
         let ended = tasks.count(where: \.isEnded)
         let failed = states["FAILURE"] ?? 0
         return [
-            Figure("Tasks seen", Format.count(tasks.count), under: "\(Format.count(ended)) ended"),
+            Figure("Tasks seen", Format.count(tasks.count), under: "\(Format.count(ended)) finished"),
             Figure("Succeeded", Format.count(states["SUCCESS"] ?? 0)),
             Figure("Failed", Format.count(failed), kind: failed > 0 ? "critical" : ""),
             Figure(
-                isOver ? "Took" : "Runs for",
+                isOver ? "Duration" : "Running for",
                 begin.flatMap { begin in end.map { Format.duration(max(0, $0 - begin)) } } ?? "–",
                 under: begin.map { "since \(Format.time($0, now: now).text)" } ?? ""
             ),
-            Figure("Work", Format.duration(tasks.compactMap(\.runtime).reduce(0, +)), under: "of all runs together"),
+            Figure("Run time", Format.duration(tasks.compactMap(\.runtime).reduce(0, +)), under: "sum of all tasks"),
         ]
     }
 
@@ -151,18 +151,19 @@ struct WorkflowPage: Page {
         if let problem { notes.append(problem) }
         if graph.orphans > 0 {
             notes.append(
-                "The parents of \(Format.number(graph.orphans, "task")) are not in the history: no edge is drawn for them."
+                "Edges are missing for \(Format.number(graph.orphans, "task")) whose parent is not in the history."
             )
         }
         if graph.omitted > 0 {
             notes.append(
-                "\(Format.number(graph.omitted, "task")) more are not drawn; the graph holds \(WorkflowGraph.mostNodes) nodes at most."
+                "\(Format.number(graph.omitted, "more task")) not shown. "
+                    + "The graph is limited to \(WorkflowGraph.mostNodes) nodes."
             )
         }
         if !groups.isEmpty {
             notes.append(
-                "Groups are those that the result store names. The body of a chord hangs on the member that ended last: "
-                    + "only Chard's workers tell of chords."
+                "Groups are read from the result backend. A chord body is attached to the member that finished last, "
+                    + "because only Chard workers report chord structure."
             )
         }
         return notes

@@ -78,7 +78,7 @@ struct WorkflowsPage: Page {
                 .init(chipText: "With failures", chipClass: "", chipQuery: address("failed"), isCurrent: onlyFailed),
             ],
             rows: rows.map { Self.row($0, now) },
-            summary: rows.isEmpty ? "" : words.isEmpty ? "Page \(trail.count + 1), the newest first" : "The newest that match",
+            summary: rows.isEmpty ? "" : words.isEmpty ? "Page \(trail.count + 1), newest first" : "Newest matches",
             newerQuery: trail.isEmpty ? nil : link(trail.dropLast()),
             olderQuery: next.map { link(trail + [$0]) },
             isEmpty: rows.isEmpty,
@@ -135,7 +135,7 @@ struct WorkflowsPage: Page {
         if ["PENDING", "RECEIVED", "STARTED", "RETRY"].contains(where: { states[$0] != nil }) {
             return ("running", "note")
         }
-        if states["REVOKED"] != nil || states["REJECTED"] != nil { return ("was stopped", "warning") }
+        if states["REVOKED"] != nil || states["REJECTED"] != nil { return ("stopped", "warning") }
         return ("done", "good")
     }
 

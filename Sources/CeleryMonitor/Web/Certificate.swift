@@ -44,9 +44,9 @@ final class Certificate: Sendable {
             state.stamps = stamps
             do {
                 state.used = try Self.read(files)
-                logger.notice("monitor: new connections get the new certificate of \(files.certificate)")
+                logger.notice("monitor: reloaded the certificate \(files.certificate) for new connections")
             } catch {
-                logger.error("monitor: the certificate before is still in use: \(error)")
+                logger.error("monitor: still using the previous certificate: \(error)")
             }
             return state.used
         }
@@ -57,7 +57,8 @@ final class Certificate: Sendable {
             return try TLSContext(certificatePath: files.certificate, keyPath: files.key)
         } catch {
             throw MonitorError(
-                "reading \(files.certificate) and \(files.key): \(error); both must be PEM and belong together"
+                "cannot load \(files.certificate) and \(files.key): \(error); "
+                    + "they must be a matching certificate and key in PEM format"
             )
         }
     }

@@ -71,22 +71,22 @@ struct ErrorPages: RouterMiddleware {
     private static func words(for error: any Error) -> (HTTPResponse.Status, title: String, text: String) {
         switch error {
         case PageError.notFound(let text): return (.notFound, "Not found", text)
-        case PageError.badRequest(let text): return (.badRequest, "That can't be done", text)
-        case PageError.unavailable(let text): return (.serviceUnavailable, "No answer", text)
+        case PageError.badRequest(let text): return (.badRequest, "Invalid request", text)
+        case PageError.unavailable(let text): return (.serviceUnavailable, "Service unavailable", text)
         case let error as any HTTPResponseError:
             let text = (error as? HTTPError)?.body ?? Self.text(of: error.status)
             return (error.status, error.status.reasonPhrase, text)
         default:
-            return (.internalServerError, "Something went wrong", "The monitor's log says what.")
+            return (.internalServerError, "Something went wrong", "See the monitor's log for details.")
         }
     }
 
     private static func text(of status: HTTPResponse.Status) -> String {
         switch status {
-        case .notFound: "There is nothing at this address."
-        case .contentTooLarge: "That is more than the monitor takes."
-        case .unauthorized: "Say who you are."
-        default: "The monitor refused this."
+        case .notFound: "This page does not exist."
+        case .contentTooLarge: "The request is too large."
+        case .unauthorized: "Authentication required."
+        default: "The monitor rejected the request."
         }
     }
 }

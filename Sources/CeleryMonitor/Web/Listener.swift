@@ -16,13 +16,13 @@ struct Listener: Sendable {
         self.logger = logger
         let access = settings.access
         guard !access.isConfigured else { return }
-        let everybody = "anybody who reaches \(settings.address) may look at everything and change it"
+        let everybody = "anyone who can reach \(settings.address) can view and change everything"
         if access.isOpen {
-            logger.warning("monitor: it is open: \(everybody); configure monitor.access to ask who comes")
+            logger.warning("monitor: authentication is off: \(everybody); configure monitor.access to require a login")
         } else if !HostName.isLoopback(settings.address) {
             throw MonitorError(
-                "starting the monitor: \(everybody); configure users, tokens, jwt or oidc in monitor.access, listen at "
-                    + "127.0.0.1, or say monitor.access.open: true"
+                "cannot start the monitor without authentication: \(everybody); configure users, tokens, jwt or oidc "
+                    + "in monitor.access, listen on 127.0.0.1, or set monitor.access.open: true"
             )
         }
     }
@@ -64,10 +64,12 @@ struct Listener: Sendable {
         let place = "\(settings.address):\(settings.port)"
         switch error.errnoCode {
         case EADDRINUSE:
-            return MonitorError("listening at \(place): port \(settings.port) is in use; end its user or choose --port")
-        case EACCES: return MonitorError("listening at \(place): not allowed; choose a --port above 1023")
-        case EADDRNOTAVAIL: return MonitorError("listening at \(place): no such address on this machine")
-        default: return MonitorError("listening at \(place): \(String(cString: strerror(error.errnoCode)))")
+            return MonitorError(
+                "cannot listen on \(place): port \(settings.port) is in use; free it or choose another --port"
+            )
+        case EACCES: return MonitorError("cannot listen on \(place): permission denied; choose a --port above 1023")
+        case EADDRNOTAVAIL: return MonitorError("cannot listen on \(place): no such address on this machine")
+        default: return MonitorError("cannot listen on \(place): \(String(cString: strerror(error.errnoCode)))")
         }
     }
 }

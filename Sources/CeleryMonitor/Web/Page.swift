@@ -42,7 +42,7 @@ enum Section: String, CaseIterable, Sendable {
         switch self {
         case .queues: "Work"
         case .workers: "Machines"
-        case .alerts: "Watch"
+        case .alerts: "Operations"
         default: nil
         }
     }

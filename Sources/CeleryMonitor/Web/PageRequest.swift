@@ -14,7 +14,7 @@ struct PageRequest: Sendable {
     func values(_ key: String) -> [String] { query.filter { $0.key == key && !$0.value.isEmpty }.map(\.value) }
 
     func parameter(_ name: String) throws(PageError) -> String {
-        guard let value = parameters[name], !value.isEmpty else { throw .notFound("the address lacks \(name)") }
+        guard let value = parameters[name], !value.isEmpty else { throw .notFound("the URL has no \(name)") }
         return value
     }
 }

@@ -31,7 +31,7 @@ struct WebAssets: Sendable {
         else {
             let places = settings.assets ?? "\(executable.path)/monitor or \(executable.path)/../share/chard/monitor"
             throw MonitorError(
-                "starting the monitor: its pages are not in \(places); name the folder with monitor.assets"
+                "cannot start the monitor: page templates not found in \(places); set monitor.assets to their directory"
             )
         }
         root = found

@@ -91,7 +91,7 @@ struct WebServer: Sendable {
         let others: [HTTPRequest.Method] = [.get, .head, .post, .put, .delete, .patch, .options, .trace]
         for method in others where !allowed.contains(method) {
             group.on(RouterPath(path), method: method) { _, _ -> Response in
-                throw HTTPError(.methodNotAllowed, headers: [.allow: text], message: "this takes \(text) only")
+                throw HTTPError(.methodNotAllowed, headers: [.allow: text], message: "method not allowed; use \(text)")
             }
         }
     }

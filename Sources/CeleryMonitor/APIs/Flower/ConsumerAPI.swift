@@ -14,7 +14,7 @@ protocol ConsumerAPI: API {
 extension ConsumerAPI {
     static var method: HTTPRequest.Method { .post }
     static var description: APIDescription {
-        .worker(summary, query: [.init(name: "queue", text: "The queue", isRequired: true)])
+        .worker(summary, query: [.init(name: "queue", text: "Queue name", isRequired: true)])
     }
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
@@ -34,7 +34,7 @@ extension ConsumerAPI {
 enum AddConsumerAPI: ConsumerAPI {
     static let path = "/api/worker/queue/add-consumer/:name"
     static let command = "add_consumer"
-    static let summary = "Have a worker consume a queue"
+    static let summary = "Start consuming a queue"
 
     static func failure(_ queue: String, _ worker: String) -> String {
         "Failed to add '\(queue)' consumer to '\(worker)' worker"
@@ -45,7 +45,7 @@ enum AddConsumerAPI: ConsumerAPI {
 enum CancelConsumerAPI: ConsumerAPI {
     static let path = "/api/worker/queue/cancel-consumer/:name"
     static let command = "cancel_consumer"
-    static let summary = "Have a worker leave a queue"
+    static let summary = "Stop consuming a queue"
 
     static func failure(_ queue: String, _ worker: String) -> String {
         "Failed to cancel '\(queue)' consumer from '\(worker)' worker"

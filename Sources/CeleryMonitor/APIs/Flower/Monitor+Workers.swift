@@ -44,7 +44,7 @@ extension Monitor {
         let options = ControlClient.Options(to: [worker], timeout: .seconds(2))
         let replies = try await celery.control.broadcast(command, arguments: arguments, options)
         guard let reply = replies.first(where: { $0.node == worker })?.value else {
-            throw APIError(.forbidden, "\(failure): no answer within 2 s")
+            throw APIError(.forbidden, "\(failure): no reply within 2 s")
         }
         if let ok = reply["ok"] { return ok }
         let reason = reply["error"]?.stringValue.map { String($0.prefix(500)) } ?? "Unknown reason"
@@ -58,10 +58,10 @@ extension APIDescription {
         APIDescription(
             tag: "Workers",
             summary: summary,
-            path: ["name": "The worker's name, e.g. celery@host"],
+            path: ["name": "Worker name, for example celery@host"],
             query: query,
             schema: message,
-            refusals: [404: "unknown worker", 403: refusal ?? "read-only mode, or the worker refused"]
+            refusals: [404: "unknown worker", 403: refusal ?? "read-only mode, or the worker rejected the command"]
         )
     }
 

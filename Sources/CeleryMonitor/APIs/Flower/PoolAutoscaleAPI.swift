@@ -7,10 +7,10 @@ enum PoolAutoscaleAPI: API {
     static let method = HTTPRequest.Method.post
     static let path = "/api/worker/pool/autoscale/:name"
     static let description = APIDescription.worker(
-        "Set the bounds of a worker's autoscaler",
+        "Set a worker's autoscale limits",
         query: [
-            .init(name: "min", type: "integer", text: "Slots at least", isRequired: true),
-            .init(name: "max", type: "integer", text: "Slots at most", isRequired: true),
+            .init(name: "min", type: "integer", text: "Minimum pool size", isRequired: true),
+            .init(name: "max", type: "integer", text: "Maximum pool size", isRequired: true),
         ]
     )
 

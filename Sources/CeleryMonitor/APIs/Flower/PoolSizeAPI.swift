@@ -15,7 +15,7 @@ extension PoolSizeAPI {
     static var description: APIDescription {
         .worker(
             "\(verb.prefix(1).uppercased())\(verb.dropFirst()) a worker's pool",
-            query: [.init(name: "n", type: "integer", text: "How many; 1 by default")]
+            query: [.init(name: "n", type: "integer", text: "Number of slots (default 1)")]
         )
     }
 

@@ -9,7 +9,7 @@ enum QueueLengthsAPI: API {
     static let path = "/api/queues/length"
     static let description = APIDescription(
         tag: "Queues",
-        summary: "Messages in the queues that workers consume",
+        summary: "Get the lengths of the active queues",
         schema: [
             "type": "object", "required": ["active_queues"],
             "properties": [
@@ -26,13 +26,13 @@ enum QueueLengthsAPI: API {
                 ]
             ],
         ],
-        refusals: [503: "the broker's management API does not answer"]
+        refusals: [503: "the broker's management API is unavailable"]
     )
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
         let picture = monitor.broker.picture
         guard picture.time > 0 else {
-            throw APIError.unavailable(picture.problem ?? "the broker's management API has not answered yet")
+            throw APIError.unavailable(picture.problem ?? "the broker's management API has not responded yet")
         }
         let reports = try await monitor.inspector.survey(age: 60)
         var names = Set<String>()

@@ -9,10 +9,10 @@ enum TaskAbortAPI: API {
     static let path = "/api/task/abort/:id"
     static let description = APIDescription(
         tag: "Tasks",
-        summary: "Ask a task to stop, by the state ABORTED",
-        path: ["id": "The task's id"],
+        summary: "Abort a task by setting its state to ABORTED",
+        path: ["id": "Task ID"],
         schema: APIDescription.message,
-        refusals: [503: "the result backend is not configured or does not answer"]
+        refusals: [503: "the result backend is not configured or is unavailable"]
     )
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {

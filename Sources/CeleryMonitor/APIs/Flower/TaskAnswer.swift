@@ -31,7 +31,7 @@ enum TaskAnswer {
 
     static func unavailable(_ error: any Error) -> APIError {
         if case CeleryError.noResultBackend = error { return .unavailable("no result backend is configured") }
-        return .unavailable("asking the result backend: \(error)")
+        return .unavailable("cannot query the result backend: \(error)")
     }
 
     /// Seconds, from 0 to `TaskPosting.maxWait`.

@@ -25,7 +25,7 @@ enum TaskApplyAPI: API {
         } catch CeleryError.timedOut {
             answer["state"] = .string(try await TaskAnswer.state(result.id, monitor))
         } catch let error as MonitorError {
-            throw APIError(.contentTooLarge, "task \(result.id) has ended. \(error)")
+            throw APIError(.contentTooLarge, "task \(result.id) has finished. \(error)")
         } catch {
             throw TaskAnswer.unavailable(error)
         }

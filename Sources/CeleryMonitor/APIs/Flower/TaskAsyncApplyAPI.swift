@@ -5,7 +5,7 @@ import HTTPTypes
 enum TaskAsyncApplyAPI: API {
     static let method = HTTPRequest.Method.post
     static let path = "/api/task/async-apply/:name"
-    static let description = APIDescription.sending("Send a task that some worker knows", isKnown: true)
+    static let description = APIDescription.sending("Send a task that is registered on a worker", isKnown: true)
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
         let name = try request.parameter("name")

@@ -8,8 +8,8 @@ enum TaskInfoAPI: API {
     static let path = "/api/task/info/:id"
     static let description = APIDescription(
         tag: "Tasks",
-        summary: "What events told of a task",
-        path: ["id": "The task's id"],
+        summary: "Get a task's details from its events",
+        path: ["id": "Task ID"],
         schema: TaskRecord.flowerSchema,
         refusals: [404: "unknown task"]
     )

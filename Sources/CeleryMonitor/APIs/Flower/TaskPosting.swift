@@ -80,7 +80,7 @@ struct TaskPosting: Sendable {
             guard value.stringValue == "json" else { throw .badRequest("Invalid option: serializer must be json") }
         default:
             guard Self.ignored.contains(name) else {
-                throw .badRequest("Invalid option: \(name.prefix(60)) can't be sent through the monitor")
+                throw .badRequest("Invalid option: \(name.prefix(60)) is not supported by the monitor")
             }
         }
     }
@@ -120,20 +120,20 @@ struct TaskPosting: Sendable {
         do {
             return try await monitor.celery.send(task, args: args, kwargs: kwargs, options)
         } catch {
-            throw APIError.unavailable("sending \(task): \(error)")
+            throw APIError.unavailable("cannot send \(task): \(error)")
         }
     }
 }
 
 extension APIDescription {
     static func sending(_ summary: String, details: String? = nil, isKnown: Bool) -> APIDescription {
-        var refusals = [400: "the body can't be read", 503: "the broker did not take it"]
-        if isKnown { refusals.merge([404: "no worker knows the task", 413: "the result is too large"]) { $1 } }
+        var refusals = [400: "invalid request body", 503: "the broker did not accept the task"]
+        if isKnown { refusals.merge([404: "unknown task", 413: "the result is too large"]) { $1 } }
         return APIDescription(
             tag: "Tasks",
             summary: summary,
             details: details,
-            path: ["name": "The task's name"],
+            path: ["name": "Task name"],
             body: Body(schema: postingSchema),
             schema: [
                 "type": "object", "required": ["task-id"],
@@ -149,7 +149,7 @@ extension APIDescription {
             "args": ["type": "array"], "kwargs": ["type": "object"], "queue": ["type": "string"],
             "countdown": ["type": "number", "description": "Seconds"],
             "eta": ["type": "string", "description": "YYYY-MM-DD HH:MM:SS.ffffff in UTC, or ISO 8601"],
-            "expires": ["type": ["number", "string"], "description": "Seconds, or a time"],
+            "expires": ["type": ["number", "string"], "description": "Seconds, or a date and time"],
             "priority": ["type": "integer", "minimum": 0, "maximum": 255], "task_id": ["type": "string"],
             "soft_time_limit": ["type": "number"], "time_limit": ["type": "number"],
             "ignore_result": ["type": "boolean"], "headers": ["type": "object"], "shadow": ["type": "string"],

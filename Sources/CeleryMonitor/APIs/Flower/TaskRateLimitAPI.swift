@@ -9,10 +9,10 @@ enum TaskRateLimitAPI: API {
     static let description = APIDescription(
         tag: "Tasks",
         summary: "Set the rate limit of a task on a worker",
-        path: ["name": "The task's name"],
+        path: ["name": "Task name"],
         query: [
-            .init(name: "workername", text: "The worker", isRequired: true),
-            .init(name: "ratelimit", text: "E.g. 200, or 10/m", isRequired: true),
+            .init(name: "workername", text: "Worker name", isRequired: true),
+            .init(name: "ratelimit", text: "For example 200 or 10/m", isRequired: true),
         ],
         schema: APIDescription.message,
         refusals: [400: "an argument is missing", 404: "unknown task or worker"]

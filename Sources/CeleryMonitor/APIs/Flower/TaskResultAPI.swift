@@ -9,9 +9,9 @@ enum TaskResultAPI: API {
     static let path = "/api/task/result/:id"
     static let description = APIDescription(
         tag: "Tasks",
-        summary: "What the result backend has of a task",
-        path: ["id": "The task's id"],
-        query: [.init(name: "timeout", type: "number", text: "Wait so many seconds for its end")],
+        summary: "Get a task's result from the result backend",
+        path: ["id": "Task ID"],
+        query: [.init(name: "timeout", type: "number", text: "Seconds to wait for the task to finish")],
         schema: [
             "type": "object", "required": ["task-id", "state"],
             "properties": [
@@ -19,7 +19,7 @@ enum TaskResultAPI: API {
                 "traceback": ["type": ["string", "null"]],
             ],
         ],
-        refusals: [400: "invalid timeout", 503: "the result backend is not configured or does not answer"]
+        refusals: [400: "invalid timeout", 503: "the result backend is not configured or is unavailable"]
     )
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {

@@ -10,13 +10,13 @@ enum TaskRevokeAPI: API {
     static let description = APIDescription(
         tag: "Tasks",
         summary: "Revoke a task",
-        path: ["id": "The task's id"],
+        path: ["id": "Task ID"],
         query: [
-            .init(name: "terminate", type: "boolean", text: "Stop it when it runs"),
-            .init(name: "signal", text: "With this signal; SIGTERM by default"),
+            .init(name: "terminate", type: "boolean", text: "Terminate the task if it is running"),
+            .init(name: "signal", text: "Signal to send (default SIGTERM)"),
         ],
         schema: APIDescription.message,
-        refusals: [400: "an argument has a wrong type"]
+        refusals: [400: "an argument has the wrong type"]
     )
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {

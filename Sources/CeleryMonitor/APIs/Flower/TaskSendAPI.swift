@@ -5,7 +5,7 @@ import HTTPTypes
 enum TaskSendAPI: API {
     static let method = HTTPRequest.Method.post
     static let path = "/api/task/send-task/:name"
-    static let description = APIDescription.sending("Send a task by its name", isKnown: false)
+    static let description = APIDescription.sending("Send a task by name", isKnown: false)
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
         let posting = try TaskPosting(request.body)

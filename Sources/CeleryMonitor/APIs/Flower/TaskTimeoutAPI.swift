@@ -9,14 +9,14 @@ enum TaskTimeoutAPI: API {
     static let description = APIDescription(
         tag: "Tasks",
         summary: "Set the time limits of a task on a worker",
-        path: ["name": "The task's name"],
+        path: ["name": "Task name"],
         query: [
-            .init(name: "workername", text: "The worker", isRequired: true),
+            .init(name: "workername", text: "Worker name", isRequired: true),
             .init(name: "soft", type: "number", text: "Seconds"),
             .init(name: "hard", type: "number", text: "Seconds"),
         ],
         schema: APIDescription.message,
-        refusals: [400: "an argument can't be read", 404: "unknown task or worker"]
+        refusals: [400: "invalid argument", 404: "unknown task or worker"]
     )
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {

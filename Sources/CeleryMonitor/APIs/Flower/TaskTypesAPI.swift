@@ -8,7 +8,7 @@ enum TaskTypesAPI: API {
     static let path = "/api/task/types"
     static let description = APIDescription(
         tag: "Tasks",
-        summary: "Names of tasks that were seen",
+        summary: "List the task names seen in events",
         schema: [
             "type": "object", "required": ["task-types"],
             "properties": ["task-types": ["type": "array", "items": ["type": "string"]]],

@@ -16,21 +16,21 @@ enum TasksAPI: API {
     static let path = "/api/tasks"
     static let description = APIDescription(
         tag: "Tasks",
-        summary: "Tasks by id, the newest first",
-        details: "At most 10,000; /api/v1/tasks has pages.",
+        summary: "List tasks by ID, newest first",
+        details: "Returns at most 10,000 tasks. Use /api/v1/tasks for pagination.",
         query: [
-            .init(name: "limit", type: "integer", text: "At most so many"),
-            .init(name: "offset", type: "integer", text: "Leave out so many"),
-            .init(name: "sort_by", text: "name, state, received or started; with - before it downwards"),
-            .init(name: "workername", text: "Only of this worker"),
-            .init(name: "taskname", text: "Only of this name"),
-            .init(name: "state", text: "Only in this state"),
-            .init(name: "received_start", text: "Received then or later, YYYY-MM-DD HH:MM"),
-            .init(name: "received_end", text: "Received then or earlier, YYYY-MM-DD HH:MM"),
+            .init(name: "limit", type: "integer", text: "Maximum number of tasks"),
+            .init(name: "offset", type: "integer", text: "Number of tasks to skip"),
+            .init(name: "sort_by", text: "name, state, received or started. Prefix with - for descending order."),
+            .init(name: "workername", text: "Filter by worker"),
+            .init(name: "taskname", text: "Filter by task name"),
+            .init(name: "state", text: "Filter by state"),
+            .init(name: "received_start", text: "Received at or after this time, YYYY-MM-DD HH:MM"),
+            .init(name: "received_end", text: "Received at or before this time, YYYY-MM-DD HH:MM"),
             .init(name: "search", text: "Flower's search language: words, name:…, state:…, AND, OR, parentheses"),
         ],
         schema: ["type": "object", "additionalProperties": TaskRecord.flowerSchema],
-        refusals: [400: "an argument can't be read"]
+        refusals: [400: "invalid argument"]
     )
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {

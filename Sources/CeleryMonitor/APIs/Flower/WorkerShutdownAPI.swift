@@ -8,7 +8,7 @@ enum WorkerShutdownAPI: API {
     static let method = HTTPRequest.Method.post
     static let path = "/api/worker/shutdown/:name"
     static let description = APIDescription.worker(
-        "Shut a worker down"
+        "Shut down a worker"
     )
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {

@@ -8,15 +8,15 @@ enum WorkersAPI: API {
     static let path = "/api/workers"
     static let description = APIDescription(
         tag: "Workers",
-        summary: "The workers' own word, by name",
-        details: "The lists of active, scheduled, reserved and revoked tasks are there for a worker asked for alone.",
+        summary: "List workers by name, with their inspect replies",
+        details: "Active, scheduled, reserved and revoked tasks are included only if you request a single worker.",
         query: [
-            .init(name: "refresh", type: "boolean", text: "Ask the workers now"),
-            .init(name: "workername", text: "Only this one"),
-            .init(name: "status", type: "boolean", text: "Only whether they are alive"),
+            .init(name: "refresh", type: "boolean", text: "Inspect the workers now"),
+            .init(name: "workername", text: "Return only this worker"),
+            .init(name: "status", type: "boolean", text: "Return only whether each worker is online"),
         ],
         schema: ["type": "object", "additionalProperties": ["type": ["object", "boolean"]]],
-        refusals: [400: "an argument has a wrong type", 404: "unknown worker", 503: "the broker can't be asked"]
+        refusals: [400: "an argument has the wrong type", 404: "unknown worker", 503: "the broker is unavailable"]
     )
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {

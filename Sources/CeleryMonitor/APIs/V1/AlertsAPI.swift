@@ -8,7 +8,7 @@ enum AlertsAPI: API {
     static let path = "/api/v1/alerts"
     static let description = APIDescription(
         tag: "Alerts",
-        summary: "Alerts that fire, the gravest first",
+        summary: "List firing alerts, most severe first",
         schema: .list(
             "alerts",
             of: .schema([

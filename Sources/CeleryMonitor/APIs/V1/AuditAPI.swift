@@ -9,10 +9,10 @@ enum AuditAPI: API {
     static let role = Role.operator_
     static let description = APIDescription(
         tag: "Audit",
-        summary: "Who did what, the newest first",
+        summary: "List audit log entries, newest first",
         query: [
-            .init(name: "before", type: "number", text: "Older than this; seconds since 1970"),
-            .init(name: "limit", type: "integer", text: "1 to 1000; 100 by default"),
+            .init(name: "before", type: "number", text: "Only entries before this Unix time"),
+            .init(name: "limit", type: "integer", text: "1 to 1000 (default 100)"),
         ],
         schema: .list(
             "entries",
@@ -21,7 +21,7 @@ enum AuditAPI: API {
                 ("subject", "string"), ("details", "string"), ("outcome", "string"), ("is_error", "boolean"),
             ])
         ),
-        refusals: [400: "an argument can't be read"]
+        refusals: [400: "invalid argument"]
     )
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {

@@ -9,12 +9,12 @@ enum AutoscalerAPI: API {
     static let path = "/api/v1/autoscaler"
     static let description = APIDescription(
         tag: "Overview",
-        summary: "What the autoscalers say, and what they decided",
-        details: "The autoscaler that leads comes first; decisions are the newest first. Both are kept over a restart.",
+        summary: "Get the status and decisions of the autoscalers",
+        details: "The leader is listed first. Decisions are sorted newest first. Both survive a restart.",
         query: [
             .init(name: "service", text: "Only decisions for this service"),
-            .init(name: "before", type: "number", text: "Only decisions older than this; seconds since 1970"),
-            .init(name: "limit", type: "integer", text: "1 to 1000 decisions; 100 by default"),
+            .init(name: "before", type: "number", text: "Only decisions before this Unix time"),
+            .init(name: "limit", type: "integer", text: "1 to 1000 decisions (default 100)"),
         ],
         schema: .list(
             "autoscalers",
@@ -33,7 +33,7 @@ enum AutoscalerAPI: API {
                 ]
             ]
         ),
-        refusals: [400: "an argument can't be read"]
+        refusals: [400: "invalid argument"]
     )
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {

@@ -9,9 +9,9 @@ enum BrokerAPI: API {
     static let path = "/api/v1/broker"
     static let description = APIDescription(
         tag: "Queues",
-        summary: "The nodes of the broker's cluster, by their own figures",
+        summary: "List the broker's nodes and their metrics",
         details:
-            "Sizes are bytes, uptime is seconds. The list is empty while the management API does not tell of them.",
+            "Sizes are in bytes and uptime is in seconds. The list is empty if the management API reports no nodes.",
         schema: .list(
             "nodes",
             of: .schema([

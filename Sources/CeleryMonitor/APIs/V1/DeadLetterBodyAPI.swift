@@ -13,11 +13,11 @@ enum DeadLetterBodyAPI: API {
     static let role = Role.operator_
     static let description = APIDescription(
         tag: "Queues",
-        summary: "The bytes of a dead letter's body",
-        path: ["queue": "The queue of dead letters", "key": "As the pages name it"],
+        summary: "Download the raw body of a dead letter",
+        path: ["queue": "Dead-letter queue name", "key": "Message key, as shown in the dashboard"],
         schema: ["type": "string", "format": "binary"],
         contentType: "application/octet-stream",
-        refusals: [404: "There is no such message now"]
+        refusals: [404: "message not found"]
     )
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
@@ -28,7 +28,7 @@ enum DeadLetterBodyAPI: API {
         } catch {
             throw DeadLetters.pageError(error, queue)
         }
-        guard let body else { throw APIError.notFound("there is no such message in \(queue) now") }
+        guard let body else { throw APIError.notFound("message not found in \(queue)") }
         return APIAnswer(
             contentType: "application/octet-stream",
             body: ResponseBody(byteBuffer: ByteBuffer(bytes: body))

@@ -13,20 +13,21 @@ enum EventsAPI: API {
     static let path = "/api/events"
     static let description = APIDescription(
         tag: "Events",
-        summary: "Events of tasks and workers as they come (Server-Sent Events)",
+        summary: "Stream task and worker events (Server-Sent Events)",
         details: """
-            Each message's event is the type, its data the event as JSON. A slow reader loses events, and a message
-            `missed` tells how many. A comment every 15 seconds keeps the connection; a message `end` says that the login
-            has ended. Several values: separated by commas.
+            Each message has the event type as `event` and the event's JSON as `data`. A slow client loses events, and a
+            `missed` message reports how many. A keep-alive comment is sent every 15 seconds. An `end` message means
+            that the session has expired. Separate multiple filter values with commas.
             """,
         query: [
-            .init(name: "type", text: "E.g. task-failed or worker-*"),
-            .init(name: "name", text: "The task's name, * for any characters"),
-            .init(name: "state", text: "E.g. FAILURE"), .init(name: "worker", text: "The worker, * for any characters"),
+            .init(name: "type", text: "For example task-failed or worker-*"),
+            .init(name: "name", text: "Task name (* is a wildcard)"),
+            .init(name: "state", text: "For example FAILURE"),
+            .init(name: "worker", text: "Worker name (* is a wildcard)"),
         ],
         schema: ["type": "string"],
         contentType: "text/event-stream",
-        refusals: [429: "too many streams are open already"]
+        refusals: [429: "too many open streams"]
     )
 
     private static let pulse = Duration.seconds(15)

@@ -8,7 +8,7 @@ enum FindingsAPI: API {
     static let path = "/api/v1/findings"
     static let description = APIDescription(
         tag: "Overview",
-        summary: "Where the sources disagree, and what is not as it should be",
+        summary: "List current problems and conflicts between data sources",
         schema: .list(
             "findings",
             of: .schema([("severity", "string"), ("text", "string"), ("advice", "string"), ("link", "string?")])

@@ -8,7 +8,7 @@ enum FlowAPI: API {
     static let path = "/api/v1/flow"
     static let description = APIDescription(
         tag: "Queues",
-        summary: "What is paused, which rules were set while workers run, and who waits for a turn",
+        summary: "List pauses, rules set at runtime and parked tasks",
         schema: .list(
             "pauses",
             of: .schema([

@@ -25,7 +25,7 @@ enum OpenAPI: API {
             "openapi": "3.1.0",
             "info": [
                 "title": "Chard monitor", "version": .string(ChardVersion.current),
-                "description": "Flower's REST interface under Flower's paths, and Chard's own under /api/v1.",
+                "description": "Flower's REST API under its original paths, and Chard's own API under /api/v1.",
                 "license": ["name": "See the project"],
             ],
             "servers": [["url": .string(urlPrefix.isEmpty ? "/" : urlPrefix)]],
@@ -52,7 +52,7 @@ enum OpenAPI: API {
             "operationId": .string("\(api)"), "tags": [.string(description.tag)],
             "summary": .string(description.summary),
         ]
-        let role = api.isPublic ? "Nobody has to log in." : "Role: \(api.role.rawValue)."
+        let role = api.isPublic ? "No authentication required." : "Role: \(api.role.rawValue)."
         operation["description"] = .string([description.details, role].compactMap { $0 }.joined(separator: " "))
         if api.isPublic { operation["security"] = [] }
         let parameters = parameters(api)
@@ -94,7 +94,7 @@ enum OpenAPI: API {
         ]
         var refusals = description.refusals
         if !api.isPublic {
-            refusals[401] = "nobody has logged in"
+            refusals[401] = "authentication required"
             if refusals[403] == nil {
                 refusals[403] =
                     api.method == .get ? "the role does not allow it" : "the role or read-only mode does not allow it"

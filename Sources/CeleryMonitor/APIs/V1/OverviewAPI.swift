@@ -10,8 +10,8 @@ enum OverviewAPI: API {
     static let span = 300.0
     static let description = APIDescription(
         tag: "Overview",
-        summary: "The whole in a few figures",
-        details: "Tasks are those of the last five minutes; times are seconds.",
+        summary: "Get summary metrics",
+        details: "Task metrics cover the last five minutes. Times are in seconds.",
         schema: .schema([
             ("time", "number"), ("workers", "object"), ("tasks", "object"), ("runtime", "object?"),
             ("waiting", "object?"), ("queues", "object"), ("alerts", "object"), ("history", "object"),

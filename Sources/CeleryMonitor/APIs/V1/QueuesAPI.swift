@@ -8,7 +8,7 @@ enum QueuesAPI: API {
     static let path = "/api/v1/queues"
     static let description = APIDescription(
         tag: "Queues",
-        summary: "The queues as the broker tells of them",
+        summary: "List the queues and their broker metrics",
         schema: .list(
             "queues",
             of: .schema([

@@ -10,10 +10,10 @@ enum ServicesAPI: API {
     static let path = "/api/v1/services"
     static let description = APIDescription(
         tag: "Overview",
-        summary: "What Consul knows: services, instances and their checks; who leads",
+        summary: "List Consul's services, instances, health checks and leaders",
         details: """
-            Without Consul agent is null and the lists are empty, but for leaders whose locks are in Redis. While it is
-            away, problem says why and the rest is what it said at time.
+            Without Consul, `agent` is null and the lists are empty, except for leaders with locks in Redis. If Consul
+            is unavailable, `problem` gives the reason and the other fields hold its last response, from `time`.
             """,
         schema: .list(
             "services",

@@ -8,10 +8,10 @@ enum ShardsAPI: API {
     static let path = "/api/v1/shards"
     static let description = APIDescription(
         tag: "Overview",
-        summary: "The stores behind the tasks: tenants, partitions, collections of vectors",
+        summary: "List the data stores: tenants, table partitions and vector collections",
         details: """
-            Facts are labels and values as the page shows them; a table's rows are in the order of its columns. Both lists
-            are empty when the settings name no store.
+            Facts are the labels and values shown on the Shards page. Each table row has its values in column order.
+            Both lists are empty if no store is configured.
             """,
         schema: .list(
             "servers",

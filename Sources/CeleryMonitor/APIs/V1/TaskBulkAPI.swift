@@ -11,9 +11,10 @@ enum TaskBulkAPI: API {
 
     static let description = APIDescription(
         tag: "Tasks",
-        summary: "Send many tasks, confirmed together",
+        summary: "Send a batch of tasks with publisher confirms",
         details:
-            "At most \(most), each with `name` and what `/api/task/send-task` takes. With one that can't be read none is sent.",
+            "At most \(most) tasks, each with `name` and the fields of `/api/task/send-task`. If one is invalid, "
+                + "none is sent.",
         body: .init(
             schema: [
                 "type": "object", "required": ["tasks"],
@@ -21,7 +22,7 @@ enum TaskBulkAPI: API {
             ]
         ),
         schema: .list("ids", of: ["type": "string"]),
-        refusals: [400: "a task can't be read", 413: "the body is too large", 503: "the broker did not take them"]
+        refusals: [400: "invalid task", 413: "the body is too large", 503: "the broker did not accept the tasks"]
     )
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
@@ -45,14 +46,14 @@ enum TaskBulkAPI: API {
         do {
             return .json(["ids": .array(try await monitor.celery.send(calls).map { .string($0) })])
         } catch {
-            throw APIError.unavailable("sending \(calls.count) tasks: \(error)")
+            throw APIError.unavailable("cannot send \(Format.number(calls.count, "task")): \(error)")
         }
     }
 
     private static func call(_ task: CeleryValue) throws(APIError) -> TaskCall {
         guard var fields = task.mapValue, let name = fields.removeValue(forKey: "name")?.stringValue, !name.isEmpty
         else {
-            throw .badRequest("the field name is missing")
+            throw .badRequest("the name field is required")
         }
         let posting = try TaskPosting(fields)
         return TaskCall(name, args: posting.args, kwargs: posting.kwargs, posting.options)

@@ -11,29 +11,29 @@ enum TaskPagesAPI: API {
 
     static let description = APIDescription(
         tag: "Tasks",
-        summary: "Tasks in pages",
-        details: "A page names where the next one begins; ask again with `after` until `next` is null.",
+        summary: "List tasks with pagination",
+        details: "Pass each page's `next` value as `after` until `next` is null.",
         query: [
-            .init(name: "after", text: "`next` of the page before"),
-            .init(name: "limit", type: "integer", text: "Tasks of a page, 1 to \(maxLimit); 100 by default"),
-            .init(name: "state", text: "One state or several, separated by commas"),
-            .init(name: "name", text: "The task's name, * for any characters"),
-            .init(name: "worker", text: "The worker, * for any characters"),
-            .init(name: "queue", text: "The queue, * for any characters"), .init(name: "tenant", text: "The tenant"),
-            .init(name: "id", text: "The beginning of the id"), .init(name: "root", text: "The root's id"),
-            .init(name: "from", type: "number", text: "Received then or later; seconds since 1970"),
-            .init(name: "to", type: "number", text: "Received then or earlier; seconds since 1970"),
-            .init(name: "text", text: "Words in name, arguments, result or exception"),
-            .init(name: "log", text: "Words of a line that it has logged"),
-            .init(name: "runtime", type: "number", text: "Ran so many seconds at least"),
-            .init(name: "order", text: "\(orders); with - before it downwards; -received by default"),
+            .init(name: "after", text: "`next` from the previous page"),
+            .init(name: "limit", type: "integer", text: "Page size, 1 to \(maxLimit) (default 100)"),
+            .init(name: "state", text: "One or more states, separated by commas"),
+            .init(name: "name", text: "Task name (* is a wildcard)"),
+            .init(name: "worker", text: "Worker name (* is a wildcard)"),
+            .init(name: "queue", text: "Queue name (* is a wildcard)"), .init(name: "tenant", text: "Tenant"),
+            .init(name: "id", text: "Task ID prefix"), .init(name: "root", text: "Root task ID"),
+            .init(name: "from", type: "number", text: "Received at or after this Unix time"),
+            .init(name: "to", type: "number", text: "Received at or before this Unix time"),
+            .init(name: "text", text: "Words in the name, arguments, result or exception"),
+            .init(name: "log", text: "Words in the task's log"),
+            .init(name: "runtime", type: "number", text: "Minimum run time in seconds"),
+            .init(name: "order", text: "\(orders). Prefix with - for descending order. The default is -received."),
         ],
         schema: .list(
             "tasks",
             of: TaskRecord.flowerSchema,
             more: ["next": ["type": ["string", "null"]], "total": ["type": ["integer", "null"]]]
         ),
-        refusals: [400: "an argument can't be read"]
+        refusals: [400: "invalid argument"]
     )
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {

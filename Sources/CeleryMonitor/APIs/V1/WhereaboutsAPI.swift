@@ -8,8 +8,8 @@ enum WhereaboutsAPI: API {
     static let path = "/api/v1/whereabouts/:id"
     static let description = APIDescription(
         tag: "Tasks",
-        summary: "Where a task is that has not run, and who says so",
-        path: ["id": "The task's id"],
+        summary: "Locate a task that has not run, with evidence from each source",
+        path: ["id": "Task ID"],
         schema: .list(
             "evidence",
             of: .schema([("source", "string"), ("text", "string")]),
@@ -19,7 +19,7 @@ enum WhereaboutsAPI: API {
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
         let id = try request.parameter("id")
-        guard id.utf8.count <= 256 else { throw APIError.badRequest("that is no task's id: it is too long") }
+        guard id.utf8.count <= 256 else { throw APIError.badRequest("invalid task ID: longer than 256 bytes") }
         let found = await whereabouts(of: id, monitor)
         return .json([
             "verdict": .string(found.verdict),

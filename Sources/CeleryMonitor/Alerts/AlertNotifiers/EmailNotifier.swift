@@ -22,7 +22,7 @@ final class EmailNotifier: AlertNotifier {
     }
 
     var name: String { "email" }
-    var destination: String { "\(settings.to.joined(separator: ", ")) through \(place)" }
+    var destination: String { "\(settings.to.joined(separator: ", ")) via \(place)" }
     private var place: String { "\(settings.host):\(settings.port)" }
 
     func send(_ notice: AlertNotice) async throws -> String? {
@@ -33,8 +33,8 @@ final class EmailNotifier: AlertNotifier {
         let later = refusals.filter { !$0.isFinal }
         progress.left = later.map(\.address)
         self.progress.withLock { $0 = progress }
-        guard later.isEmpty else { throw AlertDeliveryError("\(place): it does not take yet: \(Self.list(later))") }
-        return progress.refused.isEmpty ? nil : "\(place): it refused \(Self.list(progress.refused))"
+        guard later.isEmpty else { throw AlertDeliveryError("\(place): temporarily rejected \(Self.list(later))") }
+        return progress.refused.isEmpty ? nil : "\(place): rejected \(Self.list(progress.refused))"
     }
 
     private func deliver(_ notice: AlertNotice, to addresses: [String]) async throws -> [MailCall.Refusal] {
@@ -64,16 +64,16 @@ final class EmailNotifier: AlertNotifier {
 
     private func error(_ failure: MailCall.Failure) -> AlertDeliveryError {
         switch failure {
-        case .timedOut: AlertDeliveryError("\(place): it does not answer in time")
+        case .timedOut: AlertDeliveryError("\(place): timed out")
         case .noRecipient(let refusals):
             AlertDeliveryError(
-                "\(place): it refused \(Self.list(refusals))",
+                "\(place): rejected \(Self.list(refusals))",
                 isFinal: refusals.allSatisfy(\.isFinal)
             )
         case .refused(let what, let code):
-            AlertDeliveryError("\(place): it refused \(what) with \(code)", isFinal: code >= 500)
+            AlertDeliveryError("\(place): rejected \(what) with \(code)", isFinal: code >= 500)
         case .unable(let reason): AlertDeliveryError("\(place): \(reason); see monitor.alerts.email", isFinal: true)
-        case .unreachable(let reason): AlertDeliveryError("\(place): it can't be reached (\(reason))")
+        case .unreachable(let reason): AlertDeliveryError("\(place): cannot connect (\(reason))")
         }
     }
 

@@ -18,7 +18,7 @@ enum HTTPPost {
         let status = try await send(call).status
         guard (200..<300).contains(status) else {
             let isFinal = (400..<500).contains(status) && status != 408 && status != 429
-            throw AlertDeliveryError("\(host(url)): it answered \(status)", isFinal: isFinal)
+            throw AlertDeliveryError("\(host(url)): returned HTTP \(status)", isFinal: isFinal)
         }
     }
 
@@ -27,17 +27,17 @@ enum HTTPPost {
         do {
             return try await call.send()
         } catch HTTPCall.Failure.timedOut {
-            throw AlertDeliveryError("\(host(call.url)): it does not answer in time")
+            throw AlertDeliveryError("\(host(call.url)): timed out")
         } catch HTTPCall.Failure.unreachable(let reason) {
-            throw AlertDeliveryError("\(host(call.url)): it can't be reached (\(reason))")
+            throw AlertDeliveryError("\(host(call.url)): cannot connect (\(reason))")
         } catch {
-            throw AlertDeliveryError("\(host(call.url)): it can't be reached")
+            throw AlertDeliveryError("\(host(call.url)): cannot connect")
         }
     }
 
     /// `hooks.slack.com`, with the port where one is named.
     static func host(_ url: String) -> String {
-        guard let parts = URLComponents(string: url), let host = parts.host else { return "the address" }
+        guard let parts = URLComponents(string: url), let host = parts.host else { return "the URL" }
         return parts.port.map { "\(host):\($0)" } ?? host
     }
 }

@@ -1,7 +1,7 @@
 /// A service that has as many replicas as it may have, while more and more waits for them.
 enum AutoscalerLimitRule: AlertRule {
     static let name = "autoscaler-limit"
-    static let summary = "A service at its maximum of replicas, and its backlog has grown over five minutes"
+    static let summary = "A service is at its maximum number of replicas and its backlog has grown over five minutes"
     static let unit = AlertUnit.flag
     static let defaults = AlertRuleSettings(hold: 60, severity: .warning)
     /// Seconds.
@@ -17,9 +17,9 @@ enum AutoscalerLimitRule: AlertRule {
                 subject: service.name,
                 value: isFull && isGrowing ? 1 : 0,
                 level: !isFull ? .good : isGrowing ? .bad : .near,
-                text: "\(service.name) has its \(service.maximum) replicas, and \(AlertUnit.messages.text(waiting)) "
-                    + "wait, more than five minutes ago",
-                advice: "raise its maximum under autoscale, or look why its tasks take so long"
+                text: "\(service.name) is at its maximum of \(Format.number(service.maximum, "replica")), and its "
+                    + "backlog has grown to \(AlertUnit.messages.text(waiting)) in the last five minutes",
+                advice: "raise its maximum under autoscale, or check why its tasks are slow"
             )
         }
     }

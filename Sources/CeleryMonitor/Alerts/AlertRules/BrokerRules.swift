@@ -3,7 +3,7 @@ import ChardHTTP
 /// The broker, or its management API where one is configured, does not answer.
 enum BrokerSilentRule: AlertRule {
     static let name = "broker-silent"
-    static let summary = "The broker or its management API does not answer, so that queues can't be watched"
+    static let summary = "The broker or its management API does not respond, so queues cannot be monitored"
     static let unit = AlertUnit.flag
     static let defaults = AlertRuleSettings(hold: 60, severity: .critical)
 
@@ -16,8 +16,8 @@ enum BrokerSilentRule: AlertRule {
                 subject: "",
                 value: 1,
                 level: .bad,
-                text: "the broker can't be watched: \(problem.prefix(300))",
-                advice: "look whether the broker runs, and at management.url"
+                text: "cannot monitor the broker: \(problem.prefix(300))",
+                advice: "check that the broker is running and that management.url is correct"
             )
         ]
     }
@@ -26,7 +26,7 @@ enum BrokerSilentRule: AlertRule {
 /// A node of the broker's cluster that does not run.
 enum BrokerNodeRule: AlertRule {
     static let name = "broker-node"
-    static let summary = "A node of the broker's cluster that does not run, or has lost sight of others"
+    static let summary = "A broker node is down or partitioned"
     static let unit = AlertUnit.flag
     static let defaults = AlertRuleSettings(hold: 10, severity: .critical)
 
@@ -39,11 +39,11 @@ enum BrokerNodeRule: AlertRule {
                 value: node.running && parted.isEmpty ? 0 : 1,
                 level: node.running && parted.isEmpty ? .good : .bad,
                 text: !node.running
-                    ? "the broker's node \(node.name) does not run"
+                    ? "broker node \(node.name) is down"
                     : parted.isEmpty
-                        ? "the broker's node \(node.name) runs"
-                        : "the broker's node \(node.name) has lost sight of \(parted.joined(separator: ", "))",
-                advice: "start it again, or take it out of the cluster"
+                        ? "broker node \(node.name) is running"
+                        : "broker node \(node.name) is partitioned from \(parted.joined(separator: ", "))",
+                advice: "restart the node, or remove it from the cluster"
             )
         }
     }
@@ -52,7 +52,7 @@ enum BrokerNodeRule: AlertRule {
 /// The broker takes no messages.
 enum BrokerAlarmRule: AlertRule {
     static let name = "broker-alarm"
-    static let summary = "An alarm of the broker (memory or disk): it takes no messages while one is in force"
+    static let summary = "The broker has a memory or disk alarm, which blocks publishers"
     static let unit = AlertUnit.flag
     static let defaults = AlertRuleSettings(hold: 0, severity: .critical)
 
@@ -64,7 +64,7 @@ enum BrokerAlarmRule: AlertRule {
                 value: 1,
                 level: .bad,
                 text: "the broker has an alarm: \(alarm.prefix(300))",
-                advice: "free memory or disk at the broker; publishers wait meanwhile"
+                advice: "free memory or disk space on the broker to unblock publishers"
             )
         }
     }

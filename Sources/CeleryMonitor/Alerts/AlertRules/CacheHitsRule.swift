@@ -2,7 +2,7 @@
 enum CacheHitsRule: AlertRule {
     static let name = "cache-hits"
     static let summary =
-        "Share of inference requests that a cache answered, of those counted in Redis under metrics:inference:*"
+        "Cache hit rate of inference requests, from the Redis counters metrics:inference:*"
     static let unit = AlertUnit.percent
     static let defaults = AlertRuleSettings(threshold: 50, hold: 900, severity: .warning)
     /// Fewer requests say nothing.
@@ -17,9 +17,9 @@ enum CacheHitsRule: AlertRule {
                 subject: "",
                 value: percent,
                 level: AlertReading.below(settings.threshold, percent),
-                text: "caches answer \(unit.text(percent)) of inference requests: "
+                text: "the inference cache hit rate is \(unit.text(percent)): "
                     + "\(Format.count(cache.hits)) of \(Format.count(cache.requests))",
-                advice: "look whether requests repeat at all, and whether the caches are large enough"
+                advice: "check whether requests repeat and whether the caches are large enough"
             )
         ]
     }

@@ -1,7 +1,7 @@
 /// Messages that could not be run.
 enum DeadLettersRule: AlertRule {
     static let name = "dead-letters"
-    static let summary = "Messages that came into a dead-letter queue in the last ten minutes"
+    static let summary = "Messages dead-lettered in the last ten minutes"
     static let unit = AlertUnit.messages
     static let defaults = AlertRuleSettings(threshold: 0, hold: 0, severity: .warning)
     /// Seconds over which the growth is taken.
@@ -20,7 +20,7 @@ enum DeadLettersRule: AlertRule {
                 level: AlertReading.above(settings.threshold, grown),
                 text:
                     "\(queue.name) has grown by \(unit.text(grown)) in ten minutes and holds \(Format.count(queue.ready))",
-                advice: "look at the reasons on the page Dead letters; mend them and requeue"
+                advice: "check the reasons on the Dead letters page, fix the cause and requeue"
             )
         }
     }

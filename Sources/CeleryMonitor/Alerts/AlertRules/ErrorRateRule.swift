@@ -1,7 +1,7 @@
 /// Tasks that fail, of those that end.
 enum ErrorRateRule: AlertRule {
     static let name = "error-rate"
-    static let summary = "Share of failed tasks among those that ended within the rule's time, a minute at least"
+    static let summary = "Percentage of finished tasks that failed during the rule's period (at least one minute)"
     static let unit = AlertUnit.percent
     static let defaults = AlertRuleSettings(threshold: 1, hold: 300, severity: .critical)
 
@@ -21,8 +21,9 @@ enum ErrorRateRule: AlertRule {
                 subject: "",
                 value: percent,
                 level: AlertReading.above(settings.threshold, percent),
-                text: "\(unit.text(percent)) of tasks fail: \(Format.count(recent.failed)) of \(Format.count(ended))\(cause)",
-                advice: "look at the failed tasks and group them by their exception"
+                text: "\(unit.text(percent)) of tasks failed: \(Format.count(recent.failed)) of "
+                    + "\(Format.count(ended))\(cause)",
+                advice: "see the Failures page, which groups failed tasks by exception"
             )
         ]
     }

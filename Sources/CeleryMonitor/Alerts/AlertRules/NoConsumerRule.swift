@@ -14,7 +14,7 @@ enum NoConsumerRule: AlertRule {
                 value: waiting,
                 level: AlertReading.above(settings.threshold, waiting),
                 text: "\(queue.name) holds \(unit.text(waiting)) and has no consumer",
-                advice: "start a worker that consumes \(queue.name), or drop what is in it"
+                advice: "start a worker that consumes \(queue.name), or purge the queue"
             )
         }
     }

@@ -2,7 +2,7 @@
 enum OldestMessageRule: AlertRule {
     static let name = "oldest-message"
     static let summary =
-        "Age of the message at a queue's head; where messages carry no time, at least that, by what was taken since"
+        "Age of a queue's oldest message. Without timestamps, a lower bound based on the messages consumed."
     static let unit = AlertUnit.seconds
     static let defaults = AlertRuleSettings(threshold: 300, hold: 60, severity: .warning)
 
@@ -15,9 +15,9 @@ enum OldestMessageRule: AlertRule {
                 subject: queue.name,
                 value: age,
                 level: AlertReading.above(settings.threshold, age),
-                text: "the oldest message of \(queue.name) has waited for \(queue.oldestIsAtLeast ? "at least " : "")"
+                text: "the oldest message in \(queue.name) has waited for \(queue.oldestIsAtLeast ? "at least " : "")"
                     + Format.duration(age),
-                advice: "add workers, or look whether those of this queue are stuck"
+                advice: "add workers, or check whether this queue's workers are stuck"
             )
         }
     }

@@ -1,7 +1,7 @@
 /// Processes that have failed. Nothing has to be done for it to be over, so nobody is told of an end.
 enum ProcessFailedRule: AlertRule {
     static let name = "process-failed"
-    static let summary = "A process that has failed, and what it had done is undone"
+    static let summary = "A durable process failed and its finished steps were compensated"
     static let unit = AlertUnit.flag
     static let defaults = AlertRuleSettings(isEnabled: false, hold: 0, severity: .warning)
     static let isEvent = true
@@ -14,7 +14,7 @@ enum ProcessFailedRule: AlertRule {
 /// Processes that have completed.
 enum ProcessCompletedRule: AlertRule {
     static let name = "process-completed"
-    static let summary = "A process that has completed"
+    static let summary = "A durable process completed"
     static let unit = AlertUnit.flag
     static let defaults = AlertRuleSettings(isEnabled: false, hold: 0, severity: .note)
     static let isEvent = true

@@ -1,7 +1,7 @@
 /// Processes that somebody must look after.
 enum StuckProcessRule: AlertRule {
     static let name = "process-stuck"
-    static let summary = "A process that has come to a stop until somebody decides"
+    static let summary = "A durable process is stuck and needs manual intervention"
     static let unit = AlertUnit.flag
     static let defaults = AlertRuleSettings(hold: 0, severity: .critical)
 
@@ -22,7 +22,7 @@ enum StuckProcessRule: AlertRule {
 /// Decisions that processes wait for.
 enum ProcessDecisionRule: AlertRule {
     static let name = "process-decision"
-    static let summary = "How long a process has waited for somebody's decision"
+    static let summary = "Time that a durable process has waited for an approval"
     static let unit = AlertUnit.seconds
     static let defaults = AlertRuleSettings(threshold: 3600, hold: 0, severity: .warning)
 
@@ -35,7 +35,7 @@ enum ProcessDecisionRule: AlertRule {
                 level: AlertReading.above(settings.threshold, waited),
                 text:
                     "\(decision.step) of \(decision.title) has waited \(Format.duration(waited)) for \(decision.role)",
-                advice: "approve or reject it on the page Processes",
+                advice: "approve or reject it on the Processes page",
                 topic: decision.topic
             )
         }

@@ -2,7 +2,7 @@
 enum RedisLagRule: AlertRule {
     static let name = "redis-lag"
     static let summary =
-        "Time since the result backend's Redis last heard of a replica (INFO replication); one that left counts on"
+        "Replica lag of the result backend's Redis (INFO replication), including disconnected replicas"
     static let unit = AlertUnit.seconds
     static let defaults = AlertRuleSettings(threshold: 10, hold: 0, severity: .critical)
 
@@ -13,9 +13,10 @@ enum RedisLagRule: AlertRule {
                 value: replica.lag,
                 level: AlertReading.above(settings.threshold, replica.lag),
                 text: replica.isGone
-                    ? "the Redis replica \(replica.address) has been gone for \(Format.duration(replica.lag))"
+                    ? "the Redis replica \(replica.address) has been disconnected for \(Format.duration(replica.lag))"
                     : "the Redis replica \(replica.address) is \(Format.duration(replica.lag)) behind",
-                advice: "look whether the replica runs and reaches its master; results would be lost with the master"
+                advice: "check that the replica is running and can reach its master, "
+                    + "or a master failure will lose results"
             )
         }
     }

@@ -1,7 +1,7 @@
 /// Runs that the scheduler should have begun.
 enum ScheduleRule: AlertRule {
     static let name = "schedule"
-    static let summary = "How long a run of the schedule is overdue, as chard beat remembers its runs in Redis"
+    static let summary = "Time by which a periodic task is overdue, based on the runs that chard beat records in Redis"
     static let unit = AlertUnit.seconds
     static let defaults = AlertRuleSettings(threshold: 60, hold: 0, severity: .critical)
 
@@ -14,7 +14,7 @@ enum ScheduleRule: AlertRule {
                 value: late,
                 level: AlertReading.above(settings.threshold, late),
                 text: "\(run.name) should have been sent \(Format.duration(late)) ago",
-                advice: "look whether chard beat runs"
+                advice: "check that chard beat is running"
             )
         }
     }

@@ -3,7 +3,7 @@ import ChardHTTP
 /// A service of Chard's, or one that the settings look for in Consul, of which no instance is healthy.
 enum ServiceHealthRule: AlertRule {
     static let name = "service-health"
-    static let summary = "A service in Consul, Chard's own or one of consul.discover, without a healthy instance"
+    static let summary = "A Chard service, or one in consul.discover, has no healthy instance in Consul"
     static let unit = AlertUnit.flag
     static let defaults = AlertRuleSettings(hold: 30, severity: .critical)
 
@@ -14,9 +14,10 @@ enum ServiceHealthRule: AlertRule {
                 value: service.healthy == 0 ? 1 : 0,
                 level: service.healthy == 0 ? .bad : .good,
                 text: service.instances.isEmpty
-                    ? "service \(service.name) is not in Consul"
-                    : "none of the \(Format.number(service.instances.count, "instance")) of \(service.name) is healthy",
-                advice: "see on the page Services what its checks say, and start it again"
+                    ? "service \(service.name) is not registered in Consul"
+                    : "service \(service.name) has no healthy instance (\(Format.count(service.instances.count)) "
+                        + "registered)",
+                advice: "see its health checks on the Services page, and restart it"
             )
         }
     }

@@ -1,7 +1,7 @@
 /// Workers that fell silent without saying goodbye.
 enum WorkerLostRule: AlertRule {
     static let name = "worker-lost"
-    static let summary = "Time since a worker was last heard of that did not say goodbye"
+    static let summary = "Time since the last heartbeat of a worker that did not shut down"
     static let unit = AlertUnit.seconds
     static let defaults = AlertRuleSettings(threshold: 0, hold: 10, severity: .critical)
     /// Seconds after which a lost worker is no news any more: machines go for ever, and others take their place.
@@ -17,8 +17,8 @@ enum WorkerLostRule: AlertRule {
                 subject: worker.name,
                 value: silence,
                 level: silence > settings.threshold ? .bad : .good,
-                text: "\(worker.name) has not been heard of for \(Format.duration(silence))",
-                advice: "look whether its process and its machine are there; what it ran is delivered again"
+                text: "\(worker.name) has sent no heartbeat for \(Format.duration(silence))",
+                advice: "check that its process and machine are running; its unacknowledged tasks are redelivered"
             )
         }
     }
@@ -28,7 +28,7 @@ enum WorkerLostRule: AlertRule {
 enum WorkerCPURule: AlertRule {
     static let name = "worker-cpu"
     static let summary =
-        "One-minute load average of a worker's machine divided by its processors (Chard's workers tell them)"
+        "One-minute load average per core on a worker's machine (Chard workers only)"
     static let unit = AlertUnit.percent
     static let defaults = AlertRuleSettings(threshold: 80, hold: 300, severity: .warning)
 
@@ -39,7 +39,7 @@ enum WorkerCPURule: AlertRule {
                 subject: worker.name,
                 value: load,
                 level: AlertReading.above(settings.threshold, load),
-                text: "\(worker.name)'s machine has a load of \(unit.text(load)) of its processors",
+                text: "the load per core on \(worker.name)'s machine is \(unit.text(load))",
                 advice: "lower the worker's concurrency, or add machines"
             )
         }
@@ -53,7 +53,7 @@ enum WorkerCPURule: AlertRule {
 /// Machines that run out of memory.
 enum WorkerMemoryRule: AlertRule {
     static let name = "worker-memory"
-    static let summary = "Memory in use on a worker's machine, or of its control group (Chard's workers tell it)"
+    static let summary = "Memory use of a worker's machine or control group (Chard workers only)"
     static let unit = AlertUnit.percent
     static let defaults = AlertRuleSettings(threshold: 80, hold: 300, severity: .warning)
 
@@ -64,7 +64,7 @@ enum WorkerMemoryRule: AlertRule {
                 subject: worker.name,
                 value: memory,
                 level: AlertReading.above(settings.threshold, memory),
-                text: "\(unit.text(memory)) of the memory of \(worker.name)'s machine is in use",
+                text: "memory use on \(worker.name)'s machine is \(unit.text(memory))",
                 advice: "lower the worker's concurrency, restart it, or give it more memory"
             )
         }

@@ -16,20 +16,21 @@ struct DeadEdit: Sendable, Hashable {
     ///   - body: JSON; for a message of protocol 2 `[args, kwargs, embed]`.
     init(headers headersText: String, body bodyText: String, of message: DeadMessage) throws(PageError) {
         guard case .map(let headers)? = try? JSONParser.parse(Array(headersText.utf8)) else {
-            throw .badRequest("requeueing the edited message: the headers are not a JSON object; nothing was done")
+            throw .badRequest("cannot requeue the edited message: the headers are not a JSON object")
         }
         let bytes = Array(bodyText.utf8)
         let value: CeleryValue
         do {
             value = try JSONParser.parse(bytes)
         } catch {
-            throw .badRequest("requeueing the edited message: the body is not JSON (\(error)); nothing was done")
+            throw .badRequest("cannot requeue the edited message: the body is not JSON (\(error))")
         }
         if headers["task"] != nil {
             guard let parts = value.arrayValue, parts.count >= 2, parts[0].arrayValue != nil, parts[1].mapValue != nil
             else {
                 throw .badRequest(
-                    "requeueing the edited message: the body must be [arguments, keyword arguments, …], as in [[1], {}, {}]; nothing was done"
+                    "cannot requeue the edited message: the body must be [arguments, keyword arguments, …], "
+                        + "such as [[1], {}, {}]"
                 )
             }
         }
@@ -47,8 +48,8 @@ struct DeadEdit: Sendable, Hashable {
 
     /// Why the message can't be edited; nil when it can.
     static func objection(to message: DeadMessage) -> String? {
-        guard let properties = message.properties else { return "Its properties can't be read." }
-        if message.isCut || message.size > limit { return "It is too large to be edited here." }
+        guard let properties = message.properties else { return "Its properties cannot be decoded." }
+        if message.isCut || message.size > limit { return "It is too large." }
         if properties.headers?["compression"]?.stringValue != nil { return "Its body is compressed." }
         guard properties.contentType == "application/json", (try? JSONParser.parse(message.body)) != nil else {
             return "Its body is not JSON."

@@ -25,9 +25,9 @@ struct DeadHeaders: Sendable {
         if let error = text("x-chard-error") { return String(error.prefix(2000)) }
         switch death?["reason"]?.stringValue {
         case "rejected": return "A worker rejected it without requeueing."
-        case "expired": return "It waited longer than its time to live."
+        case "expired": return "Its time to live (TTL) expired."
         case "maxlen": return "The queue was full."
-        case "delivery_limit": return "It was delivered too often without being acknowledged."
+        case "delivery_limit": return "It exceeded the queue's delivery limit."
         default: return nil
         }
     }

@@ -181,11 +181,13 @@ extension DeadJob {
         let verb = order.deed.isDrop ? "dropped" : "requeued"
         var text =
             progress.isRunning ? "\(progress.done) \(verb)" : "\(Format.number(progress.done, "message")) \(verb)"
-        if let total = progress.total, progress.isRunning { text += ", \(progress.seen) of \(total) looked at" }
+        if let total = progress.total, progress.isRunning { text += ", \(progress.seen) of \(total) checked" }
         if !order.deed.isDrop, let target = progress.target { text += " to \(target)" }
-        if progress.refused > 0 { text += "; \(progress.refused) left, because their queue is not there" }
-        if progress.isCancelled { text += progress.isRunning ? "; being cancelled" : "; cancelled" }
-        if let problem = progress.problem { text += "; \(progress.isRunning ? "waiting" : "ended early"): \(problem)" }
+        if progress.refused > 0 { text += "; \(progress.refused) skipped because the target queue does not exist" }
+        if progress.isCancelled { text += progress.isRunning ? "; cancelling" : "; cancelled" }
+        if let problem = progress.problem {
+            text += "; \(progress.isRunning ? "waiting" : "stopped early"): \(problem)"
+        }
         return text + "."
     }
 }

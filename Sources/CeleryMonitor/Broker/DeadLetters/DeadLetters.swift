@@ -71,7 +71,7 @@ final class DeadLetters: Sendable {
     /// - Throws: `AMQPError`, with code `channelClosed(404)` when there is no such queue.
     func snapshot(of queue: String, age: Double) async throws -> DeadSnapshot {
         guard broker.isDeadLetterQueue(queue) else {
-            throw PageError.badRequest("\(queue) is no queue of dead letters, and others are not read")
+            throw PageError.badRequest("cannot read \(queue): it is not a dead-letter queue")
         }
         let now = WallClock.seconds
         let (ready, work) = state.withLock { state -> (DeadSnapshot?, Task<DeadSnapshot, any Error>?) in
@@ -165,11 +165,13 @@ final class DeadLetters: Sendable {
     /// - Throws: `PageError.badRequest` while another job works on the same queue.
     func start(_ order: DeadOrder, patience: Duration = .seconds(2)) async throws -> DeadJob {
         guard broker.isDeadLetterQueue(order.queue) else {
-            throw PageError.badRequest("\(order.queue) is no queue of dead letters, and others are not touched")
+            throw PageError.badRequest("cannot change \(order.queue): it is not a dead-letter queue")
         }
         let job = try state.withLock { state -> DeadJob in
             guard !state.isBusy(order.queue) else {
-                throw PageError.badRequest("another job works on \(order.queue); wait for its end or cancel it")
+                throw PageError.badRequest(
+                    "another job is running on \(order.queue); wait for it to finish or cancel it"
+                )
             }
             let job = DeadJob(id: state.nextJob, order: order, deliveryLimit: deliveryLimit(of: order.queue))
             state.nextJob += 1
@@ -228,7 +230,7 @@ final class DeadLetters: Sendable {
             try await history.add(entry)
             changes.announce(.audit)
         } catch {
-            logger.error("monitor: writing the audit log: \(error)")
+            logger.error("monitor: cannot write the audit log: \(error)")
         }
     }
 }

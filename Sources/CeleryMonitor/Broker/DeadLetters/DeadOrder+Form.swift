@@ -32,10 +32,10 @@ extension DeadJob {
     /// What the person who began it is told.
     func outcome() throws(PageError) -> String {
         let progress = progress
-        guard !progress.isRunning else { return "Under way: \(line) The page shows how far it is." }
-        if let problem = progress.problem { throw .unavailable("\(line) Nothing is lost. \(problem)") }
+        guard !progress.isRunning else { return "In progress: \(line) This page shows the job's progress." }
+        if let problem = progress.problem { throw .unavailable("\(line) No messages were lost. \(problem)") }
         if progress.done == 0, progress.refused > 0 { throw .unavailable(line) }
-        if progress.done == 0 { throw .notFound("Nothing was done: no such message is in \(order.queue) now.") }
+        if progress.done == 0 { throw .notFound("No matching message was found in \(order.queue).") }
         return line
     }
 }

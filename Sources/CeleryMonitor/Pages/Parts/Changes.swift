@@ -54,13 +54,20 @@ struct Changes: Sendable {
         return groups
     }
 
+    /// How the pages word the changes that the history stores under these texts.
+    private static let wording = [
+        "came": "started", "came back": "started again", "fell silent": "stopped responding",
+        "is heard of again": "resumed responding",
+    ]
+
     private static func line(_ group: [Annotation], now: Double) -> Line {
         let one = group[0]
+        let change = wording[one.text] ?? one.text
         return Line(
             key: "\(one.kind.rawValue)-\(one.time)-\(one.subject)",
             seconds: "\(one.time)",
             time: Format.time(one.time, now: now),
-            text: Format.short(one.kind == .action ? one.text : "\(names(group)) \(one.text)", 200),
+            text: Format.short(one.kind == .action ? one.text : "\(names(group)) \(change)", 200),
             path: path(group)
         )
     }

@@ -147,7 +147,7 @@ extension ChartModel {
     static func latency(_ buckets: [SeriesBucket], _ range: TimeRange, link: String = "/tasks?") -> ChartModel {
         ChartModel(
             "Latency",
-            note: "run and waiting time",
+            note: "run time and wait time",
             kind: .line,
             unit: "s",
             isLogarithmic: true,
@@ -157,7 +157,7 @@ extension ChartModel {
                 Series(name: "run p50", color: "series-1", values: buckets.map(\.runtime?.p50)),
                 Series(name: "run p95", color: "series-5", values: buckets.map(\.runtime?.p95)),
                 Series(name: "run p99", color: "series-7", values: buckets.map(\.runtime?.p99)),
-                Series(name: "waited p95", color: "series-8", values: buckets.map(\.waiting?.p95)),
+                Series(name: "wait p95", color: "series-8", values: buckets.map(\.waiting?.p95)),
             ]
         )
     }
@@ -200,7 +200,7 @@ extension ChartModel {
                     sum[place] = (sum[place] ?? 0) + (value ?? 0)
                 }
             }
-            series.append(Series(name: "\(sorted.count - 7) others", color: "series-8", values: rest))
+            series.append(Series(name: "\(Format.number(sorted.count - 7, "other"))", color: "series-8", values: rest))
         }
         return ChartModel(title, note: note, kind: kind, times: times, series: series)
     }

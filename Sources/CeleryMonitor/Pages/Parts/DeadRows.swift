@@ -16,7 +16,7 @@ struct DeadGroupRow: Sendable {
         fingerprint = group.fingerprint
         groupPath = "\(path)?group=\(group.fingerprint)"
         examplePath = "\(path)/\(group.example)"
-        taskName = Format.short(group.task ?? "no task that can be read", 200)
+        taskName = Format.short(group.task ?? "unknown task", 200)
         reasonName = Format.short(group.reason, 60)
         line = Format.short(group.line, 300)
         countText = Format.count(group.count)
@@ -42,7 +42,7 @@ struct DeadLetterRow: Sendable {
         key = letter.key
         letterPath = "/dead-letters/\(Format.path(letter.queue))/\(letter.key)"
         taskID = Format.short(letter.taskID ?? letter.key, 60)
-        taskName = Format.short(letter.task ?? "no task that can be read", 200)
+        taskName = Format.short(letter.task ?? "unknown task", 200)
         reasonName = Format.short(letter.reason, 60)
         line = Format.short(letter.firstLine, 200)
         died = Format.time(letter.time)
@@ -68,7 +68,8 @@ struct DeadJobRow: Sendable {
         let progress = job.progress
         jobID = job.id
         jobTitle =
-            "\(job.order.deed.isDrop ? "Drop" : "Requeue") \(job.order.what) of \(job.order.queue), by \(job.order.who)"
+            "\(job.order.deed.isDrop ? "Drop" : "Requeue") \(job.order.what) from \(job.order.queue), "
+                + "by \(job.order.who)"
         jobLine = job.line
         jobRuns = progress.isRunning
         jobSeen = progress.seen

@@ -23,7 +23,7 @@ struct FailureRow: Sendable {
         let query = Format.query(fields)
         key = "\(group.name) \(group.exception)"
         taskName = group.name.isEmpty ? "unknown task" : group.name
-        exception = group.exception.isEmpty ? "not told" : group.exception
+        exception = group.exception.isEmpty ? "unknown" : group.exception
         count = Format.count(group.count)
         isMore = group.count > BulkTasks.most
         first = Format.time(group.first, now: now)

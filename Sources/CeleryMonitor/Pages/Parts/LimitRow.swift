@@ -46,7 +46,7 @@ struct LimitRow: Sendable {
                 rate: usual?.key.rate,
                 soft: usual?.key.soft,
                 hard: usual?.key.hard,
-                doubt: counts.count > 1 ? "so at \(usual?.value ?? 0) of \(all.count) workers" : nil
+                doubt: counts.count > 1 ? "on \(usual?.value ?? 0) of \(all.count) workers" : nil
             )
         }
     }

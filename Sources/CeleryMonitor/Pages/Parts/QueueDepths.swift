@@ -32,7 +32,7 @@ struct QueueDepths: Sendable {
         let most = Format.count(Int(known.max() ?? newest))
         return Sparkline.svg(
             values,
-            label: "messages in the last hour: \(Format.count(Int(newest))) now, \(most) at most"
+            label: "messages in the last hour: \(Format.count(Int(newest))) now, peak \(most)"
         )
     }
 }

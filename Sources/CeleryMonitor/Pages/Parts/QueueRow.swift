@@ -48,7 +48,7 @@ struct QueueRow: Sendable {
         (stateText, stateKind) = Self.state(queue, isAlone: isAlone)
         copies =
             queue.members.count > 1
-            ? "\(queue.leader ?? "no leader"), \(queue.synchronized.count) of \(queue.members.count) in step" : nil
+            ? "\(queue.leader ?? "no leader"), \(queue.synchronized.count) of \(queue.members.count) in sync" : nil
         copiesAreBehind = queue.synchronized.count < queue.members.count
         let letters = picture.queue("\(queue.name).dead")
         dead = letters.flatMap { $0.ready > 0 ? Format.count($0.ready) : nil }
@@ -71,14 +71,14 @@ struct QueueRow: Sendable {
         if let oldest = queue.oldest {
             let why =
                 queue.oldestIsAtLeast
-                ? "at least that long, by what was taken since" : "the time that its sender wrote on it"
+                ? "a lower bound, based on the messages consumed" : "based on the message's timestamp"
             return (Format.duration(max(0, now - oldest)), why)
         }
-        if queue.ready == 0 { return ("–", "nothing waits") }
+        if queue.ready == 0 { return ("–", "no messages are ready") }
         return (
             "unknown",
-            "The messages carry no time, and looking would disturb their order. What is taken would tell it, which the "
-                + "broker's management API knows."
+            "The messages have no timestamp, and reading them would change their order. Estimating their age "
+                + "requires the broker's management API."
         )
     }
 }

@@ -32,7 +32,7 @@ struct ScaledServiceRow: Sendable {
         replicasText = Format.count(service.replicas)
         let notes = [
             running == service.replicas ? nil : "\(Format.count(running)) running",
-            service.wanted.flatMap { $0 == service.replicas ? nil : "\(Format.count($0)) wanted" },
+            service.wanted.flatMap { $0 == service.replicas ? nil : "\(Format.count($0)) desired" },
         ].compactMap { $0 }
         replicasNote = notes.isEmpty ? nil : notes.joined(separator: ", ")
         (minimum, maximum) = (service.minimum, service.maximum)

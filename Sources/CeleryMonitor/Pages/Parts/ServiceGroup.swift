@@ -100,14 +100,14 @@ struct ServiceGroup: Sendable {
         _ workers: [String: WorkerStatus]
     ) -> (String?, String) {
         guard let name = instance.worker else { return (nil, "off") }
-        guard let worker = workers[name] else { return ("not heard of", "off") }
+        guard let worker = workers[name] else { return ("no events", "off") }
         if worker.isAlive { return ("alive, \(worker.active.map { "\(Format.count($0)) running" } ?? "idle")", "good") }
-        return worker.isOffline ? ("said goodbye", "off") : ("silent", "critical")
+        return worker.isOffline ? ("shut down", "off") : ("lost", "critical")
     }
 
     /// Consul hears of an output that changes alone only every few minutes.
     private static func trouble(_ check: ConsulInstance.Check) -> String {
-        Format.short(check.output.isEmpty ? "\(check.name) fails" : "\(check.name): \(check.output)", 200)
+        Format.short(check.output.isEmpty ? "\(check.name) is failing" : "\(check.name): \(check.output)", 200)
     }
 
     private static func since(_ moment: CheckMemory.Moment, _ now: Double) -> String {

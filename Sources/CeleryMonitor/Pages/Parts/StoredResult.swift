@@ -24,7 +24,8 @@ struct StoredResult: Sendable {
             storedNote =
                 problem
                 ?? (task.isEnded
-                    ? "Nothing is stored: the task ignores its result, or it has expired." : "Nothing is stored yet.")
+                    ? "No result is stored. The task ignores its result, or the result has expired."
+                    : "No result is stored yet.")
             return
         }
         let state = meta.status.rawValue
@@ -48,14 +49,16 @@ struct StoredResult: Sendable {
         let ended: Set = ["SUCCESS", "FAILURE", "REVOKED"]
         guard stored != task.state else { return nil }
         if ended.contains(stored), ended.contains(task.state) {
-            return "Events say \(task.state), the result store says \(stored): it may have run twice, or was changed."
+            return "Events report \(task.state), but the result backend has \(stored). The task may have run twice, "
+                + "or its result was changed."
         }
         if ended.contains(stored) {
             return
-                "The result store says \(stored), but no event has told that it ended: events were lost, or are late."
+                "The result backend has \(stored), but no event reports that the task finished. "
+                    + "Events were lost or are delayed."
         }
         if ended.contains(task.state), stored != "ABORTED" {
-            return "Events say \(task.state), the result store still says \(stored)."
+            return "Events report \(task.state), but the result backend still has \(stored)."
         }
         return nil
     }

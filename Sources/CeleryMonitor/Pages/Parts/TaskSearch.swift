@@ -24,7 +24,7 @@ struct TaskSearch: Sendable {
             case .id: "Id"
             case .runtime: "Run time"
             case .args: "Arguments"
-            case .kwargs: "Keywords"
+            case .kwargs: "Kwargs"
             case .eta: "ETA"
             case .routingKey: "Routing key"
             default: rawValue.prefix(1).uppercased() + rawValue.dropFirst()
@@ -124,7 +124,7 @@ struct TaskSearch: Sendable {
         if let text = fields["to"] { filter.to = try Self.moment(text, "to") }
         if let text = fields["runtime"] {
             guard let seconds = Double(text), seconds.isFinite, seconds >= 0 else {
-                throw .badRequest("The least run time is a number of seconds, not \(text).")
+                throw .badRequest("The minimum run time must be a number of seconds, not \(text).")
             }
             filter.minimalRuntime = seconds
         }
@@ -139,7 +139,7 @@ struct TaskSearch: Sendable {
 
     private static func moment(_ text: String, _ name: String) throws(PageError) -> Double {
         if let moment = ReaderZone.utc.moment(text) { return moment }
-        throw .badRequest("\(name) is a time like 2026-11-21T20:00, not \(text).")
+        throw .badRequest("\(name) must be a time such as 2026-11-21T20:00, not \(text).")
     }
 
     /// The address's fields, for links; what is as usual is left out.

@@ -20,11 +20,11 @@ struct TaskSpans: Sendable {
         let end = task.ended ?? (task.started != nil ? now : nil)
         let parts: [(String, String, Double?, Double?)] = [
             (
-                "span-queued", task.retries > 0 ? "in the queue, and for earlier attempts" : "in the queue", task.sent,
+                "span-queued", task.retries > 0 ? "in the queue and earlier attempts" : "in the queue", task.sent,
                 task.received ?? task.started
             ),
             (
-                "span-held", task.eta == nil ? "in the worker" : "for its time, in the worker", task.received,
+                "span-held", task.eta == nil ? "in the worker" : "in the worker, until its ETA", task.received,
                 task.started
             ),
             (task.state == "FAILURE" ? "span-failed" : "span-run", task.isEnded ? "run" : "running", task.started, end),
@@ -138,7 +138,7 @@ struct AttemptLine: Sendable {
         for moment in moments {
             switch moment.type {
             case "task-started":
-                close(nil, "no end seen")
+                close(nil, "no final event")
                 start = moment
             case "task-succeeded": close(moment, "SUCCESS")
             case "task-failed": close(moment, "FAILURE")

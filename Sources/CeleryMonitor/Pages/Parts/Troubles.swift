@@ -84,11 +84,11 @@ struct Troubles: Sendable {
             let waiting = Format.number(messages, "message")
             switch rule {
             case NoConsumerRule.name:
-                one.text = messages == 0 ? "\(names) have no consumer." : "\(names) have no consumer; \(waiting) wait."
-                one.advice = "Start workers for them: chard worker -Q QUEUE."
+                one.text = messages == 0 ? "\(names) have no consumer." : "\(names) have \(waiting) but no consumer."
+                one.advice = "Start workers with chard worker -Q QUEUE."
             case DeadLettersRule.name:
                 one.text = "\(names) have grown\(messages == 0 ? "" : " by \(waiting)") in the last ten minutes."
-            case WorkerLostRule.name: one.text = "\(names) are not heard of any more."
+            case WorkerLostRule.name: one.text = "\(names) have stopped sending heartbeats."
             default:
                 let text = trouble.text.hasSuffix(".") ? String(trouble.text.dropLast()) : trouble.text
                 one.text = "\(text), and \(group.count - 1) more like it."

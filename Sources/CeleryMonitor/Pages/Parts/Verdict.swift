@@ -67,7 +67,7 @@ struct Verdict: Sendable {
         silenced = troubles.silent.map { trouble, silence in
             var line = Line(trouble, now: now)
             let reason = silence.reason.isEmpty ? "." : ": \(silence.reason)"
-            line.advice = "Silent until \(Format.time(silence.until, now: now).text), by \(silence.who)\(reason)"
+            line.advice = "Silenced until \(Format.time(silence.until, now: now).text) by \(silence.who)\(reason)"
             return line
         }
         silencedText = "\(Format.count(silenced.count)) silenced"
@@ -77,17 +77,18 @@ struct Verdict: Sendable {
             (verdictLink, verdictText, verdictSince) = (line.link, line.advice, line.since)
         } else {
             verdictClass = "good"
-            verdictTitle = "All is well"
-            verdictText = "\(Format.number(alive, "worker")) at work, and nothing to report."
+            verdictTitle = "No problems"
+            verdictText = "\(Format.number(alive, "worker")) online."
         }
     }
 
     private static func unheard(_ reason: String) -> Finding {
         Finding(
             severity: .critical,
-            text: "No events are heard, so no worker is seen: \(Format.short(reason, 300))",
+            text: "Not receiving events, so workers cannot be shown: \(Format.short(reason, 300))",
             advice:
-                "Look whether the broker is there, and whether its user may read the exchange celeryev and make queues celeryev.*.",
+                "Check that the broker is running, and that its user can read the celeryev exchange and declare "
+                    + "celeryev.* queues.",
             link: "/workers"
         )
     }
@@ -96,15 +97,15 @@ struct Verdict: Sendable {
         workers.isEmpty
             ? Finding(
                 severity: .warning,
-                text: "No worker has been heard of",
+                text: "No workers seen",
                 advice: "Start a worker with events: chard worker -E, or celery -A app worker -E.",
                 link: "/workers"
             )
             : Finding(
                 severity: .critical,
-                text: "No worker is alive; the last of \(Format.count(workers.count)) was heard "
+                text: "No workers are online; the last of \(Format.count(workers.count)) was seen "
                     + Format.ago(Format.now - (workers.map(\.lastHeard).max() ?? 0)),
-                advice: "Look whether the workers run and reach the broker.",
+                advice: "Check that the workers are running and can reach the broker.",
                 link: "/workers"
             )
     }

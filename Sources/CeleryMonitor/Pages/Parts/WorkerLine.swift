@@ -79,7 +79,7 @@ struct WorkerLine: Sendable {
             let share = min(atOnce / Double(slots), 1)
             (busy, busyShare) = (Format.percent(share), Int((share * 100).rounded()))
         } else {
-            busy = atOnce < 0.05 ? "idle" : "\(Self.twoDigits(atOnce)) slots"
+            busy = atOnce < 0.05 ? "idle" : "\(Self.twoDigits(atOnce)) slot\(Self.twoDigits(atOnce) == "1" ? "" : "s")"
         }
     }
 

@@ -22,11 +22,11 @@ struct WorkerOverview: Sendable {
         changes = try await Changes(monitor, range, of: worker.name, now: now)
         let counts = worker.counts
         facts = FactGroup(
-            "What its events tell",
+            "From events",
             [
-                ("Software", worker.software), ("Last heard", Format.time(worker.lastHeard, now: now).full),
+                ("Software", worker.software), ("Last seen", Format.time(worker.lastHeard, now: now).full),
                 ("Heartbeat", "every \(Format.duration(worker.frequency))"),
-                ("Its clock", Self.drift(worker.drift)), ("Received", Format.count(counts.received)),
+                ("Clock", Self.drift(worker.drift)), ("Received", Format.count(counts.received)),
                 ("Started", Format.count(counts.started)), ("Succeeded", Format.count(counts.succeeded)),
                 ("Failed", Format.count(counts.failed)), ("Retried", Format.count(counts.retried)),
                 ("Revoked", Format.count(counts.revoked)), ("Rejected", Format.count(counts.rejected)),
@@ -38,7 +38,7 @@ struct WorkerOverview: Sendable {
 
     private static func drift(_ drift: Double) -> String {
         drift.magnitude < 1
-            ? "in step with ours" : "\(Format.duration(drift.magnitude)) \(drift > 0 ? "ahead" : "behind")"
+            ? "in sync" : "\(Format.duration(drift.magnitude)) \(drift > 0 ? "ahead" : "behind")"
     }
 }
 
@@ -134,9 +134,9 @@ struct WorkerTasks: Sendable {
             )
         }
         kinds = [
-            kind("Running", "No task runs.", report?.active, running: true),
-            kind("Reserved", "None is fetched and waits for a slot.", report?.reserved, running: false),
-            kind("Scheduled", "None waits for its time here.", report?.scheduled, running: false, scheduled: true),
+            kind("Running", "No running tasks.", report?.active, running: true),
+            kind("Reserved", "No reserved tasks.", report?.reserved, running: false),
+            kind("Scheduled", "No scheduled tasks.", report?.scheduled, running: false, scheduled: true),
         ]
         let revoked = report?.revoked ?? []
         revokedTasks = revoked.suffix(Self.most).reversed().map { value in
