@@ -38,6 +38,7 @@ let package = Package(
         .systemLibrary(name: "CChardProcess"),
         .systemLibrary(name: "CChardReactor"),
         .target(name: "ChardSystemCalls"),
+        .target(name: "ChardCommit"),
         .target(name: "ChardIO", dependencies: ["CChardOpenSSL", "CChardReactor"]),
         .target(name: "ChardCompression", dependencies: ["CChardCompression"]),
         .target(
@@ -205,7 +206,7 @@ let package = Package(
         .executableTarget(
             name: "ChardCLI",
             dependencies: [
-                "CeleryMonitor", "CeleryWorker", "ChardAIClients", "ChardAMQP", "ChardChildProcesses",
+                "CeleryMonitor", "CeleryWorker", "ChardAIClients", "ChardAMQP", "ChardChildProcesses", "ChardCommit",
                 "ChardDurableProcesses", "ChardHTTP", "ChardIO", "ChardInference", "ChardPostgres", "ChardRedis",
                 "ChardSharding", "ChardTenantStore", "Cluster", "ProcessEngine",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
@@ -341,6 +342,14 @@ if let names = Context.environment["CHARD_OPTIMISED"]?.split(separator: ",") {
     let flags = ["-O", "-assert-config", "Debug"]
     for target in package.targets where names.contains(target.name[...]) {
         target.swiftSettings?.append(.unsafeFlags(flags, .when(configuration: .debug)))
+    }
+}
+
+// The commit for `chard --version` is in a header that scripts/lib.sh writes. `Context.gitInformation` would go stale,
+// because SwiftPM caches the evaluated manifest across commits.
+if let header = Context.environment["CHARD_COMMIT_HEADER"] {
+    for target in package.targets where target.name == "ChardCommit" {
+        target.cSettings = [.define("CHARD_COMMIT_HEADER", to: "\"\(header)\"")]
     }
 }
 

@@ -1,38 +1,38 @@
-# The queues of this deployment: which tasks go where, how many run at once, and what happens when something goes wrong.
+# The queues of this deployment: routing, concurrency and failure handling.
 #
-# `chard worker --config queues.yaml` reads it (without --config: ./queues.yaml). `chard check` says what is wrong with
-# it, with the broker and with Redis. Every setting may be overridden by an environment variable: its path in capitals
-# after CHARD_, e.g. CHARD_QUEUES_INFERENCE_CONCURRENCY=16; only the two URLs have Celery's names. Durations are
-# seconds, or a number with ms, s, m, h, d.
+# `chard worker --config queues.yaml` reads this file (default: ./queues.yaml). `chard check` tests the settings, the
+# broker and Redis. To override a setting, set CHARD_ followed by its path in capitals, for example
+# CHARD_QUEUES_INFERENCE_CONCURRENCY=16. The broker and result backend URLs use Celery's variables. A duration is a
+# number of seconds, or a number with ms, s, m, h or d. `chard schema` prints a JSON Schema for your editor.
 
 broker:
-  url: amqp://guest:guest@localhost:5672//      # CELERY_BROKER_URL; several, tried in turn, separated by ";"
+  url: amqp://guest:guest@localhost:5672//      # CELERY_BROKER_URL; separate failover URLs with ";"
   heartbeat: 30                                 # seconds
 
 result_backend:
-  url: redis://localhost:6379/0                 # CELERY_RESULT_BACKEND; `none` stores no results; `rpc://` sends them back
-  expires: 1d                                   # how long a result can be fetched
+  url: redis://localhost:6379/0                 # CELERY_RESULT_BACKEND; also `none` (no results) or `rpc://`
+  expires: 1d                                   # how long results are kept
 
-# RabbitMQ's management API is needed for `replication`, `message_ttl` and `max_length` (set as policies, so that no
-# client's declaration of a queue can fail) and makes `chard check` see more. CHARD_MANAGEMENT_URL sets it.
+# `replication`, `message_ttl` and `max_length` need RabbitMQ's management API. They are set as policies, so they never
+# conflict with a client's queue declaration. `chard check` also uses the API. Variable: CHARD_MANAGEMENT_URL.
 # management:
 #   url: http://guest:guest@localhost:15672
 
-# What a queue inherits when it says nothing else.
+# Defaults for every queue.
 defaults:
-  concurrency: 8                                # tasks of the queue that run at once; no other queue can take its slots
-  prefetch: 64                                  # messages that wait in the worker; more is faster, less is fairer
+  concurrency: 8                                # tasks that run at once; other queues cannot use these slots
+  prefetch: 64                                  # messages that a worker holds; higher is faster, lower is fairer
   delivery: at_least_once                       # acknowledge after the result is stored; at_most_once: before the run
-  max_deliveries: 5                             # a message that keeps killing its worker is dead-lettered after so many
-  dead_letter: true                             # what can't be run goes to <queue>.dead, with the reason in its headers
-  retry:                                        # for failures that ask for another try
+  max_deliveries: 5                             # dead-letter a message after it has crashed its worker this many times
+  dead_letter: true                             # messages that cannot run go to <queue>.dead, with the reason
+  retry:                                        # for retryable failures
     max_retries: 5
-    backoff: [1, 2, 4, 8, 16]                   # before the first, second, … retry; the last one repeats
-    jitter: true                                # a delay is drawn between half and all of it
-  type: classic                                 # or quorum: replicated, but clients must then declare it as quorum too
-  replication: none                             # mirrored (RabbitMQ up to 3.13), quorum, or none with one broker
+    backoff: [1, 2, 4, 8, 16]                   # the delay before each retry; the last one repeats
+    jitter: true                                # randomise each delay to between 50% and 100%
+  type: classic                                 # or quorum (replicated); clients must declare the same type
+  replication: none                             # mirrored (RabbitMQ up to 3.13), quorum, or none for a single broker
 
-# A client that routes by name needs no more than this in its Celery configuration:
+# A Celery client needs only these routes:
 #
 #   task_routes = {
 #       'ai.inference.*':    {'queue': 'inference',  'routing_key': 'ai.inference'},
@@ -41,20 +41,20 @@ defaults:
 #       'system.health.*':   {'queue': 'health',     'routing_key': 'system.health'},
 #   }
 #
-# A worker serves its queues by priority, highest first; the lowest still gets its share.
+# A worker serves higher-priority queues first, without starving the others.
 queues:
-  # Somebody waits for the answer: served first, short limits, few tries.
+  # Interactive tasks: highest priority, short time limits, few retries.
   inference:
     routes: ["ai.inference.*"]
     routing_key: ai.inference
     priority: 10
     concurrency: 8
     prefetch: 64
-    soft_time_limit: 30                         # the task is cancelled, and may tidy up
-    time_limit: 60                              # the task is given up
+    soft_time_limit: 30                         # the task is cancelled and can clean up
+    time_limit: 60                              # the task fails even if it is still running
     retry: {max_retries: 2, backoff: [1, 2]}
 
-  # Probes must get through while everything else is busy. An old probe is worth nothing, so they are not repeated.
+  # Health probes must run even when other queues are busy. A stale probe is useless, so probes are not retried.
   health:
     routes: ["system.health.*"]
     routing_key: system.health
@@ -62,7 +62,7 @@ queues:
     concurrency: 4
     prefetch: 16
     delivery: at_most_once
-    soft_time_limit: 20                         # a check waits up to 10 s for a server that is silent, to report it
+    soft_time_limit: 20                         # a check waits up to 10 s before it reports an unresponsive server
     time_limit: 25
     retry: {max_retries: 0}
 
@@ -76,93 +76,93 @@ queues:
     soft_time_limit: 5m
     time_limit: 10m
 
-  # Long tasks: few at once, none waiting here that another worker could start.
+  # Long tasks: low concurrency and no extra prefetch, so that idle workers can start the queued tasks.
   training:
     routes: ["ai.training.*"]
     routing_key: ai.training
     priority: 3
     concurrency: 2
     prefetch: 2
-    max_deliveries: 10                          # workers that may die under a training; draining ones do not count
+    max_deliveries: 10                          # worker crashes that a run survives; graceful shutdowns do not count
     time_limit: 1d
     retry: {max_retries: 3, backoff: [60, 300, 900]}
 
-# Options of single tasks, or of patterns of names. They win over what the task itself and its queue say.
+# Options by task name or pattern. They override the task's own options and its queue's settings.
 tasks: {}
 #  data.processing.checksum: {rate_limit: 100/s, time_limit: 30}
-#  data.processing.fetch: {rate_limit: 10/s, rate_limit_scope: cluster}     # of all workers together, not of each
-#  ai.training.*: {blocking: true}              # runs on a thread of its own, because it blocks it
-#  ai.training.fit: {leased: true}              # hours: kept in Redis under a lease, not unacknowledged at the broker
-#  ai.training.fit: {pool: processes}           # runs in a child process: a limit really ends it, a crash harms nobody
+#  data.processing.fetch: {rate_limit: 10/s, rate_limit_scope: cluster}     # shared by all workers
+#  ai.training.*: {blocking: true}              # blocking code runs on a dedicated thread
+#  ai.training.fit: {leased: true}              # runs for hours, under a lease in Redis instead of unacknowledged
+#  ai.training.fit: {pool: processes}           # a child process isolates crashes, and a time limit can kill it
 #  reports.render: {command: [python3, render.py], env: {LANG: C}, time_limit: 90}     # JSON on stdin and stdout
 #  scores.compute: {http: "https://scores.internal/compute", headers: {Authorization: "Bearer ${SCORES_TOKEN}"}}
 
-# An exchange whose tasks keep their order for each agent: 10 queues ai.tasks.0 …, shared among the workers. A client
+# Ordered tasks: tasks with the same agent ID run in order. The workers share 10 queues, ai.tasks.0 and so on. A client
 # publishes to the exchange with the routing key ai.tasks.N, N = int(md5(agent_id), 16) % 10: see
-# Examples/celery_client/partitions.py. `chard partitions` shows who serves what.
+# Examples/celery_client/partitions.py. `chard partitions` shows which worker owns each partition.
 # partitions:
-#   routes: ["agents.*"]                        # Chard sends these to the partition of their argument agent_id
-#   time_limit: 5m                              # a partition moves to another worker when its running task has ended
+#   routes: ["agents.*"]                        # Chard routes these tasks by their agent_id argument
+#   time_limit: 5m                              # a partition can move to another worker only after its task finishes
 
-# --- The servers behind the tasks of `chard worker` ------------------------------------------------------------------
-# Each is connected when a task first needs it; `system.health.check` asks all of them.
+# --- Servers for the built-in tasks of `chard worker` ----------------------------------------------------------------
+# The worker connects to a server when a task first needs it. `system.health.check` checks all of them.
 
-# Rows of tenants in PostgreSQL: `chard shards migrate` makes the tables, `chard shards status` shows them, `chard shards
-# move --tenants 1000..1999 --to b` moves tenants while tasks go on.
+# Tenant data in PostgreSQL. `chard shards migrate` creates the tables, and `chard shards status` shows them.
+# `chard shards move --tenants 1000..1999 --to b` moves tenants while tasks keep running.
 shards:
-  partition_width: 1000                         # tenants in a partition
-  partitions_ahead: 1                           # partitions made above the one that a tenant needs
-  pool: 4                                       # connections to each server, for each queue
+  partition_width: 1000                         # tenants per table partition
+  partitions_ahead: 1                           # table partitions to create in advance
+  pool: 4                                       # connections per server for each queue
   servers:
     a: {url: postgres://postgres@localhost:5432/chard, tenants: 0..99999}
     b: {url: postgres://postgres@localhost:5433/chard, tenants: 100000..199999}
 
-# Collections of vectors: `chard shards vectors status|rebalance`.
+# Vector collections: `chard shards vectors status|rebalance`.
 vectors:
   routing: md5_modulo                           # int(md5(name)) % stores; or consistent
   metric: cosine
   stores:                                       # their order matters for md5_modulo
     one: {url: "chroma://localhost:8000"}
     two: {url: "chroma://localhost:8001"}
-  # spread: ["*-docs"]                          # collections spread over all stores by the ids of their points
+  # spread: ["*-docs"]                          # collections distributed across all stores by point ID
 
-# Sessions, agents, models and metrics in Redis; without a url in that of the results.
+# Sessions, agents, models and metrics in Redis. Without a url, the result backend is used.
 state:
   session_ttl: 1d                               # after its last change
   compress_above: 1024                          # bytes
 
-# Model servers: Ollama, or whatever speaks OpenAI's API.
+# Model servers: Ollama, or any server with an OpenAI-compatible API.
 inference:
   instances: [http://localhost:11434]           # or {url: "http://gpu:8000/v1", api: openai, api_key: "…"}
-  # models: [llama3.2, all-minilm]              # only these; default: whatever the instances have
-  embedding_model: all-minilm                   # for documents and searches of tasks that name no model
-  timeout: 5s                                   # an instance that is silent in the middle of an answer has failed
-  load_timeout: 5m                              # until an answer begins: the model may have to be loaded first
+  # models: [llama3.2, all-minilm]              # allowed models; default: all models on the instances
+  embedding_model: all-minilm                   # for documents and searches, if a task does not specify a model
+  timeout: 5s                                   # maximum pause in the middle of a response
+  load_timeout: 5m                              # maximum time until a response starts, including loading the model
   breaker: {window: 1m, error_rate: 0.5, open_for: 30s}
   cache: {local_ttl: 5m, redis_ttl: 1h}
-  batch: {max_texts: 64, max_delay: 5ms}        # embeddings that arrive together are one call
+  batch: {max_texts: 64, max_delay: 5ms}        # concurrent embedding requests are batched into one call
 
-# What `ai.training.train(recipe, parameters)` may run: programs that read JSON on standard input, write progress and
-# result as lines of JSON, and keep checkpoints in the file that CHARD_CHECKPOINT names (Examples/training_recipe.py).
-# A training whose worker dies or is stopped goes on elsewhere from its last checkpoint.
+# Programs for `ai.training.train(recipe, parameters)`. Each reads JSON from standard input, writes its progress and
+# result as JSON lines, and saves checkpoints to the file in CHARD_CHECKPOINT (Examples/training_recipe.py).
+# If its worker crashes or shuts down, a training run resumes on another worker from its last checkpoint.
 training:
   # checkpoint_dir: /mnt/checkpoints             # shared by all workers; default: in Redis, up to worker.checkpoint_limit
   recipes:
     logistic:
       command: [python3, Examples/training_recipe.py]
-      cpus: 1                                   # processors that it may run on
-      memory: 512MB                             # of each of its processes
-      time_limit: 1h                            # of one start
-      # cpu_time: 30m                           # of each of its processes
+      cpus: 1                                   # cores that the program can use
+      memory: 512MB                             # per OS process
+      time_limit: 1h                            # per attempt
+      # cpu_time: 30m                           # per OS process
       # cwd: /srv/recipes
       # env: {OMP_NUM_THREADS: 1}
-      # parameters: [epochs, rate, seed]        # others are refused; default: any
-      # stop_time: 5s                           # for a last checkpoint when the worker ends
+      # parameters: [epochs, rate, seed]        # others are rejected; default: any
+      # stop_time: 5s                           # time to save a final checkpoint at shutdown
 
-# What `chard beat` (or `chard worker -B`) sends by itself; `chard beat list` shows the next runs.
+# Periodic tasks, sent by `chard beat` or `chard worker -B`. `chard beat list` shows the next runs.
 # beat:
-#   timezone: Europe/Berlin                     # whose clock crontabs go by; default UTC
-#   lock_ttl: 10s                               # how soon another beat takes over from one that died
+#   timezone: Europe/Berlin                     # the time zone of crontabs; default UTC
+#   lock_ttl: 10s                               # how soon another beat takes over from a failed leader
 #   entries:
 #     ping: {task: system.health.ping, schedule: 30s, catch_up: skip}
 #     weekly:
@@ -173,38 +173,38 @@ training:
 #       catch_up: once                          # missed runs: skip, once (the latest) or all
 #     lamps: {task: lamps.on, schedule: {solar: {event: sunset, latitude: 52.5, longitude: 13.4}}}
 
-# How the process fares: /health, /ready, /live and /metrics over HTTP. Off without a port; 0 takes any that is free.
+# Health checks over HTTP: /health, /ready, /live and /metrics. Disabled without a port. Port 0 selects a free one.
 # health: {address: 127.0.0.1, port: 8080}
 
-# The Consul agent on this machine: registration, discovery, election, settings that may change at run time.
+# The local Consul agent: service registration, service discovery, leader election and runtime settings.
 # consul:
 #   url: http://127.0.0.1:8500
 #   token_file: /run/secrets/consul             # or CONSUL_HTTP_TOKEN
 #   tags: [blue]
-#   sidecar: false                              # a Connect proxy beside the service
-#   discover:                                   # services that stand for these servers; the settings are the fallback
+#   sidecar: false                              # register a Connect sidecar proxy
+#   discover:                                   # Consul services for these servers; the configured hosts are the fallback
 #     broker: rabbitmq                          # or tag.name
 #     result_backend: redis
 #     shards: {a: postgres-a}
 #     vectors: {one: chroma}
 #     inference: ollama
 
-# `chard autoscale`: Docker Swarm services that follow the work in their queues. Needs management.url, and Redis or Consul
-# for the lock between several autoscalers. The rules below are the defaults.
+# `chard autoscale` scales Docker Swarm services with the load on their queues. It needs management.url, and Redis or
+# Consul for leader election. The rules below are the defaults.
 # autoscale:
-#   docker: unix:///var/run/docker.sock         # of a manager; or https://manager:2376 with tls: {ca, certificate, key}
-#   stack: chard                                # worker-inference stands for chard_worker-inference
+#   docker: unix:///var/run/docker.sock         # a Swarm manager; or https://manager:2376 with tls: {ca, certificate, key}
+#   stack: chard                                # worker-inference means chard_worker-inference
 #   interval: 10s
-#   defaults:                                   # what services inherit; each rule may be none
+#   defaults:                                   # inherited by every service; none disables a rule
 #     min: 1
 #     max: 10
 #     cpu: {target: 70, up: 80, down: 30}       # percent
 #     memory: 80                                # percent
-#     queue_length: {target: 100, up: 200, down: 50}      # messages that wait in the broker
+#     queue_length: {target: 100, up: 200, down: 50}      # queued messages
 #     oldest_message: 100ms
-#     active: 1000                              # tasks that run in one worker
+#     active: 1000                              # running tasks per worker
 #     cooldown: {up: 60s, down: 300s}
-#     drain: 60s                                # a backlog is to be gone by then
+#     drain: 60s                                # target time for clearing a backlog
 #   services:
 #     worker-inference: {queues: [inference], min: 3, max: 50}
 #     worker-training: {queues: [training], min: 0, max: 4, cpu: none}

@@ -1,15 +1,15 @@
-# Chard on many machines, or on one:
+# A Docker Swarm stack that runs Chard on one or more machines:
 #
-#   deploy/prepare                                     # once, and after a change to a file in deploy/: see its head
+#   deploy/prepare                                     # run once, and after each change to a file in deploy/
 #   docker stack deploy -c swarm-stack.yml chard
 #
-# Variables choose images, replicas, published ports and reservations; deploy/laptop.env has those for one small machine.
-# deploy/README.md is the guide. Names of configs end with a hash of their file, which deploy/prepare writes.
+# Variables set the images, replicas, published ports and reservations. deploy/laptop.env has values for one small machine.
+# See deploy/README.md for the guide. deploy/prepare ends each config's name with a hash of its file.
 version: "3.9"
 
 x-chard: &chard
   image: ${CHARD_IMAGE:-chard:latest}
-  hostname: '{{.Task.Slot}}-{{printf "%.4s" .Task.ID}}'       # another one for each new task
+  hostname: '{{.Task.Slot}}-{{printf "%.4s" .Task.ID}}'       # unique for each Swarm task
   environment: &environment {OTEL_EXPORTER_OTLP_ENDPOINT: "${OTLP_URL-http://jaeger:4318}"}
   init: true
   read_only: true
@@ -23,7 +23,7 @@ x-deploy: &deploy
   placement: &anywhere
     constraints: [node.platform.arch == x86_64, node.labels.chard.work != false]
     preferences: [spread: node.id]
-  # New tasks are up before old ones are told to end, two at a time; one that does not get well rolls all of it back.
+  # Rolling update, two containers at a time. New ones start before old ones stop. An unhealthy one triggers a rollback.
   update_config: &update {parallelism: 2, delay: 10s, order: start-first, failure_action: rollback, monitor: 20s}
   rollback_config: {parallelism: 2, order: start-first}
   restart_policy: &restart {condition: any, delay: 5s}
@@ -31,15 +31,15 @@ x-deploy: &deploy
     limits: {cpus: "${CPUS:-2}", memory: 1G}
     reservations: {cpus: "${RESERVED_CPUS:-0.25}", memory: "${RESERVED_MEMORY:-128M}"}
 
-# What keeps data stays where its data are: on nodes labelled chard.member=1, 2 and 3 each of these services has its own
-# place. A node without the label may get any of them, which is right for one that is alone: "Nodes" in deploy/README.md.
+# Stateful services are pinned to the nodes labelled chard.member=1, 2 and 3, which hold their data. A node without the
+# label can run any of them, which suits a single-node Swarm. See "Nodes" in deploy/README.md.
 x-member-1: &member-1 {constraints: [node.labels.chard.member != 0, node.labels.chard.member != 2, node.labels.chard.member != 3]}
 x-member-2: &member-2 {constraints: [node.labels.chard.member != 0, node.labels.chard.member != 1, node.labels.chard.member != 3]}
 x-member-3: &member-3 {constraints: [node.labels.chard.member != 0, node.labels.chard.member != 1, node.labels.chard.member != 2]}
 x-members: &members {constraints: [node.labels.chard.member != 0], preferences: [spread: node.id]}
 
 x-one: &one
-  endpoint_mode: dnsrr                               # the name is the task's own address
+  endpoint_mode: dnsrr                               # the name resolves to the container's address
   restart_policy: *restart
   update_config: {order: stop-first}
 
@@ -56,14 +56,14 @@ x-rabbitmq: &rabbitmq
   secrets:
     - rabbitmq_password
     - {source: erlang_cookie, target: /var/lib/rabbitmq/.erlang.cookie, uid: "999", gid: "999", mode: 0400}
-  # Swarm's DNS tells only of healthy tasks, and a node looks for its peers while it starts. So it must be healthy early:
-  # when other nodes can reach it. Whether it serves clients HAProxy finds out.
+  # Swarm's DNS lists only healthy containers, and a node looks up its peers during startup. So a node counts as healthy
+  # as soon as its peers can reach it. HAProxy checks whether it can serve clients.
   healthcheck: {test: [CMD, bash, -c, "</dev/tcp/127.0.0.1/25672"], interval: 2s, timeout: 5s, retries: 10, start_period: 2m}
   stop_grace_period: 1m
   logging: *logging
 
 services:
-  # --- in front: one address for clients -------------------------------------------------------------------------------
+  # --- load balancer: one address for clients --------------------------------------------------------------------------
   haproxy:
     image: ${HAPROXY_IMAGE:-haproxy:2.8}
     networks: [net]
@@ -78,7 +78,7 @@ services:
       - "${CONSUL_PORT:-8500}:8501"
       - "${PROMETHEUS_PORT:-9090}:9090"
       - "${JAEGER_PORT:-16686}:16686"
-    # So long connections go on when a task is replaced. A stack that is removed keeps its network that long.
+    # Connections stay open this long when a container is replaced. Removing the stack's network waits this long too.
     stop_grace_period: 30s
     logging: *logging
     deploy:
@@ -104,16 +104,16 @@ services:
       - '-bind={{ GetPrivateInterfaces | include "network" "${SUBNET:-10.77.0.0/20}" | attr "address" }}'
       - -hcl=leave_on_terminate = false
       - -hcl=performance { raft_multiplier = 1 }
-      - -hcl=limits { http_max_conns_per_client = 8000 }         # all come from HAProxy's addresses
+      - -hcl=limits { http_max_conns_per_client = 8000 }         # all connections come from HAProxy
       - -hcl=telemetry { prometheus_retention_time = "60s" }
     volumes: ["consul:/consul/data"]
-    # Not whether there is a leader: the first one is found by names that only healthy tasks have.
+    # Does not require a leader: the first election needs DNS names, which only healthy containers have.
     healthcheck: {test: [CMD, consul, info], interval: 5s, timeout: 10s, retries: 5}
     logging: *logging
     deploy:
       replicas: 3
       placement: *members
-      # A server that comes back at another address votes again after about 80 s.
+      # A server that restarts with a new address can vote again after about 80 s.
       update_config: {parallelism: 1, delay: 90s, order: stop-first}
       restart_policy: *restart
       resources: {limits: {memory: 512M}}
@@ -145,14 +145,14 @@ services:
     image: &postgres-image "${POSTGRES_IMAGE:-postgres:15}"
     hostname: postgres
     networks: [net]
-    # PGDATA: from 18 on the image's own place is another.
+    # PGDATA is set because the image's default path changed in PostgreSQL 18.
     environment: {POSTGRES_USER: chard, POSTGRES_DB: chard, POSTGRES_PASSWORD_FILE: /run/secrets/postgres_password, PGDATA: &pgdata /var/lib/postgresql/data}
-    # A replica that is away may fill no more of the disk than this; after that it has to be copied anew.
+    # Limits the WAL kept for an unavailable replica. A replica that falls further behind needs a new base backup.
     command: [postgres, -c, max_slot_wal_keep_size=10GB]
     configs: [{source: postgres_primary, target: /docker-entrypoint-initdb.d/replication.sh}]
     secrets: [postgres_password]
     volumes: ["postgres:/var/lib/postgresql/data"]
-    # Status 1: it refuses clients while it recovers from a crash. Whoever ended it then would make it begin again.
+    # Status 1 means that PostgreSQL rejects clients during crash recovery. A restart would start the recovery over.
     healthcheck: &postgres-health {test: [CMD-SHELL, "test -e /tmp/copying || pg_isready -h 127.0.0.1 -U chard || test $$? = 1"], interval: 5s, timeout: 5s, retries: 5, start_period: 1m}
     stop_grace_period: 1m
     logging: *logging
@@ -188,7 +188,7 @@ services:
     logging: *logging
     deploy: {placement: *member-3, restart_policy: *restart, update_config: {order: stop-first}}
 
-  # --- jobs: run at each deploy, and harm nothing that is there already ---------------------------------------------------
+  # --- jobs: idempotent, run on every deployment --------------------------------------------------------------------------
   redis-cluster:
     image: *redis-image
     networks: [net]
@@ -203,7 +203,7 @@ services:
   worker-inference: &worker
     <<: *chard
     command: [worker, -Q, inference, -n, "inference@%h"]
-    # Longer than worker.grace_period in deploy/queues.yaml: what runs ends, what waits goes back to the broker.
+    # Longer than worker.grace_period in deploy/queues.yaml: running tasks finish, prefetched ones are requeued.
     stop_grace_period: 90s
     deploy: {<<: *deploy, replicas: "${INFERENCE_REPLICAS:-3}"}
   worker-health: {<<: *worker, command: [worker, -Q, health, -n, "health@%h"], deploy: {<<: *deploy, replicas: "${HEALTH_REPLICAS:-2}"}}
@@ -221,7 +221,7 @@ services:
   autoscaler:
     <<: *chard
     command: [autoscale]
-    # The engine's socket is root's. It can do everything on this Swarm, so nothing else is in this container.
+    # The Docker socket requires root and gives full control of the Swarm, so nothing else runs in this container.
     user: "0:0"
     cap_drop: [ALL]
     environment:
@@ -241,10 +241,10 @@ services:
     hostname: "monitor{{.Task.Slot}}"
     volumes: [{type: tmpfs, target: /tmp}, "monitor:/data"]
     healthcheck: {test: [CMD, healthcheck, "5555"]}
-    # One writer for each history: the old task ends before the new one starts.
+    # A history file allows one writer, so the old container stops before the new one starts.
     deploy: {<<: *deploy, replicas: "${MONITOR_REPLICAS:-2}", placement: *members, update_config: {<<: *update, parallelism: 1, order: stop-first}, rollback_config: {order: stop-first}}
 
-  # --- watching ------------------------------------------------------------------------------------------------------------
+  # --- observability -------------------------------------------------------------------------------------------------------
   prometheus:
     image: ${PROMETHEUS_IMAGE:-prom/prometheus:v2.53.5}
     networks: [net]
@@ -299,7 +299,7 @@ secrets:
   admin_password: {file: deploy/secrets/admin_password}
   session_key: {file: deploy/secrets/session_key}
 
-# Those with a template hold places for secrets.
+# Configs with a template driver contain placeholders for secrets.
 configs:
   queues: {file: deploy/queues.yaml, name: "${STACK:-chard}-queues-9a713443", template_driver: golang}
   haproxy: {file: deploy/haproxy.cfg, name: "${STACK:-chard}-haproxy-7ede71ca", template_driver: golang}

@@ -2,49 +2,60 @@ import CeleryWorker
 
 extension ConfigKeys {
     enum Monitor {
-        static let address = ConfigKey("address", "The address it listens at; default 127.0.0.1.")
-        static let port = ConfigKey("port", "The port it listens at; 0: any that is free; default 5555.")
-        static let urlPrefix = ConfigKey("url_prefix", "In front of every path, behind a proxy, e.g. /chard.")
-        static let assets = ConfigKey("assets", "The folder monitor/ with pages, style and scripts.")
+        static let address = ConfigKey("address", "The listen address. Default: 127.0.0.1.")
+        static let port = ConfigKey("port", "The listen port. 0 selects a free port. Default: 5555.")
+        static let urlPrefix = ConfigKey(
+            "url_prefix",
+            "A prefix for all paths, for use behind a proxy, for example /chard."
+        )
+        static let assets = ConfigKey(
+            "assets",
+            "The path of the monitor/ directory, which contains the templates, styles and scripts."
+        )
         static let traceURL = ConfigKey(
             "trace_url",
-            "The page of a trace, such as http://jaeger:16686/trace/{trace_id}; default none: only the id is shown."
+            "The URL template for links to traces, for example http://jaeger:16686/trace/{trace_id}. Default: none, "
+                + "so only the trace ID is shown."
         )
-        static let readOnly = ConfigKey("read_only", "Whether nothing can be changed through it; default false.")
+        static let readOnly = ConfigKey(
+            "read_only",
+            "Whether all actions that change something are disabled. Default: false."
+        )
         static let history = ConfigKey(
             "history",
-            "The file of the history; default a file for each broker in /var/lib/chard, for others than root in ~/.local/state/chard."
+            "The path of the history database. Default: one file per broker, in /var/lib/chard for root and in "
+                + "~/.local/state/chard for other users."
         )
-        static let maxTasks = ConfigKey("max_tasks", "How many tasks the history keeps; default 1000000.")
-        static let maxAge = ConfigKey("max_age", "How long the history keeps a task; default 14d.")
-        static let maxText = ConfigKey("max_text", "How much of a text is kept, in bytes; default 8k.")
+        static let maxTasks = ConfigKey("max_tasks", "Maximum number of tasks in the history. Default: 1000000.")
+        static let maxAge = ConfigKey("max_age", "How long the history keeps a task. Default: 14d.")
+        static let maxText = ConfigKey("max_text", "Size at which stored text is truncated. Default: 8KiB.")
         static let enableEvents = ConfigKey(
             "enable_events",
-            "Whether workers are asked to tell of their tasks; default true."
+            "Whether the monitor turns on task events in the workers. Default: true."
         )
         static let eventPatience = ConfigKey(
             "event_patience",
-            "How long events wait in the broker for the monitor; 1s to 1h; default 60s."
+            "How long the broker keeps events that the monitor has not consumed, 1s to 1h. Default: 60s."
         )
         static let forgetWorkersAfter = ConfigKey(
             "forget_workers_after",
-            "How long dead workers are remembered; default 1d."
+            "How long offline workers stay in the list. Default: 1d."
         )
         static let redact = ConfigKey(
             "redact",
-            "Names of arguments whose values nobody sees, * for any characters; default: the usual secrets."
+            "Names of the arguments whose values are redacted. `*` matches any characters. Default: common names of "
+                + "secrets."
         )
         static let brokerInterval = ConfigKey(
             "broker_interval",
-            "Between two questions to the broker and to Consul; default 5s."
+            "How often the monitor polls the broker and Consul. Default: 5s."
         )
-        static let hosts = ConfigKey("hosts", "Names by which browsers may ask for it where nobody has to log in.")
-        static let brokers = ConfigKey(
-            "brokers",
-            "Further brokers that it looks after, by name.",
-            isScalar: false
+        static let hosts = ConfigKey(
+            "hosts",
+            "The host names that browsers can use to reach the monitor when no login is required."
         )
-        static let access = ConfigKey("access", "Who may come in.", isScalar: false)
+        static let brokers = ConfigKey("brokers", "Additional brokers to monitor, by name.", isScalar: false)
+        static let access = ConfigKey("access", "Authentication and roles.", isScalar: false)
         static let all = [
             address, port, urlPrefix, assets, readOnly, history, maxTasks, maxAge, maxText, enableEvents,
             eventPatience, forgetWorkersAfter, redact, brokerInterval, hosts, access, Alerts.section,

@@ -1,6 +1,7 @@
 import ArgumentParser
 import CeleryWorker
 import ChardChildProcesses
+import ChardCommit
 import Foundation
 
 /// The `chard` executable. Its subcommands stand in Commands/, its tasks in Tasks/.
@@ -10,23 +11,29 @@ struct Chard: AsyncParsableCommand {
         commandName: "chard",
         abstract: "A distributed task worker that speaks Celery's protocol.",
         discussion: """
-            `chard -A proj worker` runs the tasks of a Python Celery app. With -A, every command takes the app's \
-            settings as its defaults, and --python names the interpreter.
+            `chard -A proj worker` runs the tasks of a Python Celery app. With -A, every command uses the app's \
+            settings as its defaults, and --python selects the interpreter.
 
-            Settings come from queues.yaml (--config), the environment (CELERY_BROKER_URL, CELERY_RESULT_BACKEND, \
-            CHARD_…) and the options. Exit status: 0 when all is well, 1 for an error, 2 when a result is not there in \
-            time, 64 for a wrong command line, 69 when no worker answers.
+            Settings come from queues.yaml (--config), environment variables (CELERY_BROKER_URL, \
+            CELERY_RESULT_BACKEND, CHARD_…) and options. Exit status: 0 on success, 1 on an error, 2 if waiting for \
+            a result times out, 64 for an invalid command line, 69 if no worker replies.
             """,
-        version: ChardVersion.current,
+        version: versionAndCommit,
         subcommands: [
             WorkerCommand.self, CallCommand.self, ResultCommand.self, PurgeCommand.self, TopologyCommand.self,
-            CheckCommand.self, SettingsCommand.self, InitCommand.self, BeatCommand.self, PauseCommand.self,
-            ResumeCommand.self, FlowCommand.self,
+            CheckCommand.self, SettingsCommand.self, SchemaCommand.self, InitCommand.self, BeatCommand.self,
+            PauseCommand.self, ResumeCommand.self, FlowCommand.self,
             RelayCommand.self, ProcessesCommand.self, AutoscaleCommand.self,
             StatusCommand.self, InspectCommand.self, ControlCommand.self,
             EventsCommand.self, DeadCommand.self, PartitionsCommand.self, ShardsCommand.self, MonitorCommand.self,
         ]
     )
+
+    /// For example `0.2.0 (1a2b3c4)`, or only the version if the build did not record its commit.
+    private static var versionAndCommit: String {
+        let commit = String(cString: chard_commit())
+        return commit.isEmpty ? ChardVersion.current : "\(ChardVersion.current) (\(commit))"
+    }
 
     static func main() async {
         ProcessImage.rememberPath()
@@ -42,7 +49,7 @@ struct Chard: AsyncParsableCommand {
                 try command.run()
             }
             guard fflush(nil) == 0 else {
-                throw CeleryError.notRunning("writing the output: \(String(cString: strerror(errno)))")
+                throw CeleryError.notRunning("cannot write the output: \(String(cString: strerror(errno)))")
             }
         } catch {
             end(with: error)

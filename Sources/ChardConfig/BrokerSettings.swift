@@ -65,7 +65,7 @@ public struct BrokerSettings: Sendable, Hashable {
         let isFromFile = single?.first?.isFromFile ?? true
         let several = isFromFile ? reader.values(keys.urls) : nil
         if single != nil, several != nil {
-            reader.problem("give either url or urls, not both", keys.urls)
+            reader.problem("set either url or urls, not both", keys.urls)
         }
         let key = several == nil ? keys.url : keys.urls
         guard let values = several ?? single else { return nil }
@@ -107,7 +107,7 @@ extension TLSSettings {
     private static func file(_ reader: SettingsReader, _ key: ConfigKey) -> String? {
         guard let value = reader.text(key) else { return nil }
         guard FileManager.default.isReadableFile(atPath: value.text) else {
-            reader.problem("no readable file \(value.quoted)", key, at: value)
+            reader.problem("cannot read the file \(value.quoted); check its path and permissions", key, at: value)
             return nil
         }
         return value.text

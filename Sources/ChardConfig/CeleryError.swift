@@ -11,9 +11,10 @@ public enum CeleryError: Error, Sendable, CustomStringConvertible {
     public var description: String {
         switch self {
         case .noResultBackend(let id):
-            "reading the result of \(id): no result backend is configured; set result_backend.url or CELERY_RESULT_BACKEND"
-        case .timedOut(let what): "\(what): not within the time allowed"
-        case .unknownTask(let name): "no task \(name) is registered here"
+            "cannot read the result of \(id): no result backend is configured; "
+                + "set result_backend.url or CELERY_RESULT_BACKEND"
+        case .timedOut(let what): "\(what): timed out"
+        case .unknownTask(let name): "task \(name) is not registered in this program"
         case .unencodable(let what): what
         case .notRunning(let what): what
         case .noAgent(let what): what

@@ -13,22 +13,46 @@ public enum ConfigKeys {
     public static let fileSuffix = "_FILE"
 
     public enum Root {
-        public static let broker = ConfigKey("broker", "Where RabbitMQ is.", isScalar: false)
-        public static let resultBackend = ConfigKey("result_backend", "Where results are stored.", isScalar: false)
-        public static let management = ConfigKey("management", "RabbitMQ's management API.", isScalar: false)
-        public static let worker = ConfigKey("worker", "What concerns the whole process.", isScalar: false)
-        public static let defaults = ConfigKey("defaults", "What queues inherit.", isScalar: false)
-        public static let queues = ConfigKey("queues", "The queues by name, in order.", isScalar: false)
-        public static let tasks = ConfigKey("tasks", "Options by task name or pattern.", isScalar: false)
-        public static let beat = ConfigKey("beat", "The periodic tasks.", isScalar: false)
-        public static let partitions = ConfigKey(
-            "partitions",
-            "The exchange whose tasks keep their order for each agent; without it there is none.",
+        public static let broker = ConfigKey("broker", "The connection to RabbitMQ.", isScalar: false)
+        public static let resultBackend = ConfigKey(
+            "result_backend",
+            "The store for task states and results.",
             isScalar: false
         )
-        public static let consul = ConfigKey("consul", "The Consul agent; without it there is none.", isScalar: false)
-        public static let health = ConfigKey("health", "Where the process says how it fares.", isScalar: false)
-        public static let telemetry = ConfigKey("telemetry", "Where traces go; else there are none.", isScalar: false)
+        public static let management = ConfigKey("management", "RabbitMQ's management API.", isScalar: false)
+        public static let worker = ConfigKey("worker", "Settings for the whole worker.", isScalar: false)
+        public static let defaults = ConfigKey(
+            "defaults",
+            "Default settings that every queue inherits.",
+            isScalar: false
+        )
+        public static let queues = ConfigKey(
+            "queues",
+            "The queues by name. Their routes are matched in this order.",
+            isScalar: false
+        )
+        public static let tasks = ConfigKey("tasks", "Task options, by task name or pattern.", isScalar: false)
+        public static let beat = ConfigKey("beat", "Periodic tasks.", isScalar: false)
+        public static let partitions = ConfigKey(
+            "partitions",
+            "Ordered tasks: tasks with the same agent ID run in order. Disabled if this section is missing.",
+            isScalar: false
+        )
+        public static let consul = ConfigKey(
+            "consul",
+            "The connection to the Consul agent. Consul is not used if this section is missing.",
+            isScalar: false
+        )
+        public static let health = ConfigKey(
+            "health",
+            "The HTTP endpoints for health checks and metrics.",
+            isScalar: false
+        )
+        public static let telemetry = ConfigKey(
+            "telemetry",
+            "OpenTelemetry tracing. Disabled unless an OTLP URL is set.",
+            isScalar: false
+        )
         public static let all = [
             broker, resultBackend, management, worker, defaults, queues, tasks, beat, partitions, consul, health,
             telemetry,
@@ -40,38 +64,45 @@ public enum ConfigKeys {
     public enum Broker {
         public static let url = ConfigKey(
             "url",
-            "amqp:// or amqps:// URL, or several separated by `;`; default amqp://guest:guest@localhost:5672//.",
+            "The broker's amqp:// or amqps:// URL. Separate failover URLs with `;`. Default: "
+                + "amqp://guest:guest@localhost:5672//.",
             environment: "CELERY_BROKER_URL"
         )
-        public static let urls = ConfigKey("urls", "The same as a list; give one of the two.", isScalar: false)
+        public static let urls = ConfigKey(
+            "urls",
+            "The broker URLs as a list. Set either `url` or `urls`.",
+            isScalar: false
+        )
         public static let heartbeat = ConfigKey(
             "heartbeat",
-            "Seconds between AMQP heartbeats, 0 (off) to 3600, default 30; `?heartbeat=` in a URL wins."
+            "Seconds between AMQP heartbeats, 0 (off) to 3600. `?heartbeat=` in a URL overrides it. Default: 30."
         )
         public static let connectTimeout = ConfigKey(
             "connect_timeout",
-            "Duration that connecting and logging in may take, 0.1 s to 10 min, default 5."
+            "Timeout for connecting and logging in, 100ms to 10m. Default: 5s."
         )
         public static let publishTimeout = ConfigKey(
             "publish_timeout",
-            "Duration until an unconfirmed publish fails, 0.1 s to 1 h, default 30."
+            "How long a publish waits for the broker's confirmation before it fails, 100ms to 1h. Default: 30s."
         )
         public static let failover = ConfigKey(
             "failover",
-            "Order in which URLs are tried: round_robin or shuffle (default: round_robin)."
+            "The order in which the URLs are tried: round_robin or shuffle. Default: round_robin."
         )
         public static let sendSentEvent = ConfigKey(
             "send_sent_event",
-            "Whether senders tell monitors of each task they send (task_send_sent_event); default false."
+            "Whether producers emit a task-sent event for each task (task_send_sent_event). Default: false."
         )
-        public static let tls = ConfigKey("tls", "Certificates for amqps://.", isScalar: false)
+        public static let tls = ConfigKey("tls", "TLS settings for amqps:// URLs.", isScalar: false)
         public static let controlExchange = ConfigKey(
             "control_exchange",
-            "Name for the exchanges of remote control (control_exchange), the same for all who belong together; default celery."
+            "Base name of the remote control exchanges (control_exchange). It must be the same for all of an app's "
+                + "workers and clients. Default: celery."
         )
         public static let eventExchange = ConfigKey(
             "event_exchange",
-            "Exchange of the events (event_exchange), the same for all who belong together; default celeryev."
+            "The exchange for events (event_exchange). It must be the same for all of an app's workers and monitors. "
+                + "Default: celeryev."
         )
         public static let all = [
             url, urls, heartbeat, connectTimeout, publishTimeout, failover, sendSentEvent, tls, controlExchange, eventExchange,
@@ -79,13 +110,22 @@ public enum ConfigKeys {
     }
 
     public enum TLS {
-        public static let authority = ConfigKey("ca", "PEM file of trusted authorities; default: the system's.")
-        public static let certificate = ConfigKey("certificate", "PEM file of our certificate; needs `key`.")
-        public static let key = ConfigKey("key", "PEM file of our private key; needs `certificate`.")
-        public static let verify = ConfigKey("verify", "Whether an authority must vouch for the broker; default true.")
+        public static let authority = ConfigKey(
+            "ca",
+            "PEM file with the trusted CA certificates. Default: the system's CAs."
+        )
+        public static let certificate = ConfigKey(
+            "certificate",
+            "PEM file with the client certificate. Requires `key`."
+        )
+        public static let key = ConfigKey("key", "PEM file with the client's private key. Requires `certificate`.")
+        public static let verify = ConfigKey(
+            "verify",
+            "Whether the server's certificate must be signed by a trusted CA. Default: true."
+        )
         public static let verifyHostname = ConfigKey(
             "verify_hostname",
-            "Whether its certificate must name the host; default: as `verify`."
+            "Whether the server's certificate must match its host name. Default: the value of `verify`."
         )
         public static let all = [authority, certificate, key, verify, verifyHostname]
     }
@@ -93,35 +133,32 @@ public enum ConfigKeys {
     public enum ResultBackend {
         public static let url = ConfigKey(
             "url",
-            "redis://, redis+socket://, sentinel:// or redis+cluster:// URL, rpc:// (results are sent back to the caller's own "
-                + "queue), or none; default none: results are not stored.",
+            "A redis://, rediss:// (TLS), redis+socket://, sentinel://, redis+cluster:// or rediss+cluster:// URL. "
+                + "rpc:// sends results to the caller's reply queue. Default: none, so results are not stored.",
             environment: "CELERY_RESULT_BACKEND"
         )
         public static let expires = ConfigKey(
             "expires",
-            "Duration for which results are kept, or none; 1 s to 10 years, default 1 d."
+            "How long results are kept, 1s to 10 years, or none to keep them forever. Default: 1d."
         )
         public static let keyPrefix = ConfigKey(
             "key_prefix",
-            "Text before every Redis key, as Celery's global_keyprefix; default empty. In a Redis Cluster, one such as {chard} "
-                + "keeps all results on one node, where Python's Celery can read them."
+            "Prefix for every Redis key (global_keyprefix). In Redis Cluster, a hash tag such as {chard} keeps all "
+                + "results on one node, where Celery can read them. Default: empty."
         )
         public static let extended = ConfigKey(
             "extended",
-            "Whether results carry name, arguments, worker and queue (result_extended); default false."
+            "Whether results include the task's name, arguments, worker and queue (result_extended). Default: false."
         )
-        public static let timeout = ConfigKey(
-            "timeout",
-            "Duration that Redis may take to answer, 0.1 s to 10 min, default 10."
-        )
+        public static let timeout = ConfigKey("timeout", "Timeout for a reply from Redis, 100ms to 10m. Default: 10s.")
         public static let chordOrdered = ConfigKey(
             "chord_ordered",
-            "Whether a chord's body gets the results in the order of its parts (result_chord_ordered); must be the same "
-                + "for all workers; default true."
+            "Whether a chord's body receives the results in the order of its header (result_chord_ordered). It must "
+                + "be the same for all workers. Default: true."
         )
         public static let persistent = ConfigKey(
             "persistent",
-            "With rpc://, whether result messages survive a restart of the broker (result_persistent); default false."
+            "With rpc://, whether result messages survive a broker restart (result_persistent). Default: false."
         )
         public static let all = [url, expires, keyPrefix, extended, chordOrdered, timeout, persistent]
     }
@@ -129,155 +166,168 @@ public enum ConfigKeys {
     public enum Management {
         public static let url = ConfigKey(
             "url",
-            "http:// or https:// URL with user and password, e.g. http://guest:guest@localhost:15672; default none.",
+            "The management API's http:// or https:// URL with user and password, for example "
+                + "http://guest:guest@localhost:15672. Default: none.",
             environment: "CHARD_MANAGEMENT_URL"
         )
-        public static let timeout = ConfigKey(
-            "timeout",
-            "Duration that a request may take, 0.1 s to 10 min, default 10."
-        )
+        public static let timeout = ConfigKey("timeout", "Request timeout, 100ms to 10m. Default: 10s.")
         public static let defaultQueueType = ConfigKey(
             "default_queue_type",
-            "classic or quorum: what RabbitMQ makes of queues that are declared without a type. `chard topology apply` sets it "
-                + "for the virtual host, from RabbitMQ 3.12 on; default: as it is."
+            "The type of queues that are declared without one: classic or quorum. `chard topology apply` sets it for "
+                + "the virtual host. Requires RabbitMQ 3.12 or later. Default: unchanged."
         )
         public static let all = [url, timeout, defaultQueueType]
     }
 
     public enum Worker {
-        public static let hostname = ConfigKey("hostname", "Node name; %h host, %n name, %d domain; default celery@%h.")
-        public static let queues = ConfigKey("queues", "Names of the queues to consume (-Q); default all of `queues`.")
-        public static let excludeQueues = ConfigKey(
-            "exclude_queues",
-            "Names of queues not to consume (-X); default none."
+        public static let hostname = ConfigKey(
+            "hostname",
+            "The node name. %h is the full host name, %n the name without the domain, and %d the domain. Default: "
+                + "celery@%h."
         )
+        public static let queues = ConfigKey(
+            "queues",
+            "The queues to consume (-Q). Default: all queues in the `queues` section."
+        )
+        public static let excludeQueues = ConfigKey("exclude_queues", "The queues not to consume (-X). Default: none.")
         public static let createMissingQueues = ConfigKey(
             "create_missing_queues",
-            "Whether `queues` may name one that is not in the file (task_create_missing_queues); default true."
+            "Whether `worker.queues` can name a queue that is not in the file (task_create_missing_queues). Default: "
+                + "true."
         )
         public static let concurrency = ConfigKey(
             "concurrency",
-            "Tasks that run at once over all queues (-c), 1 to 65535; default: no limit but the queues'."
+            "Maximum number of tasks that run at once across all queues (-c), 1 to 65535. Default: only each queue's "
+                + "own concurrency applies."
         )
         public static let autoscale = ConfigKey(
             "autoscale",
-            "Largest and smallest number of tasks that run at once over all queues, e.g. 16,2; the pool grows with the "
-                + "work and shrinks after half a minute without (--autoscale); default: no autoscaling."
+            "Maximum and minimum concurrency across all queues (--autoscale), for example 16,2. The pool grows with "
+                + "the load and shrinks after 30s of idleness. Default: no autoscaling."
         )
         public static let prefetchMultiplier = ConfigKey(
             "prefetch_multiplier",
-            "Prefetch of a queue without one of its own, as a multiple of its concurrency, 0 (no limit) to "
-                + "65535; default none."
+            "The prefetch of queues that do not set their own, as a multiple of their concurrency, 0 (unlimited) to "
+                + "65535. Default: not set."
         )
         public static let gracePeriod = ConfigKey(
             "grace_period",
-            "Duration that running tasks get at shutdown, 0 to 30 d, default 30."
+            "How long running tasks have to finish during a graceful (warm) shutdown, 0 to 30d. Default: 30s."
         )
         public static let softShutdownTimeout = ConfigKey(
             "soft_shutdown_timeout",
-            "Duration that running tasks get at a cold shutdown before they are stopped (worker_soft_shutdown_timeout), 0 "
-                + "to 30 d, default 0."
+            "How long running tasks have to finish during a cold shutdown (worker_soft_shutdown_timeout), 0 to 30d. "
+                + "Default: 0."
         )
         public static let cancelOnConnectionLoss = ConfigKey(
             "cancel_on_connection_loss",
-            "Whether running tasks are stopped when the connection to the broker is lost, because it delivers them again "
-                + "(worker_cancel_long_running_tasks_on_connection_loss); default false."
+            "Whether running tasks are cancelled when the broker connection is lost, since the broker redelivers "
+                + "them (worker_cancel_long_running_tasks_on_connection_loss). Default: false."
         )
         public static let logLevel = ConfigKey(
             "log_level",
-            "trace, debug, info (default), notice, warning, error, critical."
+            "The log level: trace, debug, info, notice, warning, error or critical. Default: info."
         )
         public static let logFormat = ConfigKey(
             "log_format",
-            "text (as Celery; default), json or logfmt: a line for each, with the task's name, id and attempt, its queue and worker."
+            "The log format: text (Celery's format), json or logfmt. The last two write one line per record, with "
+                + "the task's name, ID, attempt, queue and worker. Default: text."
         )
         public static let inheritParentPriority = ConfigKey(
             "inherit_parent_priority",
-            "Whether what a task sends, and what follows it in a workflow, has its priority unless it has one of its own "
-                + "(task_inherit_parent_priority); default false."
+            "Whether child tasks and later workflow steps without a priority inherit their parent's "
+                + "(task_inherit_parent_priority). Default: false."
         )
-        public static let taskEvents = ConfigKey("task_events", "Whether task events are sent (-E); default false.")
+        public static let taskEvents = ConfigKey(
+            "task_events",
+            "Whether the worker emits task events (-E). Default: false."
+        )
         public static let remoteControl = ConfigKey(
             "remote_control",
-            "Whether inspect and control requests are answered (worker_enable_remote_control); default true."
+            "Whether the worker replies to inspect and control commands (worker_enable_remote_control). Default: "
+                + "true."
         )
         public static let heartbeat = ConfigKey(
             "heartbeat",
-            "Whether heartbeats tell monitors that the worker is alive (--without-heartbeat); default true."
+            "Whether the worker sends heartbeat events to monitors (--without-heartbeat). Default: true."
         )
         public static let heartbeatInterval = ConfigKey(
             "heartbeat_interval",
-            "Duration between two of them, 0.1 s to 1 h, default 2; monitors believe a worker dead after twice that."
+            "Time between heartbeat events, 100ms to 1h. Monitors consider a worker offline after twice this time. "
+                + "Default: 2s."
         )
         public static let gossip = ConfigKey(
             "gossip",
-            "Whether the worker listens to other workers' heartbeats (--without-gossip); default true."
+            "Whether the worker subscribes to other workers' heartbeats (--without-gossip). Default: true."
         )
         public static let mingle = ConfigKey(
             "mingle",
-            "Whether it asks other workers what is revoked when it connects (--without-mingle); default true."
+            "Whether the worker fetches revoked task IDs from other workers when it connects (--without-mingle). "
+                + "Default: true."
         )
         public static let trackStarted = ConfigKey(
             "track_started",
-            "Whether the state STARTED is stored (task_track_started); default false."
+            "Whether the STARTED state is stored (task_track_started). Default: false."
         )
         public static let acceptContent = ConfigKey(
             "accept_content",
-            "Serializers or MIME types that may arrive (accept_content); default json."
+            "The serializers or MIME types that the worker accepts (accept_content). Default: json."
         )
         public static let maxBodySize = ConfigKey(
             "max_body_size",
-            "Size of the largest body, after decompression, 1 KiB to 2 GiB, default 128 MiB."
+            "Maximum size of a message body after decompression, 1KiB to 2GiB. Default: 128MiB."
         )
         public static let processes = ConfigKey(
             "processes",
-            "Child processes for tasks with `pool: processes`, 1 to 1024; default: one per processor."
+            "Number of child processes for tasks with `pool: processes`, 1 to 1024. Default: one per core."
         )
         public static let poolRestarts = ConfigKey(
             "pool_restarts",
-            "Whether `control pool_restart` may replace the child processes (worker_pool_restarts); default false."
+            "Whether `control pool_restart` can replace the child processes (worker_pool_restarts). Default: false."
         )
         public static let maxTasksPerChild = ConfigKey(
             "max_tasks_per_child",
-            "Tasks after which a child process is replaced (worker_max_tasks_per_child), or none (default)."
+            "Number of tasks after which a child process is replaced (worker_max_tasks_per_child). Default: none."
         )
         public static let maxMemoryPerChild = ConfigKey(
             "max_memory_per_child",
-            "KiB of resident memory beyond which a child process is replaced after its task "
-                + "(worker_max_memory_per_child), or none (default)."
+            "Resident memory in KiB above which a child process is replaced once its task finishes "
+                + "(worker_max_memory_per_child). Default: none."
         )
         public static let revokesMax = ConfigKey(
             "revokes_max",
-            "Most ids of revoked tasks that are remembered, 1 to 1000000, the oldest go first; default 50000.",
+            "Maximum number of revoked task IDs to remember, 1 to 1000000. The oldest are dropped first. Default: "
+                + "50000.",
             environment: "CELERY_WORKER_REVOKES_MAX"
         )
         public static let revokeExpires = ConfigKey(
             "revoke_expires",
-            "Duration for which a revoked id is remembered, 1 s to 365 d, default 3h; make it longer than the longest "
-                + "delay of tasks that may be revoked.",
+            "How long a revoked task ID is remembered, 1s to 365d. Set it above the longest delay of any task that "
+                + "you might revoke. Default: 3h.",
             environment: "CELERY_WORKER_REVOKE_EXPIRES"
         )
         public static let nativeDelayedDelivery = ConfigKey(
             "native_delayed_delivery",
-            "Whether Celery's exchanges celery_delayed_* are declared and the queues bound to them: true, false, or "
-                + "auto (default): when a consumed queue is of type quorum, or the exchanges are there already."
+            "Whether to declare Celery's `celery_delayed_*` exchanges and bind the queues to them: true, false or "
+                + "auto. auto does so if the worker consumes a quorum queue or the exchanges already exist. Default: "
+                + "auto."
         )
         public static let leaseDuration = ConfigKey(
             "lease_duration",
-            "Duration after which a task with a lease goes to another worker when its own is silent, 0.3 s to 1 d, "
-                + "default 60; leases are renewed three times as often."
+            "How long a lease lasts without renewal before its task moves to another worker, 300ms to 1d. A worker "
+                + "renews its leases three times in this period. Default: 60s."
         )
         public static let leaseCheck = ConfigKey(
             "lease_check",
-            "How often a worker looks for leases of its queues that have lapsed, 0.1 s to 1 h, default 5."
+            "How often a worker checks its queues for expired leases, 100ms to 1h. Default: 5s."
         )
         public static let checkpointExpires = ConfigKey(
             "checkpoint_expires",
-            "Duration for which a task's last checkpoint is kept, 1 s to 365 d, default 7d."
+            "How long a task's last checkpoint is kept, 1s to 365d. Default: 7d."
         )
         public static let checkpointLimit = ConfigKey(
             "checkpoint_limit",
-            "Size of the largest checkpoint in Redis, before compression, 1 KiB to 256 MiB, default 64MiB."
+            "Maximum size of a checkpoint in Redis before compression, 1KiB to 256MiB. Default: 64MiB."
         )
         public static let all = [
             hostname, queues, excludeQueues, createMissingQueues, concurrency, autoscale, prefetchMultiplier,
@@ -293,92 +343,106 @@ public enum ConfigKeys {
     public enum Queue {
         public static let queue = ConfigKey(
             "queue",
-            "The queue of tasks that no route names (task_default_queue); default celery."
+            "The queue for tasks that match no route (task_default_queue). Default: celery."
         )
         public static let routes = ConfigKey(
             "routes",
-            "Task names that go here; with `*` also `?`, `[abc]`, `[!abc]` (Celery's task_routes)."
+            "Names or patterns of the tasks that go to this queue (task_routes). A pattern with `*` can also use "
+                + "`?`, `[abc]` and `[!abc]`."
         )
         public static let routingKey = ConfigKey(
             "routing_key",
-            "Key of the exchange's binding; default: the queue's name."
+            "The routing key that binds the queue to its exchange. Default: the queue's name."
         )
-        public static let priority = ConfigKey("priority", "0 to 255, higher is served first; default 5.")
+        public static let priority = ConfigKey(
+            "priority",
+            "The queue's priority within a worker, 0 to 255. Higher values are served first. Default: 5."
+        )
         public static let concurrency = ConfigKey(
             "concurrency",
-            "Tasks of the queue that run at once, 1 to 65535, default 8."
+            "Number of this queue's tasks that a worker runs at once, 1 to 65535. Default: 8."
         )
         public static let prefetch = ConfigKey(
             "prefetch",
-            "Unacknowledged messages at the worker, 0 (no limit) or `concurrency` to 65535, default 64."
+            "Number of unacknowledged messages that a worker holds: 0 (unlimited), or from `concurrency` to 65535. "
+                + "Default: 64."
         )
         public static let delivery = ConfigKey(
             "delivery",
-            "at_least_once (acknowledge after the result; default) or at_most_once (before the run)."
+            "at_least_once acknowledges a message after its result is stored (acks_late). at_most_once acknowledges "
+                + "it before the task runs. Default: at_least_once."
         )
         public static let maxDeliveries = ConfigKey(
             "max_deliveries",
-            "Starts after which a message is dead-lettered, 1 to 1000, default 5."
+            "Number of starts after which a message is dead-lettered, 1 to 1000. Default: 5."
         )
         public static let rejectOnWorkerLost = ConfigKey(
             "reject_on_worker_lost",
-            "Whether a message goes back to its queue when the process that ran it died "
-                + "(task_reject_on_worker_lost); default true for `pool: processes`, false for commands."
+            "Whether a message is requeued if the child process that ran it died (task_reject_on_worker_lost). "
+                + "Default: true for `pool: processes`, false for commands."
         )
         public static let softTimeLimit = ConfigKey(
             "soft_time_limit",
-            "Duration after which a task is cancelled, or none; 1 ms to 30 d, default none."
+            "Time after which a task is cancelled, 1ms to 30d, or none. Default: none."
         )
         public static let timeLimit = ConfigKey(
             "time_limit",
-            "Duration after which a task is given up, or none; more than soft_time_limit, default none."
+            "Time after which a task fails even if it is still running, or none. It must be longer than "
+                + "`soft_time_limit`. Default: none."
         )
-        public static let retry = ConfigKey("retry", "How failures that ask for it are tried again.", isScalar: false)
+        public static let retry = ConfigKey("retry", "The retry policy for retryable failures.", isScalar: false)
         public static let deadLetter = ConfigKey(
             "dead_letter",
-            "Whether what can't be run goes to `<queue>.dead`; default true."
+            "Whether messages that cannot run go to the dead-letter queue `Q.dead`. Default: true."
         )
-        public static let type = ConfigKey("type", "classic (default) or quorum; clients must then declare it alike.")
+        public static let type = ConfigKey(
+            "type",
+            "The queue type: classic or quorum. Clients must declare the same type. Default: classic."
+        )
         public static let exchangeType = ConfigKey(
             "exchange_type",
-            "Type of the queue's exchange where it is not there yet: direct (default), topic, which clients need for "
-                + "Celery's native delayed delivery (task_default_exchange_type), or fanout: each worker then runs every task of "
-                + "the queue, as with kombu's Broadcast."
+            "The type of the queue's exchange, if it does not exist yet (task_default_exchange_type): direct, topic "
+                + "or fanout. Clients need topic for Celery's native delayed delivery. With fanout, every worker "
+                + "runs each task, like kombu's Broadcast. Default: direct."
         )
         public static let maxPriority = ConfigKey(
             "max_priority",
-            "x-max-priority, 1 to 255, classic queues only; clients must then declare it alike; default none."
+            "The x-max-priority of a classic queue, 1 to 255. Clients must declare the same value. Default: none."
         )
         public static let arguments = ConfigKey(
             "arguments",
-            "Further arguments of the queue where it is not there yet, for clients that declare it with them, e.g. "
-                + "{x-message-ttl: 60000, x-dead-letter-exchange: late}; default none.",
+            "Additional arguments for declaring the queue, for example {x-message-ttl: 60000, "
+                + "x-dead-letter-exchange: late}. Use them if your clients declare the queue with arguments. "
+                + "Default: none.",
             isScalar: false
         )
         static let durable = ConfigKey(
             "durable",
-            "Whether the queue survives a broker restart; clients must declare the same; default true."
+            "Whether the queue survives a broker restart. Clients must declare the same value. Default: true."
         )
         static let autoDelete = ConfigKey(
             "auto_delete",
-            "Whether the queue is deleted when its last consumer stops; clients must declare the same; default false."
+            "Whether the queue is deleted when its last consumer stops. Clients must declare the same value. "
+                + "Default: false."
         )
         static let bindings = ConfigKey(
             "bindings",
-            "Exchanges that the queue is bound to, instead of the exchange with its own name; default none.",
+            "The exchanges to bind the queue to. Default: the exchange with the queue's name.",
             isScalar: false
         )
         public static let replication = ConfigKey(
             "replication",
-            "none (default), mirrored (RabbitMQ up to 3.13, by policy) or quorum (type quorum)."
+            "How the queue is replicated: none, mirrored (a policy, up to RabbitMQ 3.13) or quorum (a quorum queue). "
+                + "Default: none."
         )
         public static let messageTTL = ConfigKey(
             "message_ttl",
-            "Duration after which the broker dead-letters a waiting message, by policy; 1 ms to 365 d, default none."
+            "Time after which the broker dead-letters a queued message, 1ms to 365d. It is set as a policy. Default: "
+                + "none."
         )
         public static let maxLength = ConfigKey(
             "max_length",
-            "Most messages that may wait, by policy; 1 or more, default none."
+            "Maximum number of queued messages, at least 1. It is set as a policy. Default: none."
         )
         public static let perQueue = [
             routes, routingKey, priority, concurrency, prefetch, delivery, maxDeliveries, softTimeLimit, timeLimit,
@@ -390,39 +454,46 @@ public enum ConfigKeys {
     }
 
     public enum Retry {
-        public static let maxRetries = ConfigKey("max_retries", "0 to 10000, or none for no limit; default 5.")
+        public static let maxRetries = ConfigKey(
+            "max_retries",
+            "Maximum number of retries, 0 to 10000, or none for unlimited retries. Default: 5."
+        )
         public static let backoff = ConfigKey(
             "backoff",
-            "Durations before the first, second, … retry; the last one repeats; 0 to 365 d, default 1, 2, 4, 8, 16."
+            "The delay before each retry, 0 to 365d. The last delay repeats. Default: [1, 2, 4, 8, 16]."
         )
         public static let jitter = ConfigKey(
             "jitter",
-            "Whether a delay is drawn between half and all of it; default true."
+            "Whether each delay is randomised to between 50% and 100% of its value. Default: true."
         )
         public static let all = [maxRetries, backoff, jitter]
     }
 
     public enum Task {
-        public static let queue = ConfigKey("queue", "The queue it goes to; wins over every route.")
-        public static let rateLimit = ConfigKey("rate_limit", "Starts at most: 10/s, 100/m, 1000/h, or none.")
+        public static let queue = ConfigKey("queue", "The task's queue. It overrides all routes.")
+        public static let rateLimit = ConfigKey(
+            "rate_limit",
+            "Maximum rate of task starts, for example 10/s, 100/m or 1000/h, or none."
+        )
         public static let rateLimitScope = ConfigKey(
             "rate_limit_scope",
-            "What rate_limit counts: the starts of each worker by itself, as Celery does (worker, the default), or "
-                + "those of all workers together, by way of Redis (cluster)."
+            "Whether `rate_limit` applies to each worker as in Celery (worker), or to all workers together using "
+                + "Redis (cluster). Default: worker."
         )
-        public static let ignoreResult = ConfigKey("ignore_result", "Whether its result is not stored.")
+        public static let ignoreResult = ConfigKey("ignore_result", "Whether to skip storing the task's result.")
         public static let blocking = ConfigKey(
             "blocking",
-            "Whether it blocks its thread for long, and so must run on one of its own."
+            "Whether the task blocks its thread for a long time, and so needs a dedicated thread."
         )
         public static let pool = ConfigKey(
             "pool",
-            "Where it runs: threads (of the worker; default) or processes (children that can be killed)."
+            "Where the task runs: threads (inside the worker) or processes (child processes, which can be killed). "
+                + "Default: threads."
         )
         public static let leased = ConfigKey(
             "leased",
-            "Whether its message is kept in Redis under a lease while it runs, instead of unacknowledged at the broker, "
-                + "for tasks of hours; default: as the task says."
+            "Whether the running task's message is held in Redis under a lease, instead of unacknowledged in the "
+                + "broker. Use it for tasks that run for hours. Default: the task's own option."
         )
         public static let all =
             [

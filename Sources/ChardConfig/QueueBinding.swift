@@ -63,17 +63,20 @@ package struct QueueBinding: Sendable, Hashable {
 extension ConfigKeys {
     enum Binding {
         static let exchange = ConfigKey("exchange", "Name of the exchange. It is declared if it does not exist.")
-        static let type = ConfigKey("type", "direct (default), topic, fanout, headers, or the type of a plugin.")
-        static let routingKey = ConfigKey("routing_key", "Key or pattern of the binding; default empty.")
-        static let durable = ConfigKey("durable", "Whether the exchange survives a broker restart; default true.")
+        static let type = ConfigKey(
+            "type",
+            "The exchange type: direct, topic, fanout, headers, or a plugin's type. Default: direct."
+        )
+        static let routingKey = ConfigKey("routing_key", "The binding's routing key or pattern. Default: empty.")
+        static let durable = ConfigKey("durable", "Whether the exchange survives a broker restart. Default: true.")
         static let autoDelete = ConfigKey(
             "auto_delete",
-            "Whether the exchange is deleted with its last binding; default false."
+            "Whether the exchange is deleted with its last binding. Default: false."
         )
-        static let arguments = ConfigKey("arguments", "Arguments of the binding; default none.", isScalar: false)
+        static let arguments = ConfigKey("arguments", "Arguments of the binding. Default: none.", isScalar: false)
         static let exchangeArguments = ConfigKey(
             "exchange_arguments",
-            "Arguments of the exchange; default none.",
+            "Arguments of the exchange. Default: none.",
             isScalar: false
         )
         static let all = [exchange, type, routingKey, durable, autoDelete, arguments, exchangeArguments]

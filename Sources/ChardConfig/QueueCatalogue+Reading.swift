@@ -72,8 +72,8 @@ extension QueueCatalogue {
                 } else if let owner = seen[pattern] {
                     let message =
                         owner == queue.name
-                        ? "route \"\(pattern)\" stands here twice"
-                        : "route \"\(pattern)\" belongs to queue \(owner) already; a task can go to one queue only"
+                        ? "route \"\(pattern)\" is listed twice"
+                        : "route \"\(pattern)\" already belongs to queue \(owner); a task can go to only one queue"
                     section.context.problem(message, key: key, line: line)
                 } else if !pattern.isExact, let wider, wider.queue != queue.name {
                     section.context.problem(

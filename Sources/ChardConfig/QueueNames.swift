@@ -11,7 +11,7 @@ package enum QueueNames {
     package static func objection(to name: String) -> String? {
         if name.isEmpty { return "a queue's name must not be empty" }
         if name.utf8.count > maxBytes { return "a queue's name must be at most \(maxBytes) bytes long" }
-        if name.hasPrefix("amq.") { return "names that start with amq. belong to RabbitMQ" }
+        if name.hasPrefix("amq.") { return "names that start with amq. are reserved by RabbitMQ" }
         return nil
     }
 

@@ -77,7 +77,7 @@ extension QueueSettings {
         switch (kind, replication) {
         case (.classic, .quorum):
             reader.problem(
-                "classic queues can't be replicated by quorum; write type: quorum or replication: mirrored",
+                "classic queues do not support quorum replication; set type: quorum or replication: mirrored",
                 Keys.type
             )
         case (.quorum, .mirrored):
@@ -88,12 +88,12 @@ extension QueueSettings {
         if let own = reader.amqpArguments(Keys.arguments) {
             arguments = own
             for (name, key) in [("x-queue-type", "type"), ("x-max-priority", "max_priority")] where own[name] != nil {
-                reader.problem("\(name) has a setting of its own, \(key)", Keys.arguments)
+                reader.problem("\(name) is not allowed here; use the setting \(key)", Keys.arguments)
             }
         }
         if kind == .quorum, maxPriority != nil {
             let key = reader.has(Keys.maxPriority) ? Keys.maxPriority : Keys.type
-            reader.problem("quorum queues have no max_priority; write type: classic, or max_priority: none", key)
+            reader.problem("quorum queues do not support max_priority; set type: classic, or max_priority: none", key)
         }
     }
 
@@ -137,7 +137,7 @@ extension SettingsReader {
         var arguments: [String: AMQPArgument] = [:]
         for (name, value) in map {
             guard let argument = AMQPArgument(value) else {
-                problem("\(name) must be a text, a whole number, or true or false", key)
+                problem("\(name) must be a string, an integer or a boolean", key)
                 continue
             }
             arguments[name] = argument

@@ -27,7 +27,7 @@ public struct RateLimit: Sendable, Hashable, CustomStringConvertible {
 extension RateLimit: ExpressibleByStringLiteral {
     public init(stringLiteral text: String) {
         guard let limit = RateLimit(text) else {
-            preconditionFailure("the rate limit \"\(text)\" is no rate such as 10/s, 100/m or 1000/h; write one")
+            preconditionFailure("the rate limit \"\(text)\" is invalid; use a rate such as 10/s, 100/m or 1000/h")
         }
         self = limit
     }

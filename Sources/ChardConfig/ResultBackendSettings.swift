@@ -34,7 +34,7 @@ public struct ResultBackendSettings: Sendable, Hashable {
             keyPrefix = prefix.untrimmed ?? prefix.text
             if url?.isCluster == true, keyPrefix.contains(where: { "{}".contains($0) }), !RedisSlot.hasTag(keyPrefix) {
                 reader.problem(
-                    "has a brace but no hash tag; in a Redis Cluster write {chard}, say",
+                    "has a brace but no hash tag; in Redis Cluster, use a prefix such as {chard}",
                     keys.keyPrefix,
                     at: prefix
                 )

@@ -27,7 +27,7 @@ package enum SecretFiles {
         while areUsed, (try? await Task.sleep(for: .seconds(5))) != nil {
             guard let path = changed else { continue }
             if !RefusedLogins.areRecent, await !isTroubled() { continue }
-            logger.warning("\(trouble), and \(path) has changed: starting anew with what it says now")
+            logger.warning("\(trouble), and \(path) has changed: restarting with the new value")
             return true
         }
         return false

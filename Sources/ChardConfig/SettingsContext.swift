@@ -11,6 +11,8 @@ package final class SettingsContext {
     package internal(set) var hasConsul = false
     /// What each section may hold, as it is read; nil when nobody wants to know.
     var sections: [(path: String, known: [ConfigKey])]?
+    /// The forms that each setting accepts, by path; nil unless a schema is being generated.
+    var forms: [String: [SettingForm]]?
     /// Environment variables that mean something in this load.
     private(set) var knownVariables: Set<String> = [ConfigKeys.fileVariable, PythonProgram.variable]
     /// What the files named by variables hold, by variable, so that each is read and complained of once.
@@ -68,16 +70,16 @@ package final class SettingsContext {
     private func readFile(_ path: String, named name: String) -> String? {
         let plain = String(name.dropLast(ConfigKeys.fileSuffix.count))
         guard variable(plain) == nil else {
-            problem("give either \(plain) or \(name), not both", key: "", line: nil, source: name)
+            problem("set either \(plain) or \(name), not both", key: "", line: nil, source: name)
             return nil
         }
         do throws(SettingsFile.Problem) {
             let text = try SettingsFile.contents(of: path)
             SecretFiles.read(path, text)
             if !text.trimmed.isEmpty { return Self.oneLine(text) }
-            problem("\(path) is empty; write the value into it", key: "", line: nil, source: name)
+            problem("\(path) is empty; it must contain the value", key: "", line: nil, source: name)
         } catch {
-            problem("\(path) can't be read: \(error)", key: "", line: nil, source: name)
+            problem("cannot read \(path): \(error)", key: "", line: nil, source: name)
         }
         return nil
     }
@@ -88,7 +90,9 @@ package final class SettingsContext {
         for name in environment.keys.sorted() where name.hasPrefix("CHARD_") && !knownVariables.contains(name) {
             guard !foreign.contains(where: name.hasPrefix) else { continue }
             let near = Suggestion.nearest(to: name, among: knownVariables.sorted())
-            warning("environment variable \(name) is no setting" + (near.map { "; did you mean \($0)?" } ?? ""))
+            warning(
+                "environment variable \(name) is not a known setting" + (near.map { "; did you mean \($0)?" } ?? "")
+            )
         }
     }
 

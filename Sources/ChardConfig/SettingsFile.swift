@@ -10,7 +10,7 @@ enum SettingsFile {
     /// The whole text, however it was saved; empty for an empty file.
     static func contents(of path: String) throws(Problem) -> String {
         guard let handle = FileHandle(forReadingAtPath: path) else {
-            throw Problem(description: "no such file, or no permission")
+            throw Problem(description: "no such file, or permission denied")
         }
         defer { try? handle.close() }
         let data: Data
@@ -20,7 +20,7 @@ enum SettingsFile {
             throw Problem(description: "not a readable file")
         }
         guard data.count <= YAMLDocument.maxBytes else {
-            throw Problem(description: "larger than 1 MiB; is it the right one?")
+            throw Problem(description: "larger than 1 MiB; check the path")
         }
         return try text(of: Array(data))
     }

@@ -11,34 +11,43 @@ package enum SettingsOverview {
         }
     }
 
-    /// Has one of each thing that users name.
-    private static let example = """
+    /// Has one of each thing that users name, and the keys without which a reader skips the others.
+    static let example = """
         defaults: {}
-        queues: {Q: {bindings: [{}]}}
-        tasks: {T: {}}
+        queues: {Q: {bindings: [{exchange: a}]}}
+        tasks: {T: {command: [a], concurrency: {limit: 1}, unique: {key: a}, debounce: {wait: 1}}}
         partitions: {}
         beat: {entries: {E: {schedule: {solar: {}}}}}
-        consul: {upstreams: {S: {}}}
-        shards: {servers: {S: {}}}
+        consul: {upstreams: {S: 1}}
+        shards: {servers: {S: {url: a}}}
         vectors: {stores: {S: {}}}
-        inference: {instances: [{}]}
-        training: {recipes: {R: {}}}
+        inference: {instances: [{url: "http://a"}]}
+        training: {recipes: {R: {command: [a]}}}
         autoscale: {services: {S: {}}}
         monitor:
-          brokers: {B: {}}
-          access: {users: {U: {}}, tokens: {N: {}}, approvers: {R: {}}}
-          alerts: {rules: {oldest-message: {}}, email: {oauth: {}, to: a}, subscriptions: {S: {}}}
+          brokers: {B: {url: a}}
+          access: {users: {U: {password: a}}, tokens: {N: {token: aaaaaaaaaaaaaaaaaaaaaaaa}}, approvers: {R: {}}}
+          alerts:
+            rules: {oldest-message: {}}
+            webhook: {url: "http://a"}
+            email: {host: a, from: a@a, to: a@a, oauth: {token_url: a, client_id: a, client_secret: a}}
+            subscriptions: {S: {webhook: {url: "http://a"}}}
         """
+
+    /// Runs every reader on the text, so that the context records the sections and keys. Problems are ignored.
+    static func read(_ text: String, context: SettingsContext) {
+        let node = YAMLDocument.compose(text, context: context)
+        _ = WorkerConfiguration(
+            reading: SettingsReader(node, path: "", line: nil, known: ConfigKeys.Root.allowed, context: context),
+            file: nil
+        )
+    }
 
     /// In the order in which they are read.
     package static func all() -> [Setting] {
         let context = SettingsContext(file: "", environment: [:], overrides: [:])
         context.sections = []
-        let node = YAMLDocument.compose(example, context: context)
-        _ = WorkerConfiguration(
-            reading: SettingsReader(node, path: "", line: nil, known: ConfigKeys.Root.allowed, context: context),
-            file: nil
-        )
+        read(example, context: context)
         let sections = context.sections ?? []
         let paths = Set(sections.map(\.path))
         var seen: Set<String> = []

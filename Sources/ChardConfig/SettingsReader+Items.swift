@@ -12,6 +12,7 @@ extension SettingsReader {
     ///
     /// - Parameter known: The keys that may stand in a map.
     package func items(_ key: ConfigKey, known: [ConfigKey]) -> [Item]? {
+        accept(key, .items)
         guard let (node, line) = node(key), !node.isNull, value(ofLayersAbove: key) == nil else {
             return values(key)?.map(Item.value)
         }
@@ -31,10 +32,12 @@ extension SettingsReader {
 
     /// A number with or without decimals.
     package func number(_ key: ConfigKey, in range: ClosedRange<Double>) -> Double? {
-        given(key).flatMap { number($0, key, in: range, orNone: "") }
+        accept(key, .number(range))
+        return given(key).flatMap { number($0, key, in: range, orNone: "") }
     }
 
     package func optionalNumber(_ key: ConfigKey, in range: ClosedRange<Double>) -> OptionalSetting<Double>? {
+        accept(key, .number(range), .noneWord)
         guard let value = value(key) else { return nil }
         return value.isNone ? .off : number(value, key, in: range, orNone: ", or none").map { .on($0) }
     }
@@ -53,6 +56,7 @@ extension SettingsReader {
 
     /// The section below that key; nil when the file has the word `none` in its place.
     package func optionalSection(_ key: ConfigKey, known: [ConfigKey]?) -> SettingsReader? {
+        accept(key, .noneWord)
         if node(key)?.node.scalar?.string == "none" { return nil }
         return section(key, known: known)
     }

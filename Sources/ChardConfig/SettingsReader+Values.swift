@@ -6,28 +6,33 @@ extension SettingsReader {
     }
 
     package func integer(_ key: ConfigKey, in range: ClosedRange<Int>) -> Int? {
+        accept(key, .integer(range))
         guard let value = given(key) else { return nil }
         return integer(value, key, in: range, orNone: "")
     }
 
     package func optionalInteger(_ key: ConfigKey, in range: ClosedRange<Int>) -> OptionalSetting<Int>? {
+        accept(key, .integer(range), .noneWord)
         guard let value = value(key) else { return nil }
         guard !value.isNone else { return .off }
         return integer(value, key, in: range, orNone: ", or none").map { .on($0) }
     }
 
     package func duration(_ key: ConfigKey, in range: ClosedRange<Duration>) -> Duration? {
+        accept(key, .duration(range))
         guard let value = given(key) else { return nil }
         return duration(value, key, in: range, orNone: "")
     }
 
     package func optionalDuration(_ key: ConfigKey, in range: ClosedRange<Duration>) -> OptionalSetting<Duration>? {
+        accept(key, .duration(range), .noneWord)
         guard let value = value(key) else { return nil }
         guard !value.isNone else { return .off }
         return duration(value, key, in: range, orNone: ", or none").map { .on($0) }
     }
 
     package func durations(_ key: ConfigKey, in range: ClosedRange<Duration>) -> [Duration]? {
+        accept(key, .durations(range))
         guard let values = values(key) else { return nil }
         let durations = values.compactMap { duration($0, key, in: range, orNone: "") }
         guard !durations.isEmpty else {
@@ -38,6 +43,7 @@ extension SettingsReader {
     }
 
     package func flag(_ key: ConfigKey) -> Bool? {
+        accept(key, .flag)
         guard let value = given(key) else { return nil }
         switch value.text.trimmed.lowercased() {
         case "true", "yes", "on", "1": return true
@@ -72,6 +78,7 @@ extension SettingsReader {
 
     /// One of the raw values of an enumeration; `-` counts as `_`.
     package func choice<Choice: RawRepresentable<String> & CaseIterable>(_ key: ConfigKey, of: Choice.Type) -> Choice? {
+        accept(key, .choice(Choice.allCases.map(\.rawValue)))
         guard let value = given(key) else { return nil }
         let text = value.text.trimmed.lowercased().map { $0 == "-" ? "_" : $0 }
         if let choice = Choice(rawValue: String(text)) { return choice }
@@ -83,6 +90,7 @@ extension SettingsReader {
 
     /// Bytes: a plain number, or one with kB, MB, GB, KiB, MiB, GiB.
     package func size(_ key: ConfigKey, in range: ClosedRange<Int>) -> Int? {
+        accept(key, .size(range))
         guard let value = given(key) else { return nil }
         let units: [(String, Double)] = [
             ("KiB", 1024), ("MiB", 1_048_576), ("GiB", 1_073_741_824), ("kB", 1e3), ("MB", 1e6), ("GB", 1e9), ("", 1),
@@ -139,7 +147,7 @@ extension SettingsReader.Value {
     /// The text in quotes, cut short when it is long, and `"**"` when it may be a secret.
     package var quoted: String {
         if isHidden { return "\"**\"" }
-        let odd = TypedText.oddity(in: text).map { ", which has \($0) in it" } ?? ""
+        let odd = TypedText.oddity(in: text).map { ", which contains \($0)" } ?? ""
         return (text.count > 60 ? "\"\(text.prefix(60))…\"" : "\"\(text)\"") + odd
     }
 }

@@ -41,12 +41,15 @@ package struct SettingsReader {
         }
         self.order = order
         self.nodes = nodes
-        guard let known else { return }
+        guard let known else {
+            context.record([.names(example: order.first)], at: path)
+            return
+        }
         context.sections?.append((path, known))
         for name in order where !known.contains(where: { $0.name == name }) {
             // As in Compose files: a place for what others refer to by `*anchor`.
             if path.isEmpty, name.hasPrefix("x-") { continue }
-            let odd = TypedText.oddity(in: name).map { "it has \($0) in it; write plain blanks" }
+            let odd = TypedText.oddity(in: name).map { "it contains \($0); use plain spaces" }
             let hint = odd ?? Suggestion.text(for: name, among: known.map(\.name))
             context.problem("unknown key; \(hint)", key: Self.join(path, name), line: nodes[name]?.line)
         }
@@ -80,6 +83,7 @@ package struct SettingsReader {
     /// The value of a scalar, or nil when no layer gives one. An explicit null has the text `none`; among names of the user's
     /// choice, such as variables, it is an empty text.
     package func value(_ key: ConfigKey) -> Value? {
+        accept(key, .scalar)
         if var upper = upper(key) {
             checkQuotes(of: &upper, key)
             return upper
@@ -109,7 +113,7 @@ package struct SettingsReader {
     /// Word processors make quotes of their own, which belong to the value then.
     private func checkQuotes(of value: inout Value, _ key: ConfigKey) {
         guard key.isScalar, TypedText.hasTypographicQuotes(value.text) else { return }
-        problem("has typographic quotes; write plain ones (\") or none", key, at: value)
+        problem("has typographic quotes; use straight quotes (\") or none", key, at: value)
         value.text = TypedText.withoutTypographicQuotes(value.text)
     }
 
@@ -119,6 +123,7 @@ package struct SettingsReader {
     /// The values of a list, each with its place. A single value counts as a list of one; layers above the file
     /// separate theirs by `separator`.
     package func values(_ key: ConfigKey, separator: Character = ",") -> [Value]? {
+        accept(key, .list)
         if let upper = upper(key) {
             return Self.withoutBrackets(upper.text).split(separator: separator).map { piece in
                 var value = upper
@@ -174,7 +179,7 @@ package struct SettingsReader {
     /// Files of variables (`docker run --env-file`) have no quotes: those around a value are part of it, and never meant.
     private func upper(_ text: String, from variable: String, _ key: ConfigKey, isHidden: Bool) -> Value {
         let bare = TypedText.unquoted(text.trimmed)
-        if bare != nil { context.warning("\(variable) has quotes around its value, which are left out") }
+        if bare != nil { context.warning("\(variable) has quotes around its value; the quotes are ignored") }
         var value = Value(text: bare ?? text.trimmed, source: variable, isFromFile: false, isHidden: isHidden)
         value.untrimmed = bare ?? text
         return value
@@ -207,11 +212,15 @@ package struct SettingsReader {
         for (key, value) in mapping {
             let keyLine = key.mark?.line ?? line
             guard let name = key.scalar.map({ $0.style == .plain ? $0.string.trimmed : $0.string }), !name.isEmpty else {
-                context.problem("a key must be a word", key: path, line: keyLine)
+                context.problem("a key must be a non-empty string", key: path, line: keyLine)
                 continue
             }
             if key.scalar?.style == .plain, TypedText.hasTypographicQuotes(name) {
-                context.problem("has typographic quotes; write plain ones (\") or none", key: join(path, name), line: keyLine)
+                context.problem(
+                    "has typographic quotes; use straight quotes (\") or none",
+                    key: join(path, name),
+                    line: keyLine
+                )
                 continue
             }
             if name == "<<", depth < 8 {

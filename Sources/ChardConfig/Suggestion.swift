@@ -3,7 +3,7 @@ package enum Suggestion {
     /// ` ; did you mean "x"?`, or what is known when nothing is near.
     package static func text(for wrong: String, among known: [String]) -> String {
         if let near = nearest(to: wrong, among: known) { return "did you mean \"\(near)\"?" }
-        return known.isEmpty ? "none is known" : "known: \(known.joined(separator: ", "))"
+        return known.isEmpty ? "none are defined" : "known: \(known.joined(separator: ", "))"
     }
 
     /// The closest known name, if it is at most a third of its letters away.

@@ -50,9 +50,11 @@ public struct TaskSettings: Sendable, Hashable {
         rejectOnWorkerLost = reader.flag(shared.rejectOnWorkerLost)
         leased = reader.flag(keys.leased)
         if leased == true {
-            if pool == .processes { reader.problem("does not go with `pool: processes`; drop one", keys.leased) }
+            if pool == .processes {
+                reader.problem("cannot be combined with `pool: processes`; remove one", keys.leased)
+            }
             if delivery == .atMostOnce {
-                reader.problem("does not go with `delivery: at_most_once`; drop one", keys.leased)
+                reader.problem("cannot be combined with `delivery: at_most_once`; remove one", keys.leased)
             }
         }
         flow = FlowSettings(reading: reader)

@@ -28,7 +28,7 @@ enum TypedText {
             case "\u{a0}", "\u{202f}": "a no-break space"
             case "\u{feff}": "a byte order mark"
             case "\t": "a tab"
-            case _ where isOddBlank(odd): "a blank that is no plain one"
+            case _ where isOddBlank(odd): "a non-standard space"
             default: "an invisible character"
             }
         let digits = String(odd.value, radix: 16, uppercase: true)

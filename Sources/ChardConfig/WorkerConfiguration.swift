@@ -59,10 +59,10 @@ public struct WorkerConfiguration: Sendable {
             var settings = try parse(nil, file: "queues.yaml", app: app, overrides: overrides, environment: environment)
             let other = String(path.dropLast("yaml".count)) + "yml"
             if FileManager.default.fileExists(atPath: other) {
-                settings.warnings.append("\(other) is not read: call it queues.yaml, or name it with --config")
+                settings.warnings.append("\(other) is ignored: rename it to queues.yaml, or pass it with --config")
             }
             if mayTakeInstalled, files.fileExists(atPath: installed) {
-                settings.warnings.append("\(installed) is not read: only root and the group chard may read it")
+                settings.warnings.append("\(installed) is ignored: only root and the group chard can read it")
             }
             return settings
         }
@@ -72,12 +72,12 @@ public struct WorkerConfiguration: Sendable {
             text = try SettingsFile.contents(of: path)
         } catch {
             throw ConfigurationError(problems: [
-                ConfigurationProblem(source: option, key: "", message: "\(path) can't be read: \(error)")
+                ConfigurationProblem(source: option, key: "", message: "cannot read \(path): \(error)")
             ])
         }
         guard !text.isEmpty else {
             throw ConfigurationError(problems: [
-                ConfigurationProblem(source: option, key: "", message: "\(path) is empty; write the settings into it")
+                ConfigurationProblem(source: option, key: "", message: "\(path) is empty; add your settings to it")
             ])
         }
         return try parse(text, file: path, app: app, overrides: overrides, environment: environment)
@@ -167,7 +167,7 @@ public struct WorkerConfiguration: Sendable {
             } else {
                 if catalogue[value.text] == nil, let near = Suggestion.nearest(to: value.text, among: known) {
                     reader.context.warning(
-                        "queue \"\(value.text)\" is not in the settings and is made; did you mean \"\(near)\"?"
+                        "queue \"\(value.text)\" is not configured and will be created; did you mean \"\(near)\"?"
                     )
                 }
                 selected.append(catalogue.queue(named: value.text))
@@ -175,7 +175,7 @@ public struct WorkerConfiguration: Sendable {
         }
         let chosen = worker.queues == nil ? catalogue.queues : selected
         for name in worker.excludeQueues where name != exchange && !chosen.contains(where: { $0.name == name }) {
-            reader.context.warning("excluded queue \"\(name)\" is not among those consumed")
+            reader.context.warning("excluded queue \"\(name)\" is not one of the consumed queues")
         }
         let rest = chosen.filter { !worker.excludeQueues.contains($0.name) }
         if rest.isEmpty, !consumesPartitions(catalogue, worker), !chosen.isEmpty || worker.queues?.isEmpty == true {
@@ -194,7 +194,7 @@ public struct WorkerConfiguration: Sendable {
     private func warnOfPolicies(_ context: SettingsContext) {
         for queue in catalogue.queues where queue.replication == .mirrored {
             context.warning(
-                "queue \(queue.name): mirroring exists in RabbitMQ up to 3.13 only; later versions need quorum"
+                "queue \(queue.name): mirroring was removed after RabbitMQ 3.13; later versions need quorum"
             )
             break
         }
@@ -203,7 +203,7 @@ public struct WorkerConfiguration: Sendable {
         }
         if management.url == nil, !needing.isEmpty {
             let names = needing.map(\.name).joined(separator: ", ")
-            context.warning("no management.url is set, so policies must be set by hand for: \(names)")
+            context.warning("management.url is not set, so you must set policies manually for: \(names)")
         }
     }
 }

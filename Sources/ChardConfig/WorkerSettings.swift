@@ -137,7 +137,7 @@ public struct WorkerSettings: Sendable, Hashable {
         guard let value = reader.text(ConfigKeys.Worker.autoscale) else { return nil }
         if let autoscale = Autoscale(value.text) { return autoscale }
         reader.problem(
-            "must be the largest and the smallest number of tasks at once, e.g. 16,2, not \(value.quoted)",
+            "must be the maximum and minimum concurrency, e.g. 16,2, not \(value.quoted)",
             ConfigKeys.Worker.autoscale,
             at: value
         )
@@ -154,7 +154,7 @@ public struct WorkerSettings: Sendable, Hashable {
         for value in values where !known.contains(value.text) && !types.contains(value.text) {
             if ["pickle", "application/x-python-serialize"].contains(value.text) {
                 reader.problem(
-                    "pickle is refused, because unpacking it can run any code; let clients send json",
+                    "pickle is not allowed, because it can run arbitrary code; configure clients to send json",
                     key,
                     at: value
                 )

@@ -11,7 +11,7 @@ package enum YAMLDocument {
     /// The root node; nil for an empty file, or when it can't be read, which is then noted in `context`.
     package static func compose(_ text: String, context: SettingsContext) -> Node? {
         guard text.utf8.count <= maxBytes else {
-            context.problem("the file is larger than 1 MiB; is it the right one?", key: "", line: nil)
+            context.problem("the file is larger than 1 MiB; check the path", key: "", line: nil)
             return nil
         }
         var text = TypedText.withPlainIndentation(text)
@@ -26,13 +26,13 @@ package enum YAMLDocument {
                 text = marked
             } catch let error as YamlError {
                 if let line = tabbedLine(in: text, near: error) {
-                    report("indented with a tab, which YAML does not take; write blanks", line: line, context)
+                    report("indented with a tab, which YAML does not allow; use spaces", line: line, context)
                 } else {
                     report(error, context)
                 }
                 return nil
             } catch {
-                report("can't be read: \(error)", line: nil, context)
+                report("cannot parse the file: \(error)", line: nil, context)
                 return nil
             }
         }
@@ -75,7 +75,7 @@ package enum YAMLDocument {
             let start = place.map { " (\($0.text) that began on line \($0.mark.line))" } ?? ""
             let lines = problem.contains("cannot start any token") ? yaml.split(separator: "\n", omittingEmptySubsequences: false) : []
             if lines.indices.contains(mark.line - 1), let character = lines[mark.line - 1].dropFirst(mark.column - 1).first {
-                report("\(character) can't begin a value; put the value in quotes", line: mark.line, context)
+                report("\(character) cannot start a value; put the value in quotes", line: mark.line, context)
             } else {
                 report("not valid YAML: \(problem)\(start)", line: mark.line, context)
             }

@@ -59,7 +59,7 @@ struct AccessSettings: Sendable {
         oidc = OIDCSettings(reading: reader.section(keys.oidc, known: ConfigKeys.OIDC.all))
         approvers = Approvers(reading: reader.section(keys.approvers, known: nil))
         if !approvers.roles.isEmpty, !isConfigured {
-            reader.problem("needs users, tokens or a login: without them nobody is known", keys.approvers)
+            reader.problem("requires users, tokens, jwt or oidc to identify approvers", keys.approvers)
         }
         oidc?.approvers = approvers
         sessionKey = reader.text(keys.sessionKey).flatMap { value in
@@ -92,7 +92,11 @@ struct AccessSettings: Sendable {
                 return nil
             }
             guard let stored = StoredPassword(password.text) else {
-                entry.problem("is no hash that chard monitor hash-password prints", keys.password, line: password.line)
+                entry.problem(
+                    "is not a valid hash; create one with chard monitor hash-password",
+                    keys.password,
+                    line: password.line
+                )
                 return nil
             }
             return User(name: name, password: stored, role: role(entry))
@@ -132,7 +136,7 @@ struct JWTSettings: Sendable {
         keysURL = reader.text(keys.keysURL)?.text
         let (issuer, audience) = (reader.text(keys.issuer)?.text, reader.values(keys.audience)?.map(\.text) ?? [])
         guard !secrets.isEmpty || keysURL != nil else {
-            if !reader.names.isEmpty { reader.problem("is missing; name it, or secrets", keys.keysURL) }
+            if !reader.names.isEmpty { reader.problem("is missing; set either jwks_url or secrets", keys.keysURL) }
             return nil
         }
         if secrets.contains(where: { $0.utf8.count < 32 }) {
@@ -140,7 +144,10 @@ struct JWTSettings: Sendable {
         }
         if let keysURL, !OwnPath.isSecure(keysURL) { reader.problem("must begin with https://", keys.keysURL) }
         guard let issuer, !audience.isEmpty else {
-            reader.problem("is missing; anybody's tokens would do", issuer == nil ? keys.issuer : keys.audience)
+            reader.problem(
+                "is missing; without it, tokens issued for other services would be accepted",
+                issuer == nil ? keys.issuer : keys.audience
+            )
             return nil
         }
         self.issuer = issuer
@@ -180,7 +187,7 @@ struct OIDCSettings: Sendable {
         }
         if !OwnPath.isSecure(issuer) { reader.problem("must begin with https://", keys.issuer) }
         if emails.isEmpty, domains.isEmpty, groups.isEmpty {
-            reader.problem("is missing: say who may log in, by emails, domains or groups", keys.emails)
+            reader.problem("is missing; set emails, domains or groups to limit who can log in", keys.emails)
         }
         self.issuer = issuer
         self.clientID = clientID

@@ -5,42 +5,75 @@ extension ConfigKeys {
     enum Access {
         static let open = ConfigKey(
             "open",
-            "Everybody who reaches it is an operator, at any address; default false: only at loopback."
+            "Whether every visitor is an operator without logging in, on any listen address. Default: false, which "
+                + "allows this only on loopback."
         )
         /// Flower's name of the variable (`flower/api/__init__.py`).
         static let unauthenticatedAPI = ConfigKey(
             "unauthenticated_api",
-            "Without users, tokens or a login: whether /api/ answers all the same; default false.",
+            "Whether /api/ is available when no users, tokens or login are configured. Default: false.",
             environment: "FLOWER_UNAUTHENTICATED_API"
         )
-        static let openMetrics = ConfigKey("open_metrics", "Whether /metrics needs no credentials; default true.")
-        static let users = ConfigKey("users", "By name: password and role.", isScalar: false)
-        static let tokens = ConfigKey("tokens", "Fixed API tokens by name: token and role.", isScalar: false)
-        static let jwt = ConfigKey("jwt", "JSON Web Tokens as bearer tokens.", isScalar: false)
-        static let oidc = ConfigKey("oidc", "Login by OpenID Connect.", isScalar: false)
+        static let openMetrics = ConfigKey(
+            "open_metrics",
+            "Whether /metrics is available without authentication. Default: true."
+        )
+        static let users = ConfigKey("users", "Users by name, each with a password and a role.", isScalar: false)
+        static let tokens = ConfigKey(
+            "tokens",
+            "Static API tokens by name, each with a token and a role.",
+            isScalar: false
+        )
+        static let jwt = ConfigKey(
+            "jwt",
+            "Authentication with JSON Web Tokens (JWT) as bearer tokens.",
+            isScalar: false
+        )
+        static let oidc = ConfigKey("oidc", "Single sign-on with OpenID Connect.", isScalar: false)
         static let approvers = ConfigKey(
             "approvers",
-            "By role of an approval: who may decide; default: every operator.",
+            "The people who can decide approvals, by approval role. Default: every operator.",
             isScalar: false
         )
         static let sessionKey = ConfigKey(
             "session_key",
-            "Signs sessions and forms, at least 32 characters, the same at all monitors behind one name; default: random."
+            "The key that signs sessions and forms, at least 32 characters. It must be the same for all monitors "
+                + "behind one host name. Default: a random key."
         )
-        static let sessionLifetime = ConfigKey("session_lifetime", "How long a login lasts; default 12h.")
-        static let sessionIdle = ConfigKey("session_idle", "How long without a request; default 2h.")
-        static let requestRate = ConfigKey("request_rate", "Requests a second of one address; default 200.")
-        static let loginRate = ConfigKey("login_rate", "Failed logins a minute of one address; default 10.")
-        static let maxStreams = ConfigKey("max_streams", "Live pages at once; of one person a quarter; default 400.")
+        static let sessionLifetime = ConfigKey(
+            "session_lifetime",
+            "Maximum duration of a login session. Default: 12h."
+        )
+        static let sessionIdle = ConfigKey(
+            "session_idle",
+            "Time without a request after which a session expires. Default: 2h."
+        )
+        static let requestRate = ConfigKey(
+            "request_rate",
+            "Maximum requests per second from one address. Default: 200."
+        )
+        static let loginRate = ConfigKey(
+            "login_rate",
+            "Maximum failed logins per minute from one address. Default: 10."
+        )
+        static let maxStreams = ConfigKey(
+            "max_streams",
+            "Maximum number of live pages open at once. One user can open a quarter of them. Default: 400."
+        )
         static let proxies = ConfigKey(
             "proxies",
-            "Addresses, networks (10.0.1.0/24) and host names of proxies whose X-Forwarded-For is believed; default none."
+            "Trusted proxies, whose X-Forwarded-For header is used: addresses, networks (10.0.1.0/24) or host names. "
+                + "Default: none."
         )
-        static let certificate = ConfigKey("tls_certificate", "PEM file with the chain: HTTPS instead of HTTP.")
-        static let privateKey = ConfigKey("tls_key", "PEM file with the certificate's key.")
+        static let certificate = ConfigKey(
+            "tls_certificate",
+            "PEM file with the certificate chain. If it is set, the monitor serves HTTPS instead of HTTP."
+        )
+        static let privateKey = ConfigKey("tls_key", "PEM file with the certificate's private key.")
         static let publicURL = ConfigKey(
             "public_url",
-            "The monitor as browsers see it, e.g. https://chard.example.org, behind a proxy; default: as they ask for it."
+            "The monitor's external URL behind a proxy, for example https://chard.example.org. Default: taken from "
+                + "each request."
         )
         static let all = [
             open, publicURL, unauthenticatedAPI, openMetrics, users, tokens, jwt, oidc, approvers, sessionKey,
@@ -52,18 +85,24 @@ extension ConfigKeys {
 
     /// One of `monitor.access.users` or `monitor.access.tokens`.
     enum AccessEntry {
-        static let password = ConfigKey("password", "The password, or what chard monitor hash-password prints.")
-        static let token = ConfigKey("token", "The token, at least 20 characters, or sha256: and its digest in hex.")
-        static let role = ConfigKey("role", "viewer (default) or operator.")
+        static let password = ConfigKey("password", "The password, or its hash from `chard monitor hash-password`.")
+        static let token = ConfigKey(
+            "token",
+            "The token (at least 20 characters), or `sha256:` followed by its hexadecimal digest."
+        )
+        static let role = ConfigKey("role", "The role: viewer or operator. Default: viewer.")
     }
 
     /// One of `monitor.access.approvers`.
     enum ApproverKeys {
         static let people = ConfigKey(
             "people",
-            "Names of users and tokens, and e-mail addresses of those who log in elsewhere."
+            "User names, token names, and email addresses of users who log in through an identity provider."
         )
-        static let groups = ConfigKey("groups", "Values of role_claim, exactly.")
+        static let groups = ConfigKey(
+            "groups",
+            "The values of `role_claim` that can approve. They must match exactly."
+        )
         static let all = [people, groups]
     }
 
@@ -71,33 +110,42 @@ extension ConfigKeys {
     enum RoleKeys {
         static let claim = ConfigKey(
             "role_claim",
-            "The claim that names roles or groups, a.b for b in a; default roles."
+            "The claim that lists roles or groups. Write a.b for a nested claim. Default: roles."
         )
-        static let operators = ConfigKey("operators", "Values of it that make an operator, exactly; default none.")
-        static let viewers = ConfigKey("viewers", "Values of it that make a viewer, * for everybody; default *.")
-        static let name = ConfigKey("name_claim", "The claim that the audit log shows; default email, else sub.")
+        static let operators = ConfigKey(
+            "operators",
+            "The values of `role_claim` that grant the operator role. They must match exactly. Default: none."
+        )
+        static let viewers = ConfigKey(
+            "viewers",
+            "The values of `role_claim` that grant the viewer role. `*` matches every user. Default: `*`."
+        )
+        static let name = ConfigKey(
+            "name_claim",
+            "The claim that identifies the user in the audit log. Default: email, or else sub."
+        )
         static let all = [claim, operators, viewers, name]
     }
 
     enum JWT {
-        static let secrets = ConfigKey("secrets", "Secrets of HS256, HS384, HS512; at least 32 characters each.")
-        static let keysURL = ConfigKey("jwks_url", "Where the public keys are (JWKS), https.")
-        static let issuer = ConfigKey("issuer", "What iss must be.")
-        static let audience = ConfigKey("audience", "One of these must be in aud.")
+        static let secrets = ConfigKey("secrets", "Secrets for HS256, HS384 and HS512, each at least 32 characters.")
+        static let keysURL = ConfigKey("jwks_url", "The https:// URL of the public keys (JWKS).")
+        static let issuer = ConfigKey("issuer", "The required value of the iss claim.")
+        static let audience = ConfigKey("audience", "The accepted audiences. The aud claim must contain one of them.")
         static let all = [secrets, keysURL, issuer, audience] + RoleKeys.all
     }
 
     enum OIDC {
-        static let issuer = ConfigKey("issuer", "The provider, as in https://accounts.example.org.")
-        static let clientID = ConfigKey("client_id", "What the provider calls this monitor.")
-        static let clientSecret = ConfigKey("client_secret", "What the provider gave it; none for public clients.")
-        static let scopes = ConfigKey("scopes", "What is asked for; default openid, email, profile.")
-        static let emails = ConfigKey("emails", "Addresses that may log in, exactly.")
-        static let domains = ConfigKey("domains", "Domains of addresses that may log in, exactly.")
-        static let groups = ConfigKey("groups", "Values of role_claim that may log in, exactly.")
+        static let issuer = ConfigKey("issuer", "The provider's issuer URL, for example https://accounts.example.org.")
+        static let clientID = ConfigKey("client_id", "The monitor's client ID at the provider.")
+        static let clientSecret = ConfigKey("client_secret", "The client secret. Omit it for a public client.")
+        static let scopes = ConfigKey("scopes", "The scopes to request. Default: openid, email, profile.")
+        static let emails = ConfigKey("emails", "The email addresses that can log in. Patterns are not supported.")
+        static let domains = ConfigKey("domains", "The email domains that can log in. Patterns are not supported.")
+        static let groups = ConfigKey("groups", "The values of `role_claim` that can log in. They must match exactly.")
         static let trustsUnverified = ConfigKey(
             "trust_unverified_email",
-            "Whether addresses count that the provider does not call verified; default false."
+            "Whether to accept email addresses that the provider has not verified. Default: false."
         )
         static let all =
             [issuer, clientID, clientSecret, scopes, emails, domains, groups, trustsUnverified]

@@ -17,7 +17,7 @@ struct ProxySettings: Sendable, Hashable {
             if let network = IPNetwork(text), network.length > 0 {
                 networks.append(network)
             } else if IPNetwork(text) != nil {
-                reader.problem("would believe everybody; name the networks of your proxies", key, at: value)
+                reader.problem("would trust every client; list only the networks of your proxies", key, at: value)
             } else if Self.isHost(text) {
                 hosts.append(text)
             } else {

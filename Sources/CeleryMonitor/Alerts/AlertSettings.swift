@@ -45,7 +45,7 @@ package struct AlertSettings: Sendable, Hashable {
         for name in reader.names {
             guard let rule = AlertRules.all.first(where: { $0.name == name }), var settings = rules[name] else {
                 let names = AlertRules.all.map { $0.name }.joined(separator: ", ")
-                reader.problem("there is no such rule; the rules are \(names)", ConfigKey(name, ""))
+                reader.problem("unknown rule; the rules are \(names)", ConfigKey(name, ""))
                 continue
             }
             settings.read(reader.section(named: name, known: ConfigKeys.AlertRuleKeys.all), rule.unit)
@@ -58,7 +58,7 @@ package struct AlertSettings: Sendable, Hashable {
             let section = reader.section(named: name, known: ConfigKeys.SubscriptionKeys.all)
             let subscription = AlertSubscription(name, reading: section)
             if !subscription.email.isEmpty, email == nil {
-                section.problem("needs monitor.alerts.email, the server", ConfigKeys.SubscriptionKeys.email)
+                section.problem("requires a mail server in monitor.alerts.email", ConfigKeys.SubscriptionKeys.email)
             }
             subscriptions.append(subscription)
             // Somebody asks for it, the others have not.

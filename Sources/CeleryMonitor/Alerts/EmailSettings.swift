@@ -33,7 +33,7 @@ extension EmailSettings {
         let port = reader.integer(keys.port, in: 1...65535)
         let to = reader.values(keys.to)?.filter { !$0.text.isEmpty } ?? []
         guard let host = reader.text(keys.host)?.text else {
-            reader.problem("is missing: the mail server's name", keys.host)
+            reader.problem("is missing; set it to the mail server's host name", keys.host)
             return nil
         }
         guard let from = reader.text(keys.from), Self.isAddress(from.text) else {
@@ -46,7 +46,7 @@ extension EmailSettings {
         }
         let user = reader.text(keys.user)?.text
         guard user == nil || security != .none else {
-            reader.problem("a login needs security: starttls or tls; its password would travel in clear", keys.user)
+            reader.problem("requires security: starttls or tls, to avoid sending the password unencrypted", keys.user)
             return nil
         }
         self.host = host
@@ -61,7 +61,9 @@ extension EmailSettings {
         if !Self.isName(hello) { reader.problem("must be a host name, or an address in brackets", keys.hello) }
         let oauth = reader.section(keys.oauth, known: ConfigKeys.EmailOAuthKeys.all)
         if !oauth.names.isEmpty { self.oauth = EmailOAuth(reading: oauth) }
-        if self.oauth != nil, user == nil { reader.problem("is missing: the mailbox that oauth is for", keys.user) }
+        if self.oauth != nil, user == nil {
+            reader.problem("is missing; oauth requires the mailbox's user name", keys.user)
+        }
     }
 
     /// Mail servers refuse names without a domain, as containers and many machines have.

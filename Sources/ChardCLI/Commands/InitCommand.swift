@@ -6,18 +6,18 @@ import Foundation
 struct InitCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "init",
-        abstract: "Write a queues.yaml, for Celery's default queue or for the queues of an existing Celery app.",
+        abstract: "Create a queues.yaml for Celery's default queue or for the queues of an existing Celery app.",
         discussion: """
-            With --from, the app is imported as `celery -A` does, in this folder; its queues, routes, limits and beat \
-            schedule are taken over. A URL with a password is not written down: CELERY_BROKER_URL and \
-            CELERY_RESULT_BACKEND go on giving it.
+            With --from, Chard imports the app from the current directory, like `celery -A`, and copies its queues, \
+            routes, limits and beat schedule. URLs that contain a password are not written to the file. Set them \
+            with CELERY_BROKER_URL and CELERY_RESULT_BACKEND.
             """
     )
 
     @Option(name: .long, help: "The Celery app, e.g. myapp.celery:app.")
     var from: String?
 
-    @Option(name: .long, help: "The Python in which the app runs. Default: the active virtualenv, else python3.")
+    @Option(name: .long, help: "The app's Python interpreter. Default: the active virtualenv, or python3.")
     var python: String?
 
     @Option(name: .long, help: "The file to write, or - for standard output.")
@@ -25,7 +25,7 @@ struct InitCommand: AsyncParsableCommand {
 
     func run() async throws {
         if output != "-", FileManager.default.fileExists(atPath: output) {
-            throw CeleryError.notRunning("\(output) is there already; name another file with --output")
+            throw CeleryError.notRunning("\(output) already exists; choose another file with --output")
         }
         var app: (settings: CeleryMap, notes: [String])?
         if let from { app = try await PythonApp.export(from, python: python) }
@@ -41,9 +41,9 @@ struct InitCommand: AsyncParsableCommand {
         do {
             try text.write(toFile: output, atomically: true, encoding: .utf8)
         } catch {
-            throw CeleryError.notRunning("\(output) can't be written: \((error as NSError).localizedDescription)")
+            throw CeleryError.notRunning("cannot write \(output): \((error as NSError).localizedDescription)")
         }
-        print("wrote \(output); `chard check` tries it, `chard settings` lists what else it may say")
+        print("wrote \(output); run `chard check` to test it, and `chard settings` to list all settings")
     }
 
     /// For an app that says nothing of its queues.

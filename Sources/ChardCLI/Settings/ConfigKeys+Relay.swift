@@ -4,11 +4,12 @@ extension ConfigKeys {
     enum Relay {
         static let url = ConfigKey(
             "url",
-            "The PostgreSQL database with the outbox, postgres://user@host:5432/database; best a direct connection, not PgBouncer's."
+            "The PostgreSQL database with the transactional outbox: postgres://user@host:5432/database. Prefer a "
+                + "direct connection to PgBouncer."
         )
         static let interval = ConfigKey(
             "interval",
-            "How often it looks for new tasks while there are none, 1 ms to 1 min, default 20 ms."
+            "How often the relay polls an empty outbox, 1ms to 1m. Default: 20ms."
         )
         static let all = [url, interval]
     }

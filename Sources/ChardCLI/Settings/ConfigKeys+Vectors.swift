@@ -4,37 +4,45 @@ extension ConfigKeys {
     enum Vectors {
         static let stores = ConfigKey(
             "stores",
-            "The vector stores by name; for md5_modulo their order matters.",
+            "The vector stores by name. Their order matters with md5_modulo.",
             isScalar: false
         )
         static let routing = ConfigKey(
             "routing",
-            "How a collection's name chooses its store: md5_modulo (default) or consistent."
+            "How collection names are mapped to stores: md5_modulo or consistent (consistent hashing). Default: "
+                + "md5_modulo."
         )
         static let metric = ConfigKey(
             "metric",
-            "For collections that are made: cosine (default), euclid or dot."
+            "The distance metric for new collections: cosine, euclid or dot. Default: cosine."
         )
         static let spread = ConfigKey(
             "spread",
-            "Patterns, as docs-*, of collections whose points are spread over all stores."
+            "Name patterns of the collections whose points are distributed across all stores, for example `docs-*`."
         )
-        static let timeout = ConfigKey("timeout", "For one request to a store, 10 ms to 10 min, default 10s.")
+        static let timeout = ConfigKey("timeout", "Timeout for a request to a store, 10ms to 10m. Default: 10s.")
         static let stateLifetime = ConfigKey(
             "state_lifetime",
-            "How long workers go by what they know of the layout, 10 ms to 1 min, default 2s; the same for all workers."
+            "How long workers cache the layout, 10ms to 1m. It must be the same for all workers. Default: 2s."
         )
         static let keyPrefix = ConfigKey(
             "key_prefix",
-            "Begins the keys of the layout's state in Redis; default chard:vectors:."
+            "Prefix for the layout's Redis keys. Default: `chard:vectors:`."
         )
         static let all = [stores, routing, metric, spread, timeout, stateLifetime, keyPrefix]
     }
 
     enum VectorStoreKeys {
-        static let url = ConfigKey("url", "chroma://host:port, qdrant://host:port, or with +https.")
-        static let apiKey = ConfigKey("api_key", "Qdrant's api-key, or the token of Chroma.")
-        static let leaving = ConfigKey("leaving", "true: keeps nothing new, and a rebalance empties it; default false.")
+        static let url = ConfigKey(
+            "url",
+            "The store's URL: chroma://host:port or qdrant://host:port. For TLS, add +https to the scheme."
+        )
+        static let apiKey = ConfigKey("api_key", "Qdrant's API key, or Chroma's token.")
+        static let leaving = ConfigKey(
+            "leaving",
+            "Whether the store is being removed. It then gets no new data, and a rebalance empties it. Default: "
+                + "false."
+        )
         static let all = [url, apiKey, leaving]
     }
 }

@@ -4,7 +4,7 @@ import ChardInference
 
 /// `inference:` in queues.yaml: the model servers, and how they are used.
 struct InferenceSettings: SettingsSection {
-    static let key = ConfigKey("inference", "The model servers, and how they are used.", isScalar: false)
+    static let key = ConfigKey("inference", "Model servers for inference tasks.", isScalar: false)
     static let known: [ConfigKey]? = ConfigKeys.Inference.all
 
     var service = InferenceConfiguration()
@@ -46,7 +46,7 @@ struct InferenceSettings: SettingsSection {
         }
         for (number, instance) in found.enumerated()
         where found[..<number].contains(where: { $0.address == instance.address }) {
-            reader.problem("names \(instance.address) twice", key)
+            reader.problem("lists \(instance.address) twice", key)
         }
         return found
     }
@@ -77,7 +77,7 @@ struct InferenceSettings: SettingsSection {
         }
         guard !host.contains("@"), !host.contains("?"), !host.contains(where: \.isWhitespace) else {
             reader.problem(
-                "must be a URL without user, password, query and spaces; give a key as api_key",
+                "must be a URL without a user, password, query or spaces; put the key in api_key",
                 key,
                 at: value
             )

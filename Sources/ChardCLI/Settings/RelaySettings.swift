@@ -4,7 +4,7 @@ import ChardPostgres
 
 /// Which database's outbox `chard relay` empties (`relay:` in queues.yaml).
 struct RelaySettings: SettingsSection {
-    static let key = ConfigKey("relay", "Tasks that are sent with a database transaction.", isScalar: false)
+    static let key = ConfigKey("relay", "The relay of the transactional outbox.", isScalar: false)
     static let known: [ConfigKey]? = ConfigKeys.Relay.all
 
     var url: PostgresURL?

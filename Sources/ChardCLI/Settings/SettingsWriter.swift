@@ -8,7 +8,7 @@ struct SettingsWriter {
     private let summaries = Dictionary(uniqueKeysWithValues: SettingsOverview.all().map { ($0.path, $0.key.summary) })
     private var explained: Set<String> = []
     private var lines = [
-        "# Settings of Chard, made by `chard init`. `chard settings` lists all that may stand here, `chard check` tries them."
+        "# Created by `chard init`. Run `chard settings` to list all settings, and `chard check` to test them."
     ]
 
     static func text(_ settings: CeleryMap) -> String {

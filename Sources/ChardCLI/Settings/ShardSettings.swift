@@ -39,7 +39,7 @@ struct ShardSettings: SettingsSection {
     private static func server(_ name: String, _ reader: SettingsReader) -> TenantLayout.Server? {
         let keys = ConfigKeys.ShardServer.self
         guard let value = reader.text(keys.url) else {
-            reader.problem("is missing, as in postgres://user@host:5432/database", keys.url)
+            reader.problem("is missing; set a URL such as postgres://user@host:5432/database", keys.url)
             return nil
         }
         let replicas = (reader.values(keys.replicas) ?? []).compactMap { url($0, keys.replicas, reader) }
@@ -71,7 +71,7 @@ extension WorkerConfiguration {
     /// The layout of `shards:`; throws one line for a person when there is none.
     func shardLayout() throws -> TenantLayout {
         guard let layout = section(ShardSettings.self).layout else {
-            throw TenantError.conflict("no server is named under shards.servers in \(file ?? "queues.yaml")")
+            throw TenantError.conflict("shards.servers is not set in \(file ?? "queues.yaml")")
         }
         return layout
     }

@@ -54,7 +54,7 @@ struct VectorSettings: SettingsSection {
         let apiKey = reader.text(keys.apiKey)?.text
         let isLeaving = reader.flag(keys.leaving) ?? false
         guard let value = reader.text(keys.url) else {
-            reader.problem("is missing, as in chroma://host:8000 or qdrant://host:6333", keys.url)
+            reader.problem("is missing; set a URL such as chroma://host:8000 or qdrant://host:6333", keys.url)
             return nil
         }
         do {
@@ -73,7 +73,7 @@ extension WorkerConfiguration {
     func vectors(logger: Logger) throws -> Vectors {
         let settings = section(VectorSettings.self)
         guard let options = settings.options else {
-            throw VectorError(.layout, "no store is named under vectors.stores in \(file ?? "queues.yaml")")
+            throw VectorError(.layout, "vectors.stores is not set in \(file ?? "queues.yaml")")
         }
         let redis = section(StateSettings.self).url ?? resultBackend.url
         return Vectors(

@@ -2,66 +2,77 @@ extension ConfigKeys {
     public enum Consul {
         public static let url = ConfigKey(
             "url",
-            "http:// or https:// URL of the agent on this machine, e.g. http://127.0.0.1:8500; default none: no Consul."
+            "The http:// or https:// URL of the local agent, for example http://127.0.0.1:8500. Default: none, so "
+                + "Consul is not used."
         )
-        public static let token = ConfigKey(
-            "token",
-            "ACL token; default none.",
-            environment: "CONSUL_HTTP_TOKEN"
+        public static let token = ConfigKey("token", "The ACL token. Default: none.", environment: "CONSUL_HTTP_TOKEN")
+        public static let tokenFile = ConfigKey(
+            "token_file",
+            "A file that contains the ACL token. Set either `token` or `token_file`."
         )
-        public static let tokenFile = ConfigKey("token_file", "File that holds the token; give one of the two.")
-        public static let datacenter = ConfigKey("datacenter", "Whose services and keys; default: the agent's own.")
-        public static let timeout = ConfigKey("timeout", "Duration a request may take, 0.1 s to 10 min, default 10.")
-        public static let tls = ConfigKey("tls", "Certificates for https://.", isScalar: false)
+        public static let datacenter = ConfigKey(
+            "datacenter",
+            "The datacenter for services and keys. Default: the agent's datacenter."
+        )
+        public static let timeout = ConfigKey("timeout", "Request timeout, 100ms to 10m. Default: 10s.")
+        public static let tls = ConfigKey("tls", "TLS settings for an https:// URL.", isScalar: false)
         public static let register = ConfigKey(
             "register",
-            "Whether the process registers as a service, with a check of its /health; default true."
+            "Whether to register as a Consul service, with a health check on /health. Default: true."
         )
         public static let service = ConfigKey(
             "service",
-            "Name of the service; default chard-worker, chard-beat or chard-monitor."
+            "The service name. Default: chard-worker, chard-beat or chard-monitor."
         )
         public static let address = ConfigKey(
             "address",
-            "Host or address by which others, and the agent's check, reach this process; default: health.address; when "
-                + "that is every address, the one that leads to the agent, or the host's name when the agent is here."
+            "The host or address at which the agent and other services reach this program. Default: health.address. "
+                + "If that is a wildcard, the address that routes to the agent is used, or the host name if the "
+                + "agent is local."
         )
-        public static let tags = ConfigKey("tags", "Tags beside the queues' names and the version; default none.")
-        public static let meta = ConfigKey("meta", "More facts about the service, name: value.", isScalar: false)
+        public static let tags = ConfigKey(
+            "tags",
+            "Service tags in addition to the queue names and the version. Default: none."
+        )
+        public static let meta = ConfigKey(
+            "meta",
+            "Additional service metadata, as a map of names to values.",
+            isScalar: false
+        )
         public static let checkInterval = ConfigKey(
             "check_interval",
-            "Duration between two checks of /health, 1 s to 1 h, default 10."
+            "Time between health checks, 1s to 1h. Default: 10s."
         )
         public static let checkTimeout = ConfigKey(
             "check_timeout",
-            "Duration that such a check may take, 0.1 s to 10 min, default 5."
+            "Timeout for a health check, 100ms to 10m. Default: 5s."
         )
         public static let deregisterAfter = ConfigKey(
             "deregister_after",
-            "Duration after which Consul forgets a service whose check fails, 1 s to 365 d, default 30; Consul itself "
-                + "takes no less than a minute."
+            "Time after which Consul deregisters a service whose check is failing, 1s to 365d. Consul waits at least "
+                + "one minute. Default: 30s."
         )
         public static let sidecar = ConfigKey(
             "sidecar",
-            "Whether a Connect sidecar proxy is registered beside the service; default false."
+            "Whether to register a Connect sidecar proxy with the service. Default: false."
         )
         public static let upstreams = ConfigKey(
             "upstreams",
-            "What that proxy offers on local ports, service: port.",
+            "The sidecar proxy's upstreams, as a map of service names to local ports.",
             isScalar: false
         )
         public static let discover = ConfigKey(
             "discover",
-            "Services whose healthy instances take the place of the hosts in these settings.",
+            "Service discovery: the healthy instances of these services replace the configured hosts.",
             isScalar: false
         )
         public static let keyPrefix = ConfigKey(
             "key_prefix",
-            "Text before the keys of locks and of settings; default chard/."
+            "Prefix for the Consul keys of locks and settings. Default: chard/."
         )
         public static let watchSettings = ConfigKey(
             "watch_settings",
-            "Whether workers follow the settings below `<key_prefix>settings/` while they run; default true."
+            "Whether running workers apply changes to the settings under `<key_prefix>settings/`. Default: true."
         )
         public static let all = [
             url, token, tokenFile, datacenter, timeout, tls, register, service, address, tags, meta, checkInterval,
@@ -71,29 +82,42 @@ extension ConfigKeys {
 
     /// Each names a service, as in `redis`, or `primary.redis` for its instances with that tag.
     public enum Discover {
-        public static let broker = ConfigKey("broker", "The service that stands for every URL of `broker`.")
+        public static let broker = ConfigKey(
+            "broker",
+            "The service whose instances replace the hosts of all broker URLs."
+        )
         public static let resultBackend = ConfigKey(
             "result_backend",
-            "That for result_backend.url; with sentinel://, that of the sentinels."
+            "The service for result_backend.url. With sentinel://, use the service of the sentinels."
         )
-        public static let state = ConfigKey("state", "That for state.url, where this is set.")
+        public static let state = ConfigKey("state", "The service for state.url, if that is set.")
         public static let inference = ConfigKey(
             "inference",
-            "That whose instances are the model servers; they speak as the first of inference.instances."
+            "The service whose instances are the model servers. They use the API of the first entry in "
+                + "inference.instances."
         )
-        public static let shards = ConfigKey("shards", "Those for shards.servers, server: service.", isScalar: false)
-        public static let vectors = ConfigKey("vectors", "Those for vectors.stores, store: service.", isScalar: false)
+        public static let shards = ConfigKey(
+            "shards",
+            "The services for shards.servers, as a map of server names to services.",
+            isScalar: false
+        )
+        public static let vectors = ConfigKey(
+            "vectors",
+            "The services for vectors.stores, as a map of store names to services.",
+            isScalar: false
+        )
         public static let all = [broker, resultBackend, state, inference, shards, vectors]
     }
 
     public enum Health {
         public static let address = ConfigKey(
             "address",
-            "Address at which /health, /ready, /live and /metrics are answered; default 127.0.0.1."
+            "The listen address for /health, /ready, /live and /metrics. Default: 127.0.0.1."
         )
         public static let port = ConfigKey(
             "port",
-            "Port for these, 0 for any that is free, or none (default); with consul.register the default is 0."
+            "The port for these endpoints. 0 selects a free port. Default: none (disabled), or 0 when registering "
+                + "with Consul."
         )
         public static let all = [address, port]
     }

@@ -39,7 +39,7 @@ extension ConsulSettings {
         tokenFile = reader.text(keys.tokenFile)?.text
         // A variable that all of Consul's tools read must not break a file that is meant.
         if given?.isFromFile == true, tokenFile != nil {
-            reader.problem("give either token or token_file, not both", keys.tokenFile)
+            reader.problem("set either token or token_file, not both", keys.tokenFile)
         }
         token = given?.text
         datacenter = reader.text(keys.datacenter)?.text
@@ -54,10 +54,10 @@ extension ConsulSettings {
     private static func meta(_ section: SettingsReader) -> [String: String] {
         var meta: [String: String] = [:]
         for name in section.names {
-            let key = ConfigKey(name, "A fact.")
+            let key = ConfigKey(name, "A metadata value.")
             let isPlain = name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-_".contains($0)) }
             if name.isEmpty || name.count > 128 || !isPlain {
-                section.problem("Consul's names are letters, digits, - and _", key)
+                section.problem("a metadata name must be 1 to 128 letters, digits, - or _", key)
             } else if let value = section.text(key) {
                 meta[name] = value.text
             }

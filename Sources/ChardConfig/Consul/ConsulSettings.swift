@@ -53,7 +53,7 @@ public struct ConsulSettings: Sendable, Hashable {
             throw ServiceError(
                 code: .unauthorized,
                 attempt: "reading Consul's token from \(tokenFile)",
-                reason: "it can't be read; is it there, and may this user read it?"
+                reason: "the file is not readable; check its path and permissions"
             )
         }
         return text.trimmed

@@ -13,7 +13,7 @@ extension SettingsReader {
             if !word.hasPrefix("/"), files.fileExists(atPath: "\(folder)/\(word)") {
                 isBeside = true
             } else if Self.scripts.contains(where: word.hasSuffix) {
-                context.warning("\(path): there is no file \(word) in \(files.currentDirectoryPath) nor in \(folder)")
+                context.warning("\(path): cannot find \(word) in \(files.currentDirectoryPath) or in \(folder)")
             }
         }
         return isBeside ? folder : nil

@@ -3,21 +3,30 @@ extension ConfigKeys {
     public enum ExternalTask {
         public static let command = ConfigKey(
             "command",
-            "Program and arguments that run the task, JSON on standard input and output.",
+            "The program and arguments that run the task. It reads JSON from standard input and writes JSON to "
+                + "standard output.",
             isScalar: false
         )
-        public static let environment = ConfigKey("env", "Variables of the command, added to ours.", isScalar: false)
-        public static let directory = ConfigKey("cwd", "Where the command runs; default: where the worker does, or this file's folder if only that has the command's files.")
+        public static let environment = ConfigKey(
+            "env",
+            "Environment variables for the command, in addition to the worker's.",
+            isScalar: false
+        )
+        public static let directory = ConfigKey(
+            "cwd",
+            "The command's working directory. Default: the worker's, or the directory of queues.yaml if the "
+                + "command's files exist only there."
+        )
         public static let http = ConfigKey("http", "http:// or https:// URL of an endpoint that runs the task.")
-        public static let method = ConfigKey("method", "Method of the request: POST (default), PUT or PATCH.")
+        public static let method = ConfigKey("method", "The HTTP method: POST, PUT or PATCH. Default: POST.")
         public static let headers = ConfigKey(
             "headers",
-            "Headers of the request; ${NAME} stands for an environment variable.",
+            "Request headers. ${NAME} is replaced with the value of that environment variable.",
             isScalar: false
         )
         public static let maxOutput = ConfigKey(
             "max_output",
-            "Size of the largest output or answer, 1 KiB to 256 MiB, default 16 MiB."
+            "Maximum size of the output or response, 1KiB to 256MiB. Default: 16MiB."
         )
         public static let all = [command, environment, directory, http, method, headers, maxOutput]
     }

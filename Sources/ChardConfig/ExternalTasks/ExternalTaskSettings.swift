@@ -25,10 +25,10 @@ public struct ExternalTaskSettings: Sendable, Hashable {
             return nil
         }
         let key = hasCommand ? Keys.command : Keys.http
-        if hasCommand, hasURL { reader.problem("a task is either a command or an http endpoint; drop one", Keys.http) }
-        if !task.pattern.isExact { reader.problem("needs the whole name of a task, not a pattern", key) }
+        if hasCommand, hasURL { reader.problem("a task cannot have both command and http; remove one", Keys.http) }
+        if !task.pattern.isExact { reader.problem("needs an exact task name, not a pattern", key) }
         if task.pool == .processes {
-            reader.problem("is never run in the process pool; drop pool", key)
+            reader.problem("cannot run in the process pool; remove the pool setting", key)
         }
         let kind = hasCommand ? Self.command(reader) : HTTPEndpoint(reading: reader).map(Kind.http)
         maxOutput = reader.size(Keys.maxOutput, in: 1024...(256 << 20)) ?? 16 << 20
@@ -39,7 +39,7 @@ public struct ExternalTaskSettings: Sendable, Hashable {
     /// `env` and its like mean nothing without what they belong to.
     private static func checkCompanions(_ reader: SettingsReader) {
         for key in Keys.all where reader.names.contains(key.name) {
-            reader.problem("belongs to a task with command: or http:, and this one has neither", key)
+            reader.problem("applies only to a task with command or http; add one, or remove this key", key)
         }
     }
 

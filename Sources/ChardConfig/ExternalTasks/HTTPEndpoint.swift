@@ -52,7 +52,7 @@ public struct HTTPEndpoint: Sendable, Hashable, CustomStringConvertible, CustomR
     /// The value with environment variables in place of `${NAME}`, so that secrets need not stand in the file.
     private static func expanded(_ value: SettingsReader.Value, _ name: String, _ reader: SettingsReader) -> String {
         let isToken = name.utf8.allSatisfy { $0 > 0x20 && $0 < 0x7f && $0 != UInt8(ascii: ":") } && !name.isEmpty
-        if !isToken { reader.problem("\"\(name)\" is no name of a header", Keys.headers, at: value) }
+        if !isToken { reader.problem("\"\(name)\" is not a valid header name", Keys.headers, at: value) }
         var text = ""
         var rest = value.text[...]
         while let start = rest.range(of: "${"), let end = rest[start.upperBound...].firstIndex(of: "}") {

@@ -17,7 +17,7 @@ public struct ConcurrencyLimit: Sendable, Hashable {
         switch section {
         case .section(let section):
             guard section.has(keys.limit) else {
-                section.problem("is missing; write how many may run at once, e.g. limit: 3", keys.limit)
+                section.problem("is missing; set the number of tasks that can run at once, e.g. limit: 3", keys.limit)
                 return nil
             }
             guard let limit = section.integer(keys.limit, in: 1...1_000_000) else { return nil }

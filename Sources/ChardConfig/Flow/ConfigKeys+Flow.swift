@@ -1,41 +1,46 @@
 extension ConfigKeys.Task {
     public static let concurrency = ConfigKey(
         "concurrency",
-        "How many run at once over all workers, by way of Redis, or none (default): a number, or `limit` and `key`."
+        "Concurrency limit across all workers, enforced with Redis: a number, or a map with `limit` and `key`. "
+            + "Default: none."
     )
     public static let unique = ConfigKey(
         "unique",
-        "Whether a task is dropped while an equal one waits or runs, and gets its result: true, none (default), or `key`, "
-            + "`while` and `for`."
+        "Deduplication: true, or a map with `key`, `while` and `for`. A duplicate of a queued or running task is "
+            + "dropped and gets that task's result. Default: none."
     )
     public static let debounce = ConfigKey(
         "debounce",
-        "Of a burst only the last runs, when nothing more has come for this duration, or none (default): a duration, or "
-            + "`wait`, `key` and `at_most`."
+        "Runs only the last task of a burst, after a quiet period: a duration, or a map with `wait`, `key` and "
+            + "`at_most`. Default: none."
     )
     package static let flow = [concurrency, unique, debounce]
 }
 
 extension ConfigKeys {
     public enum TaskConcurrency {
-        public static let limit = ConfigKey("limit", "How many run at once, 1 to 1000000.")
+        public static let limit = ConfigKey(
+            "limit",
+            "Maximum number of these tasks that run at once across all workers, 1 to 1000000."
+        )
         public static let key = ConfigKey(
             "key",
-            "The arguments by whose values they are counted apart: names such as customer_id or order.customer, or positions; "
-                + "default: all together."
+            "The arguments whose values each get their own limit: positions, or names such as customer_id or "
+                + "order.customer. Default: one limit for all calls."
         )
         public static let all = [limit, key]
     }
 
     public enum TaskUnique {
-        public static let key = ConfigKey("key", "The arguments that make tasks equal; default: all of them.")
+        public static let key = ConfigKey("key", "The arguments that identify duplicates. Default: all arguments.")
         public static let stage = ConfigKey(
             "while",
-            "Until the first begins (waiting), until it has ended (running, the default), or for all of the time (period)."
+            "How long duplicates are dropped: until the first task starts (waiting), until it finishes (running), or "
+                + "for the whole `for` interval (period). Default: running."
         )
         public static let time = ConfigKey(
             "for",
-            "Duration for which a waiting task keeps others away at the longest, 1 s to 365 d, default 1h."
+            "Maximum time for which a queued task blocks duplicates, 1s to 365d. Default: 1h."
         )
         public static let all = [key, stage, time]
     }
@@ -43,12 +48,12 @@ extension ConfigKeys {
     public enum TaskDebounce {
         public static let key = ConfigKey(
             "key",
-            "The arguments by whose values there are bursts apart; default: one burst for all."
+            "The arguments whose values are debounced independently. Default: all calls form one burst."
         )
-        public static let wait = ConfigKey("wait", "Duration for which nothing more has to come, 50 ms to 7 d.")
+        public static let wait = ConfigKey("wait", "The quiet period after which the last task runs, 50ms to 7d.")
         public static let atMost = ConfigKey(
             "at_most",
-            "Duration after which one runs although more comes, up to 7 d; default: never."
+            "Time after which a task runs even if the burst continues, up to 7d. Default: no maximum."
         )
         public static let all = [key, wait, atMost]
     }

@@ -23,7 +23,7 @@ public struct Debounce: Sendable, Hashable {
         switch section {
         case .section(let section):
             guard section.has(keys.wait) else {
-                section.problem("is missing; write how long nothing more has to come, e.g. wait: 5s", keys.wait)
+                section.problem("is missing; set the quiet period, e.g. wait: 5s", keys.wait)
                 return nil
             }
             guard let wait = section.duration(keys.wait, in: Self.waits) else { return nil }

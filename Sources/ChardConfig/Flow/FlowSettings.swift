@@ -21,6 +21,7 @@ public struct FlowSettings: Sendable, Hashable {
         _ key: ConfigKey,
         _ read: (ConfigKey) -> Value?
     ) -> OptionalSetting<Value>? {
+        reader.accept(key, .noneWord, .falseWord)
         if !reader.isMap(key), let value = reader.value(key), value.isNone || value.text == "false" { return .off }
         return read(key).map { .on($0) }
     }

@@ -2,43 +2,45 @@ extension ConfigKeys {
     public enum Partitions {
         public static let exchange = ConfigKey(
             "exchange",
-            "The exchange; the queues are `<exchange>.0` and so on; default ai.tasks."
+            "The exchange for ordered tasks. Its queues are named `<exchange>.0`, `<exchange>.1` and so on. Default: "
+                + "ai.tasks."
         )
         public static let count = ConfigKey(
             "count",
-            "How many partitions there are, 1 to 1000, default 10; change it only while nothing waits in them."
+            "Number of partitions, 1 to 1000. Change it only while all partitions are empty. Default: 10."
         )
         public static let routes = ConfigKey(
             "routes",
-            "Task names or patterns that Chard sends to the partition of their agent; default none: only tasks that are "
-                + "sent with an agent."
+            "Names or patterns of the tasks that Chard routes by agent ID. Default: only tasks sent with an explicit "
+                + "agent ID."
         )
         public static let agent = ConfigKey(
             "agent",
-            "Name of the keyword argument, and of the header, that holds the agent's id; default agent_id."
+            "The name of the keyword argument or header that contains the agent ID. Default: agent_id."
         )
         public static let concurrency = ConfigKey(
             "concurrency",
-            "Tasks of one partition that run at once, 1 to 65535, default 1; with more, tasks of an agent may pass each "
-                + "other."
+            "Number of a partition's tasks that run at once, 1 to 65535. Above 1, an agent's tasks can run out of "
+                + "order. Default: 1."
         )
         public static let prefetch = ConfigKey(
             "prefetch",
-            "Messages of one partition that wait at its worker, 0 (no limit) or `concurrency` to 65535, default 16."
+            "Number of messages that a worker holds per partition: 0 (unlimited), or from `concurrency` to 65535. "
+                + "Default: 16."
         )
         public static let heartbeat = ConfigKey(
             "heartbeat",
-            "Duration between two signs of life of a worker in Redis, 0.1 s to 1 min, default 1."
+            "Time between a worker's heartbeats in Redis, 100ms to 1m. Default: 1s."
         )
         public static let expires = ConfigKey(
             "expires",
-            "Duration after which a silent worker's partitions go to others, at least three heartbeats, up to 1 h; "
-                + "default 5."
+            "Time without a heartbeat after which a worker's partitions are reassigned, from three heartbeats to 1h. "
+                + "Default: 5s."
         )
         public static let keyPrefix = ConfigKey(
             "key_prefix",
-            "Text before the Redis keys; deployments that share a Redis but no broker need different ones; default "
-                + "chard:partitions:."
+            "Prefix for the Redis keys. Deployments that share Redis but not a broker need different prefixes. "
+                + "Default: `chard:partitions:`."
         )
         public static let all =
             [exchange, count, routes, agent, concurrency, prefetch, heartbeat, expires, keyPrefix]

@@ -24,7 +24,7 @@ extension PartitionSettings {
         expires = ownExpiry ?? max(expires, heartbeat * 5)
         guard expires < heartbeat * 3 else { return }
         reader.problem(
-            "must be at least three heartbeats (\((heartbeat * 3).settingText)), or a slow answer of Redis moves "
+            "must be at least three heartbeats (\((heartbeat * 3).settingText)), or a slow reply from Redis reassigns "
                 + "partitions; not \(expires.settingText)",
             keys.expires
         )
@@ -43,7 +43,7 @@ extension PartitionSettings {
             }
             for route in queue.routes where routes.contains(route) {
                 reader.problem(
-                    "route \"\(route)\" belongs to queue \(queue.name) already; a task can go to one queue only",
+                    "route \"\(route)\" already belongs to queue \(queue.name); a task can go to only one queue",
                     keys.routes
                 )
             }

@@ -30,7 +30,7 @@ extension QueueCatalogue {
     ) throws(CeleryError) -> String {
         guard let partitions else {
             if let agent {
-                throw .noAgent("sending \(task) for \(agent): there is no section `partitions` in queues.yaml")
+                throw .noAgent("cannot send \(task) for \(agent): queues.yaml has no `partitions` section")
             }
             return queue ?? self.queue(forTask: task).name
         }
@@ -41,8 +41,8 @@ extension QueueCatalogue {
         let key = partitions.agentKey
         guard let agent = AgentID.text(headers[key]) ?? AgentID.text(kwargs()[key]) else {
             throw .noAgent(
-                "sending \(task): it goes to the partition of its agent, but it has neither a keyword argument nor a "
-                    + "header \(key) with a text or a whole number; or send it with an agent"
+                "cannot send \(task): it is routed by agent ID, but has none; pass a string or an integer in the "
+                    + "keyword argument or header \(key), or send it with an explicit agent ID"
             )
         }
         return partitions.name(partitions.partition(of: agent))

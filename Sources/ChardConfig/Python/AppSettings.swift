@@ -93,8 +93,8 @@ package struct AppSettings: Sendable {
         let (ours, theirs) = (final.broker.urls.map(Self.place), broker.urls.map(Self.place))
         if Set(ours).isDisjoint(with: theirs) {
             context.problem(
-                "names another broker (\(ours[0])) than the app (\(theirs[0])), so tasks that the app sends would not "
-                    + "arrive; remove it, or set CELERY_BROKER_URL for both",
+                "points to a different broker (\(ours[0])) than the app (\(theirs[0])), so the app's tasks "
+                    + "would not arrive; remove it, or set CELERY_BROKER_URL for both",
                 key: "broker.url",
                 line: nil
             )

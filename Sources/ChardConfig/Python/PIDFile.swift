@@ -16,7 +16,7 @@ enum PIDFile {
         do {
             try "\(own)\n".write(toFile: path, atomically: false, encoding: .utf8)
         } catch {
-            throw .notRunning("writing the pid file \(path): \(error.localizedDescription)")
+            throw .notRunning("cannot write the pid file \(path): \(error.localizedDescription)")
         }
         Self.path.withLock { $0 = path }
         atexit { if let path = PIDFile.path.withLock({ $0 }) { unlink(path) } }

@@ -54,7 +54,7 @@ package struct PythonProgram: Sendable {
     /// How to fix a failed start.
     var advice: String {
         Self.script == nil
-            ? "install the chard-worker wheel in \(interpreter), or name another Python with --python"
-            : "activate the app's virtualenv, or name its Python with --python"
+            ? "install the chard-worker wheel in \(interpreter), or select another interpreter with --python"
+            : "activate the app's virtualenv, or pass its interpreter with --python"
     }
 }

@@ -38,7 +38,9 @@ public struct TelemetrySettings: Sendable {
             return nil
         }
         if url.port == 4317 {
-            reader.context.warning("\(value.source): port 4317 is OTLP's for gRPC; over HTTP it is usually 4318")
+            reader.context.warning(
+                "\(value.source): port 4317 is for OTLP over gRPC; Chard uses HTTP, usually on port 4318"
+            )
         }
         return value.text
     }
@@ -61,13 +63,14 @@ public struct TelemetrySettings: Sendable {
 
     private static func share(_ reader: SettingsReader) -> Double? {
         let key = ConfigKeys.Telemetry.sample
+        reader.accept(key, .number(0...1))
         guard let value = reader.value(key) else { return nil }
         if let share = Double(plainNumber: value.text), (0...1).contains(share) { return share }
         // Other samplers, which Chard has not, take other arguments from the same variable.
         if value.isFromFile {
             reader.problem("must be a number from 0 to 1, not \(value.quoted)", key, at: value)
         } else {
-            reader.context.warning("\(value.source) is no number from 0 to 1 and is not used")
+            reader.context.warning("\(value.source) is ignored, because it is not a number from 0 to 1")
         }
         return nil
     }

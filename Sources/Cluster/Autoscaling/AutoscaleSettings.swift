@@ -4,7 +4,7 @@ import ChardIO
 
 /// Which Swarm services are scaled, and by which rules (`autoscale:` in queues.yaml).
 package struct AutoscaleSettings: SettingsSection {
-    package static let key = ConfigKey("autoscale", "Swarm services that follow the work.", isScalar: false)
+    package static let key = ConfigKey("autoscale", "Autoscaling of Swarm services.", isScalar: false)
     package static let known: [ConfigKey]? = ConfigKeys.Autoscale.all
 
     struct Service: Sendable, Hashable {
@@ -32,9 +32,12 @@ package struct AutoscaleSettings: SettingsSection {
         interval = reader.duration(keys.interval, in: .milliseconds(500) ... .seconds(600))?.secondsValue ?? interval
         lockTTL = reader.duration(keys.lockTTL, in: .seconds(1) ... .seconds(600)) ?? lockTTL
         lock = reader.choice(keys.lock, of: LeaderLockKind.self) ?? lock
-        if lock == .consul, !reader.context.hasConsul { reader.problem("consul needs consul.url", keys.lock) }
+        if lock == .consul, !reader.context.hasConsul { reader.problem("lock: consul requires consul.url", keys.lock) }
         if lock == .consul, lockTTL < .seconds(10) {
-            reader.problem("must be 10 s or more with lock: consul, the least that its sessions take", keys.lockTTL)
+            reader.problem(
+                "must be at least 10s with lock: consul, which is Consul's minimum session TTL",
+                keys.lockTTL
+            )
         }
         keyPrefix = reader.text(keys.keyPrefix)?.text ?? keyPrefix
         isDryRun = reader.flag(keys.dryRun) ?? isDryRun
@@ -48,7 +51,7 @@ package struct AutoscaleSettings: SettingsSection {
         }
         for (index, service) in services.enumerated()
         where services[..<index].contains(where: { $0.name == service.name }) {
-            reader.problem("\(service.name) stands there twice, with and without the stack's name", keys.services)
+            reader.problem("\(service.name) is listed twice, with and without the stack name", keys.services)
         }
     }
 

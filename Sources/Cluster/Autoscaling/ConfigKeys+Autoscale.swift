@@ -4,59 +4,77 @@ extension ConfigKeys {
     enum Autoscale {
         static let docker = ConfigKey(
             "docker",
-            "The API of a Swarm manager's engine: unix:///path, tcp://host:2375 or https://host:2376; default "
+            "The Docker API of a Swarm manager: unix:///path, tcp://host:2375 or https://host:2376. Default: "
                 + "unix:///var/run/docker.sock."
         )
-        static let tls = ConfigKey("tls", "Certificates for it; with them tcp:// means TLS.", isScalar: false)
+        static let tls = ConfigKey(
+            "tls",
+            "TLS settings for the Docker API. If they are set, tcp:// URLs use TLS.",
+            isScalar: false
+        )
         static let stack = ConfigKey(
             "stack",
-            "Name of the stack, which services may then leave out: worker for chard_worker; default none."
+            "The stack name. With `stack: chard`, you can write worker for the service chard_worker. Default: none."
         )
-        static let interval = ConfigKey("interval", "Duration between two looks, 0.5 s to 10 min, default 10.")
+        static let interval = ConfigKey("interval", "Time between scaling decisions, 500ms to 10m. Default: 10s.")
         static let lock = ConfigKey(
             "lock",
-            "Where several autoscalers agree on the one that scales: redis (of result_backend; default) or consul."
+            "The store for leader election among autoscalers: redis (the result backend) or consul. Default: redis."
         )
         static let lockTTL = ConfigKey(
             "lock_ttl",
-            "Duration after which another takes over from one that died, 1 s to 10 min, default 15; with lock: consul "
-                + "from 10 s."
+            "Time after which another autoscaler takes over from a failed leader, 1s to 10m. With `lock: consul`, "
+                + "the minimum is 10s. Default: 15s."
         )
         static let keyPrefix = ConfigKey(
             "key_prefix",
-            "Text before its Redis keys; default {chard:autoscaler}:, which a cluster keeps in one place."
+            "Prefix for the autoscaler's Redis keys. Default: `{chard:autoscaler}:`, whose hash tag keeps them on "
+                + "one Redis Cluster node."
         )
-        static let dryRun = ConfigKey("dry_run", "Decide and tell, but change nothing; default false.")
-        static let defaults = ConfigKey("defaults", "What services inherit.", isScalar: false)
+        static let dryRun = ConfigKey(
+            "dry_run",
+            "Whether to report scaling decisions without applying them. Default: false."
+        )
+        static let defaults = ConfigKey("defaults", "Default rules that every service inherits.", isScalar: false)
         static let services = ConfigKey("services", "The Swarm services by name.", isScalar: false)
         static let all = [docker, tls, stack, interval, lock, lockTTL, keyPrefix, dryRun, defaults, services]
     }
 
     enum AutoscaleService {
-        static let queues = ConfigKey("queues", "The queues that its workers consume.")
-        static let min = ConfigKey("min", "Fewest replicas, 0 to 10000, default 1; 0: none while there is no work.")
-        static let max = ConfigKey("max", "Most replicas, 1 to 10000, default 10.")
+        static let queues = ConfigKey("queues", "The queues that the service's workers consume.")
+        static let min = ConfigKey(
+            "min",
+            "Minimum number of replicas, 0 to 10000. With 0, an idle service scales to zero. Default: 1."
+        )
+        static let max = ConfigKey("max", "Maximum number of replicas, 1 to 10000. Default: 10.")
         static let cpu = ConfigKey(
             "cpu",
-            "Percent of the processors that the replicas may use; default {target: 70, up: 80, down: 30}, or none.",
+            "Thresholds for the replicas' CPU use in percent, or none. Default: {target: 70, up: 80, down: 30}.",
             isScalar: false
         )
-        static let memory = ConfigKey("memory", "Percent of memory above which there are more; default 80, or none.")
+        static let memory = ConfigKey(
+            "memory",
+            "Memory use in percent above which the service scales up, or none. Default: 80."
+        )
         static let queueLength = ConfigKey(
             "queue_length",
-            "Messages that wait in the broker; default {target: 100, up: 200, down: 50}, or none.",
+            "Thresholds for the number of queued messages, or none. Default: {target: 100, up: 200, down: 50}.",
             isScalar: false
         )
         static let oldestMessage = ConfigKey(
             "oldest_message",
-            "How long a message may wait in the broker, 1 ms to 30 d, default 100ms, or none."
+            "Age of the oldest queued message above which the service scales up, 1ms to 30d, or none. Default: 100ms."
         )
-        static let active = ConfigKey("active", "Tasks that one worker may run at once; default 1000, or none.")
-        static let cooldown = ConfigKey("cooldown", "How long after a change there may be another.", isScalar: false)
-        static let drain = ConfigKey("drain", "Duration in which a backlog is to be gone, 1 s to 1 d, default 60.")
+        static let active = ConfigKey(
+            "active",
+            "Number of running tasks per worker above which the service scales up, or none. Default: 1000."
+        )
+        static let cooldown = ConfigKey("cooldown", "Minimum time between scaling changes.", isScalar: false)
+        static let drain = ConfigKey("drain", "Target time for clearing a backlog, 1s to 1d. Default: 60s.")
         static let interrupt = ConfigKey(
             "interrupt",
-            "Whether it may shrink although running tasks could be cut short and run again; default false."
+            "Whether the service can scale down even if running tasks could be interrupted and run again. Default: "
+                + "false."
         )
         static let rules = [
             min, max, cpu, memory, queueLength, oldestMessage, active, cooldown, drain, interrupt,
@@ -65,15 +83,18 @@ extension ConfigKeys {
     }
 
     enum ScalingBand {
-        static let target = ConfigKey("target", "What the number of replicas aims at.")
-        static let up = ConfigKey("up", "Above it there are more.")
-        static let down = ConfigKey("down", "Only below it there are fewer.")
+        static let target = ConfigKey(
+            "target",
+            "The value that the autoscaler aims for when it chooses the number of replicas."
+        )
+        static let up = ConfigKey("up", "The service scales up above this value.")
+        static let down = ConfigKey("down", "The service scales down only below this value.")
         static let all = [target, up, down]
     }
 
     enum Cooldown {
-        static let up = ConfigKey("up", "Until there are more, 0 to 1 d, default 60.")
-        static let down = ConfigKey("down", "Until there are fewer, 0 to 1 d, default 300.")
+        static let up = ConfigKey("up", "Minimum time after a change before scaling up, 0 to 1d. Default: 60s.")
+        static let down = ConfigKey("down", "Minimum time after a change before scaling down, 0 to 1d. Default: 300s.")
         static let all = [up, down]
     }
 }

@@ -23,7 +23,7 @@ public struct Crontab: Sendable, Hashable, CustomStringConvertible {
         guard texts.count == 5 else {
             throw CrontabError(
                 field: nil,
-                reason: "needs five fields, minute hour day_of_month month_of_year day_of_week, and has \(texts.count)"
+                reason: "needs five fields, minute hour day_of_month month_of_year day_of_week, but has \(texts.count)"
             )
         }
         try self.init(

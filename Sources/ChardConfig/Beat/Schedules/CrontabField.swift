@@ -33,7 +33,7 @@ enum CrontabField: String, CaseIterable, Sendable {
         var values: UInt64 = 0
         for item in text.split(separator: ",", omittingEmptySubsequences: false) {
             let part = item.trimmed[...]
-            guard !part.isEmpty else { throw wrong(text, "has nothing between, before or after its commas") }
+            guard !part.isEmpty else { throw wrong(text, "has an empty item; remove the extra comma") }
             for value in try parse(part: part) { values |= 1 << UInt64(value) }
         }
         return values
@@ -47,7 +47,7 @@ enum CrontabField: String, CaseIterable, Sendable {
         if base != "*" {
             let ends = base.split(separator: "-", omittingEmptySubsequences: false)
             guard ends.count <= 2, !ends.contains("") else {
-                throw wrong(part, "is no number and no range such as 1-5")
+                throw wrong(part, "is not a number or a range such as 1-5")
             }
             let first = try number(ends[0])
             let last = ends.count == 2 ? try number(ends[1]) : first
@@ -61,7 +61,7 @@ enum CrontabField: String, CaseIterable, Sendable {
             throw wrong(part, "has a step but no range; write \(base)-\(range.upperBound)/\(halves[1])")
         }
         guard let step = Self.digits(halves[1]), step > 0 else {
-            throw wrong(part, "needs a whole number from 1 after the /")
+            throw wrong(part, "needs a step of at least 1 after the /")
         }
         return stride(from: 0, to: values.count, by: step).map { values[$0] }
     }
@@ -69,7 +69,7 @@ enum CrontabField: String, CaseIterable, Sendable {
     private func number(_ text: Substring) throws(CrontabError) -> Int {
         guard let value = Self.digits(text) ?? named(text) else {
             let names = self == .monthOfYear ? " or a month's name" : self == .dayOfWeek ? " or a weekday's name" : ""
-            throw wrong(text, "is no number\(names)")
+            throw wrong(text, "is not a number\(names)")
         }
         guard range.contains(value) else {
             let hint = self == .dayOfWeek && value == 7 ? "; Sunday is 0" : ""

@@ -22,7 +22,7 @@ extension BeatEntry {
         let limit = reader.integer(keys.catchUpLimit, in: 1...10_000)
         let overlap = reader.choice(keys.overlap, of: Overlap.self) ?? .allow
         if overlap != .allow, options.ignoreResult == true {
-            reader.problem("needs the result of the last run, and ignore_result drops it", keys.overlap)
+            reader.problem("needs the previous run's result; remove ignore_result", keys.overlap)
         }
         guard let task, let schedule else { return nil }
         self.init(name: name, task: task, schedule: schedule, zone: entryZone)
@@ -68,6 +68,7 @@ extension SendOptions {
 extension SettingsReader {
     /// A list of any values.
     func list(_ key: ConfigKey) -> [CeleryValue]? {
+        accept(key, .anyList)
         guard let value = anyValue(key) else { return nil }
         guard case .array(let values) = value else {
             problem("must be a list, e.g. [1, two]", key)
@@ -78,6 +79,7 @@ extension SettingsReader {
 
     /// A map of any values.
     func map(_ key: ConfigKey) -> CeleryMap? {
+        accept(key, .anyMap)
         guard let value = anyValue(key) else { return nil }
         guard case .map(let map) = value else {
             problem("must be a map, e.g. {x: 1}", key)

@@ -79,6 +79,7 @@ extension BeatSchedule {
     }
 
     private static func degrees(_ reader: SettingsReader, _ key: ConfigKey, _ limit: Double) -> Double? {
+        reader.accept(key, .number(-limit...limit))
         guard let value = reader.value(key) else {
             reader.problem("needs degrees, -\(Int(limit)) to \(Int(limit))", key)
             return nil

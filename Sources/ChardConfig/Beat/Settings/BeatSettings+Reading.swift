@@ -7,9 +7,12 @@ extension BeatSettings {
         zone = reader.timeZone(keys.timezone) ?? zone
         lockTTL = reader.duration(keys.lockTTL, in: .seconds(1) ... .seconds(600)) ?? lockTTL
         lock = reader.choice(keys.lock, of: LeaderLockKind.self) ?? lock
-        if lock == .consul, consul.url == nil { reader.problem("consul needs consul.url", keys.lock) }
+        if lock == .consul, consul.url == nil { reader.problem("lock: consul requires consul.url", keys.lock) }
         if lock == .consul, lockTTL < .seconds(10) {
-            reader.problem("must be 10 s or more with lock: consul, the least that its sessions take", keys.lockTTL)
+            reader.problem(
+                "must be at least 10s with lock: consul, which is Consul's minimum session TTL",
+                keys.lockTTL
+            )
         }
         maxInterval = reader.duration(keys.maxInterval, in: .milliseconds(100) ... .seconds(3600)) ?? maxInterval
         keyPrefix = reader.text(keys.keyPrefix)?.text ?? keyPrefix

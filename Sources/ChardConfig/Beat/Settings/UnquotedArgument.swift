@@ -24,8 +24,8 @@ package struct UnquotedArgument {
             value = isText ? .string(text) : plain
             doubt =
                 isText
-                ? "\(text) is sent as text; write \(flag) if that is meant, or \"\(text)\""
-                : "\(text) is sent as \(flag); write that, or \"\(text)\" for the text"
+                ? "\(text) is sent as a string; write \(flag) for a boolean, or \"\(text)\" for a string"
+                : "\(text) is sent as \(flag); write \(flag) for a boolean, or \"\(text)\" for a string"
         case .int, .bigInt, .double:
             guard !Self.isText(text) else {
                 value = .string(text)
@@ -34,7 +34,7 @@ package struct UnquotedArgument {
             let endsInZero = text.contains(".") && text.hasSuffix("0") && !text.hasSuffix(".0")
             guard endsInZero || text.contains("_") else { return nil }
             value = plain
-            doubt = "\(text) is sent as the number \(PythonRepr.str(plain)); write \"\(text)\" for the text"
+            doubt = "\(text) is sent as the number \(PythonRepr.str(plain)); write \"\(text)\" for a string"
         default: return nil
         }
     }

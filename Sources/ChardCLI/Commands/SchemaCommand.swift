@@ -1,0 +1,37 @@
+import ArgumentParser
+import CeleryWorker
+
+/// `chard schema`: JSON Schemas for editors and linters.
+struct SchemaCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "schema",
+        abstract: "Print a JSON Schema, so that your editor can complete and validate Chard's YAML files.",
+        discussion: """
+            For example, run `chard schema >queues.schema.json`, and start queues.yaml with the line \
+            `# yaml-language-server: $schema=queues.schema.json`.
+            """
+    )
+
+    /// A kind of file that has a schema.
+    private struct Kind: Sendable {
+        let name: String
+        let file: String
+        let schema: @Sendable () -> CeleryValue
+    }
+
+    private static let kinds: [Kind] = [
+        Kind(name: "settings", file: "queues.yaml", schema: { SettingsSchema.document() })
+    ]
+
+    private static var choices: String { kinds.map { "\($0.name) (\($0.file))" }.joined(separator: " or ") }
+
+    @Argument(help: ArgumentHelp("The schema to print: \(SchemaCommand.choices)."))
+    var kind: String = "settings"
+
+    func run() throws {
+        guard let chosen = Self.kinds.first(where: { $0.name == kind }) else {
+            throw ValidationError("unknown schema \"\(kind)\"; use \(Self.choices)")
+        }
+        print(ReplyText.json(chosen.schema()))
+    }
+}

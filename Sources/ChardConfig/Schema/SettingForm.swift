@@ -1,0 +1,44 @@
+/// One way to write a setting. Readers record the forms that they accept, and ``SettingsSchema`` collects them.
+enum SettingForm: Hashable {
+    /// Any single value. A more specific form of the same setting replaces this one.
+    case scalar
+    case flag
+    case integer(ClosedRange<Int>)
+    case number(ClosedRange<Double>)
+    case duration(ClosedRange<Duration>)
+    case size(ClosedRange<Int>)
+    case choice([String])
+    /// The word `none`.
+    case noneWord
+    /// `false`, without `true`.
+    case falseWord
+    /// A list of single values, or one such value.
+    case list
+    /// A list of durations, or one duration.
+    case durations(ClosedRange<Duration>)
+    /// A list of single values and maps, or one such item.
+    case items
+    /// A list with any content.
+    case anyList
+    /// A map with any content.
+    case anyMap
+    /// A map whose keys the user chooses, with one of the keys that were read.
+    case names(example: String?)
+}
+
+extension SettingsReader {
+    /// Records that the key accepts these forms. Does nothing unless a schema is being generated.
+    func accept(_ key: ConfigKey, _ forms: SettingForm...) {
+        guard context.forms != nil else { return }
+        context.record(forms, at: path(of: key))
+    }
+}
+
+extension SettingsContext {
+    func record(_ new: [SettingForm], at path: String) {
+        guard forms != nil else { return }
+        var known = forms?[path] ?? []
+        for form in new where !known.contains(form) { known.append(form) }
+        forms?[path] = known
+    }
+}
