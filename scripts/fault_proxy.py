@@ -1,23 +1,23 @@
 #!/usr/bin/python3
-"""TCP faults on demand, without root: a proxy in front of each server, told what to do over HTTP.
+"""TCP faults on demand, without root: a proxy in front of each server, controlled over HTTP.
 
     scripts/fault_proxy.py [--until-eof] [CONTROL_PORT] NAME=[LISTEN_PORT:]HOST:PORT ...
 
-Ports left out or 0 are chosen free. Once everything listens, one line of JSON on stdout tells them:
+Ports left out or 0 are chosen free. Once everything listens, one line of JSON on stdout lists them:
     {"control": "http://127.0.0.1:41001", "rabbit": 41002, "redis": 41003}
-With --until-eof the proxy ends when its standard input closes, so that it never outlives the test that started it.
+With --until-eof the proxy exits when its standard input closes, so that it never outlives the test that started it.
 
     GET  /                    the state of every proxy, with the number of its open connections
-    PUT  /NAME  {JSON}        changes the fields that are given, answers once the change has taken effect:
+    PUT  /NAME  {JSON}        changes the fields that are given, responds once the change has taken effect:
         "mode"      "up"               forwards
                     "hang"             moves no byte either way, accepts and keeps connections (a silent partition)
                     "hang-upstream"    what the client sends stays here; what the server sends still arrives
                     "hang-downstream"  the other way round
                     "refuse"           resets every connection and refuses new ones
-        "latency"   seconds that every byte is late, each way
+        "latency"   added delay in seconds, each way
         "rate"      bytes per second, each way; 0 for no limit
-        "reset"     true: cuts the connections of this moment with RST and stays in its mode
-    What a hanging mode has held back is forwarded when it ends, as the network would.
+        "reset"     true: resets the current connections with RST, without changing the mode
+    Data held back by a hang mode is forwarded when that mode ends, as on a real network.
 """
 import asyncio
 import contextlib
@@ -155,7 +155,7 @@ class Control:
         if method == "PUT":
             name = path.strip("/")
             if name not in self.proxies:
-                return "404 Not Found", {"error": f"no proxy '{name}', there are {', '.join(self.proxies)}"}
+                return "404 Not Found", {"error": f"no proxy '{name}'; known proxies: {', '.join(self.proxies)}"}
             lengths = [line.split(":")[1] for line in head.lower().splitlines() if line.startswith("content-length:")]
             await self.proxies[name].change(json.loads(await reader.readexactly(int(lengths[0])) if lengths else "{}"))
         return "200 OK", {name: proxy.state() for name, proxy in self.proxies.items()}
@@ -171,7 +171,7 @@ def parse(words):
         *listen, host, port = address.split(":")
         targets[name] = (int(listen[0]) if listen else 0, host, int(port))
     if not targets:
-        raise ValueError("nothing to stand in front of")
+        raise ValueError("no servers to proxy")
     return until_eof, control, targets
 
 

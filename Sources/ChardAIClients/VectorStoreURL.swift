@@ -24,11 +24,11 @@ package struct VectorStoreURL: Sendable, Hashable, CustomStringConvertible {
         guard let engine = Engine(rawValue: scheme[0]), scheme.count == 1 || scheme.dropFirst() == ["https"] else {
             throw ConnectionURLError(
                 url: text,
-                reason: "a vector store is chroma://host:port, qdrant://host:port, or one of these with +https"
+                reason: "a vector store URL is chroma://host:port or qdrant://host:port; add +https for TLS"
             )
         }
         guard parts.user == nil, parts.password == nil else {
-            throw ConnectionURLError(url: text, reason: "a key is not part of the URL; set api_key beside it")
+            throw ConnectionURLError(url: text, reason: "the URL must not contain a key; set api_key instead")
         }
         self.engine = engine
         tls = scheme.count == 2
@@ -36,7 +36,7 @@ package struct VectorStoreURL: Sendable, Hashable, CustomStringConvertible {
         port = parts.port ?? (engine == .chroma ? 8000 : 6333)
         path = parts.path.split(separator: "/").map(String.init)
         guard engine == .qdrant || path.isEmpty || path.count == 2 else {
-            throw ConnectionURLError(url: text, reason: "the path must be /tenant/database, or nothing")
+            throw ConnectionURLError(url: text, reason: "the path must be /tenant/database or empty")
         }
     }
 

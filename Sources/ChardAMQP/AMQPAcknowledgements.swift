@@ -39,7 +39,7 @@ extension AMQPConnection {
             throw AMQPError(
                 .heartbeatMissed,
                 attempt: "acknowledging at \(url)",
-                reason: "the broker takes no more bytes"
+                reason: "the broker is not accepting data"
             )
         }
     }

@@ -39,7 +39,7 @@ extension AMQPConnection {
     /// Ends a consumer. Deliveries that were on their way may still come out of `receive`.
     package func cancelConsumer(_ consumerTag: String, channel: UInt16) throws(AMQPError) {
         _ = consumerTag.withAMQPBytes { amqp_basic_cancel(state, channel, $0) }
-        try check(channel, "ending consumer \(consumerTag)")
+        try check(channel, "cancelling consumer \(consumerTag)")
     }
 
     /// Gives a delivery back to its queue, or to its dead-letter exchange when `requeue` is false.
@@ -55,6 +55,6 @@ extension AMQPConnection {
     package func nack(_ deliveryTag: UInt64, multiple: Bool, requeue: Bool, channel: UInt16) throws(AMQPError) {
         try flushAcknowledgements()
         let status = amqp_basic_nack(state, channel, deliveryTag, multiple ? 1 : 0, requeue ? 1 : 0)
-        try check(status: status, "returning deliveries")
+        try check(status: status, "requeueing deliveries")
     }
 }

@@ -17,10 +17,10 @@ extension AMQPConnection {
             return AMQPError(
                 .heartbeatMissed,
                 attempt: attempt,
-                reason: "the broker has been silent for two heartbeats"
+                reason: "the broker missed two heartbeats"
             )
         case AMQP_STATUS_TIMEOUT:
-            return AMQPError(.timedOut, attempt: attempt, reason: "the broker did not answer in time")
+            return AMQPError(.timedOut, attempt: attempt, reason: "the broker did not respond in time")
         case AMQP_STATUS_TABLE_TOO_BIG, AMQP_STATUS_INVALID_PARAMETER:
             return AMQPError(.invalid, attempt: attempt, reason: text)
         default:
@@ -38,20 +38,20 @@ extension AMQPConnection {
             return AMQPError(
                 .channelClosed(Int(close.reply_code)),
                 attempt: attempt,
-                reason: "the broker said \(close.reply_code) \(String(close.reply_text))"
+                reason: "the broker replied \(close.reply_code) \(String(close.reply_text))"
             )
         case UInt32(AMQP_CONNECTION_CLOSE_METHOD):
             let close = decoded.load(as: amqp_connection_close_t.self)
             return AMQPError(
                 .connectionLost(Int(close.reply_code)),
                 attempt: attempt,
-                reason: "the broker said \(close.reply_code) \(String(close.reply_text))"
+                reason: "the broker replied \(close.reply_code) \(String(close.reply_text))"
             )
         default:
             return AMQPError(
                 .connectionLost(0),
                 attempt: attempt,
-                reason: "unexpected answer \(String(cString: amqp_method_name(method.id)))"
+                reason: "unexpected reply \(String(cString: amqp_method_name(method.id)))"
             )
         }
     }

@@ -10,7 +10,7 @@ extension AMQPConnection {
         _ queue: String,
         channel: UInt16
     ) throws(AMQPError) -> (batch: AMQPDeliveryBatch, remaining: Int)? {
-        let attempt = "taking a message from queue \(queue)"
+        let attempt = "getting a message from queue \(queue)"
         let reply = queue.withAMQPBytes { amqp_basic_get(state, channel, $0, 0) }
         try check(channel, attempt)
         guard reply.reply.id == UInt32(AMQP_BASIC_GET_OK_METHOD), let decoded = reply.reply.decoded else { return nil }
@@ -58,7 +58,7 @@ extension AMQPConnection {
         timeout: Duration,
         channel: UInt16
     ) throws(AMQPError) -> [AMQPReturn] {
-        let attempt = "waiting for the broker's confirm"
+        let attempt = "waiting for a publisher confirm"
         let deadline = MonotonicTime.now.advanced(by: timeout)
         var (missing, returned, blocked) = (Set(tags), [AMQPReturn](), String?.none)
         while true {
@@ -67,7 +67,7 @@ extension AMQPConnection {
                 case .confirmed(channel, let tag, true): missing = missing.filter { $0 > tag }
                 case .confirmed(channel, let tag, false): missing.remove(tag)
                 case .nacked(channel, _, _):
-                    throw AMQPError(.nacked, attempt: attempt, reason: "the broker refused a message")
+                    throw AMQPError(.nacked, attempt: attempt, reason: "the broker rejected a message")
                 case .returned(let message) where message.channel == channel: returned.append(message)
                 case .channelClosed(channel, let error): throw error
                 case .blocked(let reason): blocked = reason
@@ -91,7 +91,7 @@ extension AMQPConnection {
     private func wait(until deadline: MonotonicTime, _ attempt: String) throws(AMQPError) {
         let rest = deadline.nanoseconds - MonotonicTime.now.nanoseconds
         guard rest > 0 else {
-            throw AMQPError(.timedOut, attempt: attempt, reason: "the broker did not answer in time")
+            throw AMQPError(.timedOut, attempt: attempt, reason: "the broker did not respond in time")
         }
         var frame = amqp_frame_t()
         var limit = Duration.nanoseconds(rest).timeval

@@ -11,7 +11,7 @@ extension AMQPConnection {
     ) throws(AMQPError) {
         let attempt = "connecting to \(url)"
         guard let socket = url.tls ? amqp_ssl_socket_new(state) : amqp_tcp_socket_new(state) else {
-            throw AMQPError(.unreachable, attempt: attempt, reason: "cannot make a socket")
+            throw AMQPError(.unreachable, attempt: attempt, reason: "cannot create a socket")
         }
         let tls = url.tls ? url.tlsSettings ?? options.tls : nil
         if let tls { try configureTLS(socket, tls, host: url.host, attempt: attempt) }
@@ -65,12 +65,12 @@ extension AMQPConnection {
         let text = String(cString: amqp_error_string2(status))
         switch amqp_status_enum(rawValue: status) {
         case AMQP_STATUS_SSL_HOSTNAME_VERIFY_FAILED:
-            return "\(text); the certificate is for another name than the host in the URL"
+            return "\(text); the certificate does not match the host in the URL"
         case AMQP_STATUS_SSL_PEER_VERIFY_FAILED, AMQP_STATUS_SSL_CONNECTION_FAILED:
-            let name = HostResolver.isNumeric(host) ? ", whether the broker's certificate is for \(host)," : ""
-            return "\(text); check the authorities that are trusted (ssl_ca_certs)\(name) and the client certificate"
+            let name = HostResolver.isNumeric(host) ? ", whether the broker's certificate is valid for \(host)," : ""
+            return "\(text); check the trusted CAs (ssl_ca_certs)\(name) and the client certificate"
         case AMQP_STATUS_SOCKET_ERROR:
-            return "connection refused, or no way to that host; is the broker running there?"
+            return "connection refused or host unreachable; is the broker running there?"
         default:
             return "\(text); is the broker running there?"
         }

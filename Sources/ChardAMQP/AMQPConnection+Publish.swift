@@ -4,7 +4,7 @@ extension AMQPConnection {
     /// Makes the broker confirm every publish on the channel (`confirm.select`).
     package func selectConfirms(channel: UInt16) throws(AMQPError) {
         _ = amqp_confirm_select(state, channel)
-        try check(channel, "switching on publisher confirms")
+        try check(channel, "enabling publisher confirms")
     }
 
     /// Sends a message; the confirm, if selected, comes through `receive`.
@@ -20,7 +20,7 @@ extension AMQPConnection {
     ) throws(AMQPError) {
         func attempt() -> String { "publishing to exchange \"\(exchange)\" with key \"\(routingKey)\"" }
         guard exchange.utf8.count < 256, routingKey.utf8.count < 256 else {
-            throw AMQPError(.invalid, attempt: attempt(), reason: "a name of more than 255 bytes")
+            throw AMQPError(.invalid, attempt: attempt(), reason: "a name is longer than 255 bytes")
         }
         var pool = amqp_pool_t()
         init_amqp_pool(&pool, 4096)

@@ -62,7 +62,7 @@ extension AMQPConnection {
         }
         try check(channel, passive ? "looking for queue \(name)" : "declaring queue \(name)")
         guard let answer = answer?.pointee else {
-            throw AMQPError(.connectionLost(0), attempt: "declaring queue \(name)", reason: "no answer")
+            throw AMQPError(.connectionLost(0), attempt: "declaring queue \(name)", reason: "no response")
         }
         return AMQPQueueStatus(
             name: String(answer.queue),

@@ -230,7 +230,7 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
             AMQPError(
                 .timedOut,
                 attempt: "publishing",
-                reason: "no confirm for \(session.options.confirmPatience); connecting anew and sending again"
+                reason: "no confirm for \(session.options.confirmPatience); reconnecting and publishing again"
             )
         )
     }
@@ -285,16 +285,16 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
         case .confirmed(_, let tag, let multiple):
             settle(tag, multiple: multiple, error: nil)
         case .nacked(_, let tag, let multiple):
-            let error = AMQPError(.nacked, attempt: "publishing", reason: "the broker could not take the message")
+            let error = AMQPError(.nacked, attempt: "publishing", reason: "the broker rejected the message (nack)")
             settle(tag, multiple: multiple, error: error)
         case .returned(let message):
             noteReturn(message)
         case .blocked(let reason):
             isBlocked = reason
-            logger.warning("the broker has blocked publishing: \(reason); messages wait until it takes them again")
+            logger.warning("the broker has blocked publishing: \(reason); messages will wait until it is unblocked")
         case .unblocked:
             isBlocked = nil
-            logger.info("the broker takes messages again")
+            logger.info("the broker has unblocked publishing")
         case .channelClosed(Self.publishChannel, let error):
             try reopen(connection, after: error)
         case .channelClosed, .consumerCancelled:
@@ -348,7 +348,10 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
             .unroutable,
             attempt: "publishing to \(place)",
             reason:
-                "no queue took the message (\(message.replyCode) \(message.replyText)); declare the queue or its binding"
+                """
+                the message was not routed to any queue (\(message.replyCode) \(message.replyText)); declare the \
+                queue or its binding
+                """
         )
     }
 

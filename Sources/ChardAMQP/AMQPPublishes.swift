@@ -103,7 +103,7 @@ extension AMQPError {
         AMQPError(
             .timedOut,
             attempt: "publishing \(bytes) bytes",
-            reason: "the broker did not take all of it in time; it may be short of memory or disk space"
+            reason: "the broker did not accept all the data in time; it may be low on memory or disk space"
         )
     }
 }

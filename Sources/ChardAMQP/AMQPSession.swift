@@ -112,7 +112,7 @@ package final class AMQPSession: ReactorSource {
         } catch {
             failures += 1
             // One line when it begins and then now and then; a restart of a broker is no reason for thousands.
-            if failures.nonzeroBitCount == 1 { logger.error("\(error); trying again (attempt \(failures))") }
+            if failures.nonzeroBitCount == 1 { logger.error("\(error); retrying (attempt \(failures))") }
             delegate?.sessionCannotConnect(error)
             nextAttempt = MonotonicTime.now.advanced(byNanoseconds: backOff())
             return isPaused ? .distantFuture : nextAttempt

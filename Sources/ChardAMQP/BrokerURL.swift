@@ -81,7 +81,7 @@ public struct BrokerURL: Sendable, Hashable, CustomStringConvertible {
             urls.append(try BrokerURL(String(trimmed[...end])))
         }
         guard !urls.isEmpty else {
-            throw ConnectionURLError(url: text, reason: "no broker URL; write amqp://user:password@host:5672/vhost")
+            throw ConnectionURLError(url: text, reason: "no broker URL; use amqp://user:password@host:5672/vhost")
         }
         return urls
     }

@@ -43,9 +43,9 @@ struct HTTPDownload: Sendable {
     private func error(_ failure: HTTPCall.Failure, _ shown: String) -> ExceptionRecord {
         switch failure {
         case .timedOut:
-            let limits = "not done within \(timeout), or nothing came for \(Self.silence)"
+            let limits = "not finished within \(timeout), or no data received for \(Self.silence)"
             return .builtin("TimeoutError", "fetching \(shown): \(limits)")
-        case .tooLarge: return .valueError("fetching \(shown): more than the \(maxBytes) bytes allowed")
+        case .tooLarge: return .valueError("fetching \(shown): the response exceeds the limit of \(maxBytes) bytes")
         case .unreachable(let reason), .invalid(let reason):
             return .builtin("OSError", "fetching \(shown): \(reason)")
         }
@@ -55,7 +55,7 @@ struct HTTPDownload: Sendable {
     private static func checked(_ url: String) throws(ExceptionRecord) -> String {
         guard let parts = URLComponents(string: url), let host = parts.host, !host.isEmpty,
             ["http", "https"].contains(parts.scheme?.lowercased())
-        else { throw .valueError("url must begin with http:// or https:// and name a host; files are not read") }
+        else { throw .valueError("url must be an http:// or https:// URL with a host; files are not supported") }
         var shown = URLComponents()
         shown.scheme = parts.scheme
         shown.host = host

@@ -124,14 +124,14 @@ package final class CommandProcess: Sendable {
     }
 
     private func start(_ request: SpawnRequest) throws(ProcessError) -> (ChildProcess, Pipes) {
-        guard let input = Descriptors.pipe() else { throw ProcessError("making a pipe", code: errno) }
+        guard let input = Descriptors.pipe() else { throw ProcessError("creating a pipe", code: errno) }
         guard let output = Descriptors.pipe() else {
-            let error = ProcessError("making a pipe", code: errno)
+            let error = ProcessError("creating a pipe", code: errno)
             for descriptor in [input.read, input.write] { Descriptors.close(descriptor) }
             throw error
         }
         guard let errors = Descriptors.pipe() else {
-            let error = ProcessError("making a pipe", code: errno)
+            let error = ProcessError("creating a pipe", code: errno)
             for descriptor in [input.read, input.write, output.read, output.write] { Descriptors.close(descriptor) }
             throw error
         }

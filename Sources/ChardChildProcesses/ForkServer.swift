@@ -42,7 +42,7 @@ package final class ForkServer: Sendable {
     /// Starts the server. It is killed when this process ends.
     package init(_ request: SpawnRequest, threadName: String, _ callbacks: Callbacks) throws(ProcessError) {
         guard let (own, other) = Descriptors.socketPair() else {
-            throw ProcessError("making a socket for \(request.program)", code: errno)
+            throw ProcessError("creating a socket for \(request.program)", code: errno)
         }
         Descriptors.setNonblocking(own)
         state = Mutex(State(socket: own))
@@ -60,7 +60,7 @@ package final class ForkServer: Sendable {
     /// Orders a new process. `argument` tells it what to do.
     package func fork(_ argument: UInt32, _ callbacks: Callbacks) throws(ProcessError) -> Fork {
         guard let (own, other) = Descriptors.socketPair() else {
-            throw ProcessError("making a socket for a child process", code: errno)
+            throw ProcessError("creating a socket for a child process", code: errno)
         }
         defer { Descriptors.close(other) }
         Descriptors.setNonblocking(own)
@@ -68,7 +68,7 @@ package final class ForkServer: Sendable {
             state.lastNumber &+= 1
             let fork = Fork(number: state.lastNumber, socket: own, server: self, callbacks)
             guard Self.send(.fork, fork.number, argument, descriptor: other, to: state.socket) else {
-                throw ProcessError("asking for a child process", code: errno)
+                throw ProcessError("requesting a child process", code: errno)
             }
             state.forks[fork.number] = fork
             state.hasChanged = true

@@ -51,7 +51,7 @@ package final class FramedChild: Sendable {
     /// - Throws: `ProcessError` when there are no descriptors left.
     package init() throws(ProcessError) {
         guard let (own, other) = Descriptors.socketPair() else {
-            throw ProcessError("making a socket for a child process", code: errno)
+            throw ProcessError("creating a socket for a child process", code: errno)
         }
         Descriptors.setNonblocking(own)
         state = Mutex(State(socket: own, other: other))

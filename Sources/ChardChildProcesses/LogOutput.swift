@@ -28,8 +28,8 @@ package final class LogOutput: Sendable {
         state.withLock { state in
             if state.lost > 0 {
                 let reason =
-                    state.reason == EAGAIN ? "nobody read them in time" : String(cString: strerror(state.reason))
-                let note = "\(state.isMidLine ? "\n" : "")\(state.lost) lines of the log are missing here: \(reason)\n"
+                    state.reason == EAGAIN ? "the log reader was too slow" : String(cString: strerror(state.reason))
+                let note = "\(state.isMidLine ? "\n" : "")\(state.lost) log lines were dropped here: \(reason)\n"
                 guard put(note, patience: 0).error == 0 else {
                     state.lost += 1
                     return

@@ -33,8 +33,8 @@ struct Bzip2Decoder: StreamDecoder, ~Copyable {
         switch status {
         case BZ_OK, BZ_STREAM_END: break
         case BZ_MEM_ERROR: throw .tooMuchMemory(.bzip2)
-        case BZ_DATA_ERROR_MAGIC: throw .malformed(.bzip2, reason: "it does not start as bzip2 data does")
-        case BZ_DATA_ERROR: throw .malformed(.bzip2, reason: "a checksum or a code in it is wrong")
+        case BZ_DATA_ERROR_MAGIC: throw .malformed(.bzip2, reason: "the bzip2 header is missing")
+        case BZ_DATA_ERROR: throw .malformed(.bzip2, reason: "the data is corrupt or has a wrong checksum")
         default: throw .malformed(.bzip2, reason: "error \(status)")
         }
         return StreamStep(

@@ -12,7 +12,7 @@ extension Compression {
     }
 
     static func packBzip2(_ bytes: ArraySlice<UInt8>) throws(CompressionError) -> [UInt8] {
-        guard bytes.count <= Int(Int32.max) else { throw .unpackable(.bzip2, reason: "more than 2 GiB at once") }
+        guard bytes.count <= Int(Int32.max) else { throw .unpackable(.bzip2, reason: "the input is larger than 2 GiB") }
         // bzlib.h: 1 % more than the input, plus 600 bytes, always suffices.
         return try pack(bytes, bytes.count + bytes.count / 100 + 601) { input, output throws(CompressionError) in
             var size = UInt32(output.count)

@@ -19,14 +19,14 @@ package enum CompressionError: Error, Sendable, Hashable, CustomStringConvertibl
         switch self {
         case .unsupported(let name):
             let known = Compression.Format.allCases.map(\.rawValue).joined(separator: ", ")
-            return "compression \(name) is not supported; send one of \(known), or uncompressed"
+            return "compression \(name) is not supported; use one of \(known), or no compression"
         case .malformed(let format, let reason): return "not valid \(format) data: \(reason)"
-        case .truncated(let format): return "the \(format) data ends too early"
+        case .truncated(let format): return "the \(format) data is truncated"
         case .trailingData(let format, let bytes): return "\(bytes) bytes follow the end of the \(format) data"
         case .tooLarge(let format, let maxBytes):
-            return "the \(format) data unpacks to more than the \(maxBytes) bytes allowed"
+            return "the decompressed \(format) data exceeds the limit of \(maxBytes) bytes"
         case .tooMuchMemory(let format):
-            return "the \(format) data needs more memory to unpack than is allowed; use a lower compression level"
+            return "decompressing the \(format) data would exceed the memory limit; use a lower compression level"
         case .unpackable(let format, let reason): return "can't compress as \(format): \(reason)"
         }
     }

@@ -30,9 +30,9 @@ struct XZDecoder: StreamDecoder, ~Copyable {
         switch status {
         case LZMA_OK, LZMA_STREAM_END, LZMA_BUF_ERROR: break
         case LZMA_MEM_ERROR, LZMA_MEMLIMIT_ERROR: throw .tooMuchMemory(.xz)
-        case LZMA_FORMAT_ERROR: throw .malformed(.xz, reason: "it does not start as xz data does")
-        case LZMA_OPTIONS_ERROR: throw .malformed(.xz, reason: "it uses filters that liblzma does not know")
-        case LZMA_DATA_ERROR: throw .malformed(.xz, reason: "a checksum or a code in it is wrong")
+        case LZMA_FORMAT_ERROR: throw .malformed(.xz, reason: "the xz header is missing")
+        case LZMA_OPTIONS_ERROR: throw .malformed(.xz, reason: "it uses filters that liblzma does not support")
+        case LZMA_DATA_ERROR: throw .malformed(.xz, reason: "the data is corrupt or has a wrong checksum")
         default: throw .malformed(.xz, reason: "error \(status.rawValue)")
         }
         return StreamStep(

@@ -21,7 +21,7 @@ package struct DockerClient: Sendable {
     ) throws(ServiceError) {
         self.url = url
         self.timeout = timeout
-        self.tls = url.isTLS ? try tls.checked(attempt: "speaking TLS to Docker at \(url)") : nil
+        self.tls = url.isTLS ? try tls.checked(attempt: "setting up TLS for Docker at \(url)") : nil
     }
 
     /// The services of these names; those that are not there are left out.
@@ -70,7 +70,7 @@ package struct DockerClient: Sendable {
 
     private static func array(_ value: JSONValue, _ attempt: String) throws(ServiceError) -> [JSONValue] {
         guard case .array(let items) = value else {
-            throw ServiceError(code: .malformed, attempt: attempt, reason: "the answer is no list")
+            throw ServiceError(code: .malformed, attempt: attempt, reason: "the response is not a list")
         }
         return items
     }
@@ -105,7 +105,7 @@ package struct DockerClient: Sendable {
         guard (200..<300).contains(answer.status) else { throw refusal(answer, at(attempt)) }
         if answer.body.isEmpty { return .null }
         guard let value = try? JSONDecoder().decode(JSONValue.self, from: Data(answer.body)) else {
-            throw ServiceError(code: .malformed, attempt: at(attempt), reason: "the answer is no JSON")
+            throw ServiceError(code: .malformed, attempt: at(attempt), reason: "the response is not JSON")
         }
         return value
     }
@@ -115,13 +115,13 @@ extension DockerClient {
     private func error(_ failure: HTTPCall.Failure, _ attempt: String, _ timeout: Duration) -> ServiceError {
         switch failure {
         case .timedOut:
-            ServiceError(code: .timedOut, attempt: attempt, reason: "no answer within \(timeout.inSeconds) s")
-        case .tooLarge: ServiceError(code: .malformed, attempt: attempt, reason: "the answer is larger than 64 MiB")
+            ServiceError(code: .timedOut, attempt: attempt, reason: "no response within \(timeout.inSeconds) s")
+        case .tooLarge: ServiceError(code: .malformed, attempt: attempt, reason: "the response is larger than 64 MiB")
         case .unreachable(let reason), .invalid(let reason):
             ServiceError(
                 code: .unreachable,
                 attempt: attempt,
-                reason: "can't be reached (\(reason)); is its socket there, and may this user use it?"
+                reason: "can't be reached (\(reason)); check that the socket exists and that this user can access it"
             )
         }
     }
@@ -131,7 +131,7 @@ extension DockerClient {
         let said = text ?? String(decoding: answer.body.prefix(300), as: UTF8.self)
         switch answer.status {
         case 401, 403:
-            let reason = "not allowed: \(said) (HTTP \(answer.status))"
+            let reason = "permission denied: \(said) (HTTP \(answer.status))"
             return ServiceError(code: .unauthorized, attempt: attempt, reason: reason)
         case 404: return ServiceError(code: .notFound, attempt: attempt, reason: "\(said) (HTTP 404)")
         default:

@@ -22,7 +22,7 @@ public struct DockerURL: Sendable, Hashable, CustomStringConvertible {
     /// - Parameter tls: Whether `tcp://` means TLS.
     public init(_ text: String, tls: Bool = false) throws(ConnectionURLError) {
         let parts = try URLParts(text)
-        let advice = "an engine is unix:///var/run/docker.sock, tcp://host:2375 or https://host:2376"
+        let advice = "use unix:///var/run/docker.sock, tcp://host:2375 or https://host:2376 for a Docker Engine"
         if parts.scheme == "unix" {
             guard parts.host == nil, !parts.path.isEmpty else { throw ConnectionURLError(url: text, reason: advice) }
             place = .unix("/" + parts.path)

@@ -29,7 +29,7 @@ extension HTTPCall {
             }
             HTTPEngine.shared.post(.end(transfer))
         }
-        throw Failure.unreachable("it redirects more than \(Self.mostRedirects) times")
+        throw Failure.unreachable("more than \(Self.mostRedirects) redirects")
     }
 
     /// The same call at the address that an answer names. Another server gets no headers: they may hold secrets.
@@ -49,7 +49,7 @@ extension HTTPCall {
     /// - Throws: `Failure.invalid`
     func checkedURL() throws(Failure) -> URL {
         guard let url = URL(string: url), ["http", "https"].contains(url.scheme?.lowercased()), !url.server.host.isEmpty
-        else { throw .invalid("it is no address of http or https") }
+        else { throw .invalid("not an http or https URL") }
         return url
     }
 }

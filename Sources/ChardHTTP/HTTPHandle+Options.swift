@@ -43,13 +43,13 @@ extension HTTPHandle {
 
     /// The lines to send. A name without a value takes out what libcurl would add.
     private func headers(_ call: HTTPCall) throws(HTTPCall.Failure) -> [String] {
-        guard Self.isToken(call.method) else { throw .invalid("\(call.method) is no method") }
+        guard Self.isToken(call.method) else { throw .invalid("\(call.method) is not a valid HTTP method") }
         var lines: [String] = []
         var left: Set = ["accept", "accept-encoding", "content-type", "expect"]
         for (name, value) in call.headers where !["content-length", "transfer-encoding"].contains(name.lowercased()) {
             // What follows a line's end would be another header.
             guard Self.isToken(name), !value.utf8.contains(where: { $0 < 0x20 && $0 != 0x09 || $0 == 0x7F }) else {
-                throw .invalid("its header \(name) has characters that can't be sent")
+                throw .invalid("the header \(name) contains invalid characters")
             }
             lines.append(value.allSatisfy(\.isWhitespace) ? "\(name);" : "\(name): \(value)")
             left.remove(name.lowercased())

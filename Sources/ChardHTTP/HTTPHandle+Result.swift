@@ -10,8 +10,8 @@ extension HTTPHandle {
     private func failure(_ code: CURLcode) -> HTTPCall.Failure {
         switch code {
         case CURLE_OPERATION_TIMEDOUT: .timedOut
-        case CURLE_BAD_CONTENT_ENCODING: .unreachable("its answer can't be unpacked")
-        case CURLE_UNSUPPORTED_PROTOCOL, CURLE_WEIRD_SERVER_REPLY: .unreachable("what it answers is not HTTP")
+        case CURLE_BAD_CONTENT_ENCODING: .unreachable("the response cannot be decompressed")
+        case CURLE_UNSUPPORTED_PROTOCOL, CURLE_WEIRD_SERVER_REPLY: .unreachable("the response is not HTTP")
         default: .unreachable(curl.reason(code, host: url.server.host))
         }
     }

@@ -21,7 +21,7 @@ final class HTTPHandle {
     /// - Throws: `Failure.invalid` for what can't be sent.
     init(_ transfer: HTTPTransfer, hold: @escaping (HTTPHandle) -> Void) throws(HTTPCall.Failure) {
         url = try transfer.call.checkedURL()
-        guard let curl = CurlTransfer() else { throw .unreachable("there is no memory for it") }
+        guard let curl = CurlTransfer() else { throw .unreachable("out of memory") }
         (self.curl, self.transfer, self.hold) = (curl, transfer, hold)
         try setOptions(transfer.call)
         let context = Unmanaged.passUnretained(self).toOpaque()

@@ -65,13 +65,17 @@ package struct HTTPService: Sendable {
     private func error(_ failure: HTTPCall.Failure, attempt: String) -> ServiceError {
         switch failure {
         case .timedOut:
-            ServiceError(code: .timedOut, attempt: attempt, reason: "no answer within \(timeout.inSeconds) s")
+            ServiceError(code: .timedOut, attempt: attempt, reason: "no response within \(timeout.inSeconds) s")
         case .tooLarge:
-            ServiceError(code: .malformed, attempt: attempt, reason: "the answer is larger than 256 MiB")
+            ServiceError(code: .malformed, attempt: attempt, reason: "the response is larger than 256 MiB")
         case .unreachable(let reason):
-            ServiceError(code: .unreachable, attempt: attempt, reason: "can't be reached (\(reason)); does it run?")
+            ServiceError(
+                code: .unreachable,
+                attempt: attempt,
+                reason: "can't be reached (\(reason)); is the server running?"
+            )
         case .invalid(let reason):
-            ServiceError(code: .unreachable, attempt: attempt, reason: "the address can't be used (\(reason))")
+            ServiceError(code: .unreachable, attempt: attempt, reason: "invalid address (\(reason))")
         }
     }
 
@@ -79,7 +83,7 @@ package struct HTTPService: Sendable {
         let words = said.map { String($0.prefix(500)) }
         switch answer.status {
         case 401, 403:
-            let reason = "HTTP \(answer.status), the key is refused or missing; check api_key of this store"
+            let reason = "HTTP \(answer.status), the API key is missing or was rejected; check this store's api_key"
             return ServiceError(code: .unauthorized, attempt: attempt, reason: reason)
         case 404: return ServiceError(code: .notFound, attempt: attempt, reason: words ?? "not found (HTTP 404)")
         default:

@@ -37,7 +37,7 @@ extension TLSSettings {
             throw ServiceError(
                 code: .unreachable,
                 attempt: attempt,
-                reason: "\(path) can't be read as PEM; is it there, and may this user read it?"
+                reason: "cannot read \(path) as PEM; check that the file exists and that this user can read it"
             )
         }
     }

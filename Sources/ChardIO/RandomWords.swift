@@ -16,7 +16,7 @@ package enum RandomWords {
         // As much as getentropy(3) gives at once.
         var words = [UInt64](repeating: 0, count: 32)
         let status = words.withUnsafeMutableBytes { getentropy($0.baseAddress!, $0.count) }
-        precondition(status == 0, "the kernel has no random numbers")
+        precondition(status == 0, "cannot get random numbers from the kernel")
         return words
     }
 }

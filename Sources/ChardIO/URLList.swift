@@ -29,7 +29,7 @@ package struct URLList {
     ) throws(ConnectionURLError) -> [URLParts] {
         let mark = piece.firstRange(of: "://")
         if let mark, piece[..<mark.lowerBound].lowercased() != scheme {
-            throw ConnectionURLError(url: text, reason: "all servers of one URL must be \(scheme)://")
+            throw ConnectionURLError(url: text, reason: "all servers in one URL must use \(scheme)://")
         }
         let rest = piece[(mark?.upperBound ?? piece.startIndex)...]
         let authority = rest.prefix { !"/?#".contains($0) }

@@ -16,7 +16,7 @@ package struct URLParts {
         func wrong(_ reason: String) -> ConnectionURLError { ConnectionURLError(url: text, reason: reason) }
 
         guard let mark = text.firstRange(of: "://"), mark.lowerBound > text.startIndex else {
-            throw wrong("not a URL; write scheme://user:password@host:port/path")
+            throw wrong("not a URL; use scheme://user:password@host:port/path")
         }
         scheme = text[..<mark.lowerBound].lowercased()
         let beforeFragment = text[mark.upperBound...].prefix { $0 != "#" }
@@ -39,7 +39,7 @@ package struct URLParts {
             hostAndPort = authority
         }
         if isVariable || hostAndPort.contains("$") {
-            throw wrong("variables are not replaced in URLs; set the whole URL in an environment variable")
+            throw wrong("variables are not expanded in URLs; set the whole URL in an environment variable")
         }
         do throws(ConnectionURLError) {
             (host, port) = try Self.hostAndPort(hostAndPort, of: text)
@@ -85,7 +85,7 @@ package struct URLParts {
         var host = text
         var portText: Substring?
         if text.first == "[" {
-            guard let close = text.firstIndex(of: "]") else { throw wrong("\"[\" of an IPv6 address is not closed") }
+            guard let close = text.firstIndex(of: "]") else { throw wrong("the IPv6 address has no closing \"]\"") }
             host = text[text.index(after: text.startIndex)..<close]
             let after = text[text.index(after: close)...]
             guard after.isEmpty || after.first == ":" else { throw wrong("only :port may follow the IPv6 address") }

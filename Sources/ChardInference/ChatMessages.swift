@@ -15,7 +15,7 @@ enum ChatMessages {
                 throw InferenceError.invalid("messages[\(number)].role must be \(roles.joined(separator: ", "))")
             }
             guard message["content"]?.string != nil else {
-                throw InferenceError.invalid("messages[\(number)].content must be a text")
+                throw InferenceError.invalid("messages[\(number)].content must be a string")
             }
         }
     }

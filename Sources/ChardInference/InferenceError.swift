@@ -25,12 +25,12 @@ extension InferenceError: CustomStringConvertible {
     package var description: String {
         switch self {
         case .noInstances:
-            "no model server is configured; name one in queues.yaml: inference: {instances: [http://localhost:11434]}"
+            "no model server is configured; add one to queues.yaml: inference: {instances: [http://localhost:11434]}"
         case .unknownModel(let name, let known):
             "unknown model \"\(name)\"; "
-                + (known.isEmpty ? "no instance has any" : "known are \(known.sorted().joined(separator: ", "))")
+                + (known.isEmpty ? "none is available" : "available: \(known.sorted().joined(separator: ", "))")
         case .invalid(let reason): reason
-        case .refused(let instance, let message): "\(instance) refused the request: \(message)"
+        case .refused(let instance, let message): "\(instance) rejected the request: \(message)"
         case .unavailable(let model, let reason, _): "no instance can serve model \"\(model)\" now: \(reason)"
         }
     }

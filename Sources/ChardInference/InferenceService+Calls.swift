@@ -23,7 +23,7 @@ extension InferenceService {
                 if case .refused(_, let message) = error {
                     throw InferenceError.refused(instance: address, message: message)
                 }
-                logger.debug("\(address) failed at model \(model): \(error)")
+                logger.debug("\(address) failed for model \(model): \(error)")
                 errors.append((address, error))
             }
         }
@@ -61,7 +61,7 @@ extension InferenceService {
             guard pool.members.contains(where: { $0.has(model) == true }) else {
                 return .unknownModel(model, known: allowed(pool))
             }
-            return .unavailable(model: model, reason: "an instance has only just got it", retryAfter: nil)
+            return .unavailable(model: model, reason: "the model was only just added to an instance", retryAfter: nil)
         }
         if let last = errors.last {
             let waits = errors.map { $0.error.retryAfter }
@@ -73,7 +73,7 @@ extension InferenceService {
         }
         return .unavailable(
             model: model,
-            reason: "the breakers of all instances are open after too many errors",
+            reason: "the circuit breakers of all instances are open after too many errors",
             retryAfter: nil
         )
     }

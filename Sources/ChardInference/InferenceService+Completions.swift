@@ -96,7 +96,7 @@ extension InferenceService {
         do {
             return try value.sortedBytes().count
         } catch {
-            throw InferenceError.invalid("\(name) must hold finite numbers only")
+            throw InferenceError.invalid("\(name) must contain only finite numbers")
         }
     }
 

@@ -78,7 +78,7 @@ extension InferenceService {
         return try await onSomeInstance(model) { server, _ in
             let vectors = try await server.embed(texts, model: model).vectors
             guard vectors.allSatisfy({ !$0.isEmpty && $0.allSatisfy(\.isFinite) }) else {
-                throw ModelServerError.garbage("a vector is empty, or not of finite numbers")
+                throw ModelServerError.garbage("a vector is empty or contains non-finite numbers")
             }
             return vectors.map { EmbeddingBatcher.Vector(values: $0, instance: server.address) }
         }

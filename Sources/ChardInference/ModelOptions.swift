@@ -5,7 +5,7 @@ package enum ModelOptions {
     private enum Kind: String {
         case integer = "an integer"
         case number = "a number"
-        case texts = "a list of texts"
+        case texts = "a list of strings"
     }
 
     private static let kinds: [String: Kind] = {
@@ -28,7 +28,7 @@ package enum ModelOptions {
         for (name, value) in options.sorted(by: { $0.key < $1.key }) {
             guard let kind = kinds[name] else {
                 let known = kinds.keys.sorted().joined(separator: ", ")
-                throw InferenceError.invalid("unknown option \"\(name)\"; known are \(known)")
+                throw InferenceError.invalid("unknown option \"\(name)\"; known options: \(known)")
             }
             guard fits(value, kind) else {
                 throw InferenceError.invalid("option \"\(name)\" must be \(kind.rawValue)")

@@ -21,7 +21,7 @@ final class MailTransfer: Sendable {
             CurlTransfer.prepare()
             let session = Session(call) { self.isCancelled.load(ordering: .relaxed) }
             var curl = CurlTransfer()
-            continuation.resume(returning: curl.map(session.run) ?? .failure(.unreachable("there is no memory for it")))
+            continuation.resume(returning: curl.map(session.run) ?? .failure(.unreachable("out of memory")))
             // libcurl still says goodbye, and the session hears it.
             withExtendedLifetime(session) { curl = nil }
         }
@@ -98,9 +98,9 @@ final class MailTransfer: Sendable {
                 return .noRecipient(dialogue.refusals)
             }
             switch code {
-            case CURLE_USE_SSL_FAILED: return .unable("it offers no STARTTLS")
-            case CURLE_LOGIN_DENIED: return .unable("it offers no login of the kind that is configured")
-            case CURLE_WEIRD_SERVER_REPLY: return .unreachable("what it answers is not SMTP")
+            case CURLE_USE_SSL_FAILED: return .unable("the server does not support STARTTLS")
+            case CURLE_LOGIN_DENIED: return .unable("the server does not support the configured authentication method")
+            case CURLE_WEIRD_SERVER_REPLY: return .unreachable("the response is not SMTP")
             default: return .unreachable(curl.reason(code, host: call.server.host))
             }
         }

@@ -125,8 +125,8 @@ package final class TLSHandler: ChannelDuplexHandler {
 // MARK: - The course of a connection
 
 extension TLSHandler {
-    private static let interruption = TLSError("the peer ended the connection before the TLS handshake was done")
-    private static let truncation = TLSError("the peer broke off the connection; something may be missing")
+    private static let interruption = TLSError("the peer closed the connection before the TLS handshake finished")
+    private static let truncation = TLSError("the peer closed the connection unexpectedly; data may be truncated")
 
     private func begin(_ context: ChannelHandlerContext) {
         guard state == .idle else { return }

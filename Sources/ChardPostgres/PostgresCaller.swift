@@ -15,7 +15,7 @@ struct PostgresCaller: Sendable {
     ) async throws(PostgresError) -> PostgresRows {
         let statement = try PostgresEncodedStatement(sql, parameters)
         let rows = try await call(.statements([statement]), timeout: timeout, turn: turn)
-        guard let answer = rows.first else { throw PostgresError(.connection, "the server did not answer") }
+        guard let answer = rows.first else { throw PostgresError(.connection, "the server did not respond") }
         return answer
     }
 

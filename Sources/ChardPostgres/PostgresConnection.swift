@@ -90,7 +90,7 @@ package final class PostgresConnection: Sendable {
                 guard await feed.put(chunk) else { return }
             }
         } catch {
-            feed.end(failure: "the data could not be made")
+            feed.end(failure: "the data could not be generated")
             throw error
         }
         // A cancelled stream ends as if it were whole.

@@ -76,7 +76,7 @@ final class PostgresDispatcher: ReactorSource {
         lastError = error
     }
 
-    private var closed: PostgresError { PostgresError(.closed, "the pool of connections is closed") }
+    private var closed: PostgresError { PostgresError(.closed, "the connection pool is closed") }
 
     private func next(now: MonotonicTime) -> MonotonicTime {
         if let closingLimit, !hasEnded { return closingLimit }
@@ -153,7 +153,7 @@ final class PostgresDispatcher: ReactorSource {
         }
         return PostgresError(
             .poolExhausted,
-            "none of \(busy) connections became free within \(limit) s; let calls be shorter or the pool larger",
+            "none of \(busy) connections became free within \(limit) s; shorten the calls or increase the pool size",
             endpoint: endpoint
         )
     }

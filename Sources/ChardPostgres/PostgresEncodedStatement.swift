@@ -21,6 +21,6 @@ struct PostgresEncodedStatement: Sendable {
 
     /// libpq takes SQL as a C string, which a NUL would cut.
     static func check(_ sql: String) throws(PostgresError) {
-        guard !sql.utf8.contains(0) else { throw PostgresError(.invalid, "the SQL holds U+0000") }
+        guard !sql.utf8.contains(0) else { throw PostgresError(.invalid, "the SQL contains U+0000") }
     }
 }

@@ -28,7 +28,7 @@ enum PostgresLoginError {
             let hint = lines.first { $0.hasPrefix("HINT:") }.map { flat(String($0.dropFirst(5))) }
             return PostgresError(
                 .server(sqlState: state),
-                "the login was refused: \(message)",
+                "the login was rejected: \(message)",
                 hint: hint,
                 endpoint: endpoint
             )

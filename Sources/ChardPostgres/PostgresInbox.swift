@@ -93,9 +93,9 @@ final class PostgresInbox: Sendable {
             case .callInTurn, .endTurn: false
             }
         if state.phase == .ended || isNew && state.phase == .closing {
-            return PostgresError(.closed, "the pool of connections is closed")
+            return PostgresError(.closed, "the connection pool is closed")
         }
         guard isNew, state.requests.count + state.held >= limit else { return nil }
-        return PostgresError(.poolExhausted, "\(limit) calls wait for a connection already")
+        return PostgresError(.poolExhausted, "\(limit) calls are already waiting for a connection")
     }
 }

@@ -21,7 +21,10 @@ struct PostgresParameters: Sendable {
 
     init(_ values: [PostgresValue]) throws(PostgresError) {
         guard values.count <= Self.limit else {
-            throw PostgresError(.invalid, "a statement has \(values.count) parameters; PostgreSQL takes \(Self.limit)")
+            throw PostgresError(
+                .invalid,
+                "a statement has \(values.count) parameters; PostgreSQL allows at most \(Self.limit)"
+            )
         }
         offsets.reserveCapacity(values.count)
         lengths.reserveCapacity(values.count)
@@ -50,7 +53,7 @@ struct PostgresParameters: Sendable {
         guard !data[start...].contains(0) else {
             throw PostgresError(
                 .invalid,
-                "parameter $\(count + 1) holds U+0000, which PostgreSQL can't store in a text"
+                "parameter $\(count + 1) contains U+0000, which PostgreSQL cannot store in a string"
             )
         }
         note(offset: start, format: Self.textFormat)

@@ -83,7 +83,7 @@ package final class PostgresPool: Sendable {
             if try await connection.query("COMMIT").command != "COMMIT" {
                 throw PostgresError(
                     .server(sqlState: "25P02"),
-                    "the transaction was rolled back, because a statement in it had failed",
+                    "the transaction was rolled back because one of its statements failed",
                     endpoint: url.endpoint
                 )
             }

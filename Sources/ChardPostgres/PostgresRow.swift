@@ -34,7 +34,7 @@ package struct PostgresRow: Sendable {
 
     package func nullableInt(_ column: PostgresColumn) throws(PostgresError) -> Int? {
         guard let number = try read(column, { Int(asciiDigits: $0) }) else { return nil }
-        guard let number else { throw misfit(column, "a whole number") }
+        guard let number else { throw misfit(column, "an integer") }
         return number
     }
 
@@ -86,7 +86,7 @@ package struct PostgresRow: Sendable {
     }
 
     private func misfit(_ column: PostgresColumn, _ kind: String) -> PostgresError {
-        PostgresError(.invalid, "column \(column) does not hold \(kind)")
+        PostgresError(.invalid, "column \(column) does not contain \(kind)")
     }
 }
 

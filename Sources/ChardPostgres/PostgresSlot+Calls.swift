@@ -27,7 +27,7 @@ extension PostgresSlot {
     /// The connection broke during a turn: what else the turn wants fails.
     func failPending() {
         for call in pending.takeAll() {
-            let reason = "the connection was lost earlier in this turn"
+            let reason = "the connection was lost during an earlier statement"
             call.waiter.finish(.failure(PostgresError(.connection, reason, endpoint: url.endpoint)))
         }
     }

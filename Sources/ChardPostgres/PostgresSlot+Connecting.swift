@@ -20,9 +20,9 @@ extension PostgresSlot {
         }
         switch phase {
         case .resolving(let limit) where limit <= now:
-            failConnecting("its name was not resolved within \(options.connectTimeout.inSeconds) s", now: now)
+            failConnecting("the host name was not resolved within \(options.connectTimeout.inSeconds) s", now: now)
         case .connecting(_, _, let limit) where limit <= now:
-            failConnecting("no answer within \(options.connectTimeout.inSeconds) s", now: now)
+            failConnecting("no response within \(options.connectTimeout.inSeconds) s", now: now)
         default: break
         }
     }

@@ -19,7 +19,7 @@ extension PostgresSlot {
             let error = PostgresError(.cancelled, "the call was cancelled", endpoint: url.endpoint)
             interrupt(link, error, now: now)
         } else if call.next <= now {
-            let reason = "no answer within \(call.timeout.inSeconds) s"
+            let reason = "no response within \(call.timeout.inSeconds) s"
             interrupt(link, PostgresError(.timeout, reason, endpoint: url.endpoint), now: now)
         }
     }
@@ -44,7 +44,7 @@ extension PostgresSlot {
         active = nil
         var error = ending.error
         error.mayHaveHappened = true
-        logger.warning("\(error); the connection is given up")
+        logger.warning("\(error); closing the connection")
         call.waiter?.finish(.failure(error))
         drop()
     }

@@ -112,7 +112,7 @@ final class PostgresSlot: ReactorSource {
     }
 
     func shutDown() {
-        let closed = PostgresError(.closed, "the pool of connections was closed", endpoint: url.endpoint)
+        let closed = PostgresError(.closed, "the connection pool was closed", endpoint: url.endpoint)
         if let active {
             var error = closed
             error.mayHaveHappened = true
@@ -142,7 +142,7 @@ final class PostgresSlot: ReactorSource {
 
     func accept(_ call: PostgresCall, in turn: PostgresTurn) {
         guard turn == self.turn else {
-            call.waiter.finish(.failure(PostgresError(.closed, "the turn on this connection is over")))
+            call.waiter.finish(.failure(PostgresError(.closed, "the connection was already returned to the pool")))
             return
         }
         pending.append(call)

@@ -54,11 +54,14 @@ package struct PostgresURL: Sendable, Hashable {
         )
         for (name, value) in parts.query { try take(name, value, of: text) }
         guard !host.contains(",") else {
-            throw ConnectionURLError(url: text, reason: "several hosts in one URL are not supported; name one server")
+            throw ConnectionURLError(
+                url: text,
+                reason: "several hosts in one URL are not supported; specify one server"
+            )
         }
         for part in [host, user, password, database, sslRootCertificate, sslCertificate, sslKey, applicationName] {
             guard part?.utf8.contains(0) != true else {
-                throw ConnectionURLError(url: text, reason: "%00 can't be part of a PostgreSQL URL")
+                throw ConnectionURLError(url: text, reason: "a PostgreSQL URL cannot contain %00")
             }
         }
     }

@@ -85,7 +85,7 @@ package final class RedisClient: Sendable {
         default:
             // EXECABORT only says that something was refused; the refusal itself says what.
             let refusal = replies.lazy.compactMap(\.firstError).first
-            guard let refusal else { throw unexpected("EXEC was not answered by an array") }
+            guard let refusal else { throw unexpected("the reply to EXEC is not an array") }
             throw .server(refusal)
         }
     }

@@ -88,7 +88,7 @@ final class RedisClientSource: ReactorSource {
     private var lossError: RedisError {
         switch link.state {
         case .down(let error): error
-        case .starting, .ready: .lost(endpoint: link.endpoint, reason: "the connection broke")
+        case .starting, .ready: .lost(endpoint: link.endpoint, reason: "the connection was interrupted")
         }
     }
 

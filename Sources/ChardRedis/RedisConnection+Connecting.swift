@@ -92,14 +92,14 @@ extension RedisConnection {
         guard case .greeting(_, answered: 0, _) = phase, tls == nil else { return "" }
         return switch location {
         case .unix: ""
-        case .configured, .exactly: "; if it speaks TLS, its URL begins with rediss"
+        case .configured, .exactly: "; if the server uses TLS, use a rediss URL"
         case .master: RedisSentinels.cureForReset
         }
     }
 
     private func takeGreetingAnswer(_ answer: RedisValue) -> RedisError? {
         guard case .greeting(let socket, let answered, let limit) = phase, answered < greeting.steps.count else {
-            return .protocolError(endpoint: endpoint, reason: "more answers than commands")
+            return .protocolError(endpoint: endpoint, reason: "received more replies than commands")
         }
         phase = .greeting(socket, answered: answered + 1, limit)
         return greeting.failure(of: greeting.steps[answered], answer: answer)

@@ -60,7 +60,7 @@ extension RedisConnection {
     private func leaveReplica(_ answer: RedisBatchReply, _ batch: RedisBatchQueue.Batch) {
         let isWritten = answer.errorCount < batch.replies
         handler(RedisBatchReply(token: batch.token, outcome: .lost(written: isWritten)))
-        drop(reason: "it has become a replica")
+        drop(reason: "the server has become a replica")
     }
 
     /// Somebody flushed the server's scripts: they are loaded again before whatever the owner sends next.
@@ -76,7 +76,7 @@ extension RedisConnection {
         let error: RedisError =
             switch value {
             case .error(let line): .lost(endpoint: endpoint, reason: line)
-            default: .protocolError(endpoint: endpoint, reason: "an answer to nothing")
+            default: .protocolError(endpoint: endpoint, reason: "received an unexpected reply")
             }
         fail(error, now: .now)
     }

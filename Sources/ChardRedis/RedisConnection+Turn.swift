@@ -36,7 +36,7 @@ extension RedisConnection {
             if now >= time { beginAttempt(now: now) }
         case .locating(let limit):
             if !takeAddresses(now: now), now >= limit {
-                fail(.notConnected(endpoint: endpoint, reason: "its address was not found in time"), now: now)
+                fail(.notConnected(endpoint: endpoint, reason: "timed out resolving the host name"), now: now)
             }
         case .connecting(let socket, let limit):
             if !ready.isEmpty {
@@ -48,13 +48,13 @@ extension RedisConnection {
             if !ready.isEmpty { continueHandshake(now: now) }
             if case .handshaking = phase, now >= limit {
                 // What a server without TLS does: it waits for the end of the line.
-                let error = TLSError("the server accepted but did not answer TLS in time", .noTLS)
+                let error = TLSError("the server accepted the connection, but the TLS handshake timed out", .noTLS)
                 fail(.notConnected(endpoint: endpoint, reason: RedisSocket.Failure(error).reason), now: now)
             }
         case .greeting(_, _, let limit):
             if !ready.isEmpty { continueGreeting(now: now) }
             if case .greeting = phase, now >= limit {
-                let reason = "the server accepted but did not answer in time"
+                let reason = "the server accepted the connection but did not respond in time"
                 fail(.notConnected(endpoint: endpoint, reason: reason), now: now)
             }
         case .ready:
@@ -96,6 +96,6 @@ extension RedisConnection {
         // This thread may itself have been held up: what has arrived meanwhile counts.
         receive(now: .now)
         guard isReady, !batches.isEmpty, lastProgress.advanced(by: options.responseTimeout) <= .now else { return }
-        fail(.lost(endpoint: endpoint, reason: "no answer for \(options.responseTimeout.inSeconds) s"), now: now)
+        fail(.lost(endpoint: endpoint, reason: "no response for \(options.responseTimeout.inSeconds) s"), now: now)
     }
 }

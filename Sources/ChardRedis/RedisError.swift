@@ -29,15 +29,18 @@ extension RedisError: CustomStringConvertible {
         switch self {
         case .notConnected(let endpoint, let reason): "no connection to Redis at \(endpoint): \(reason)"
         case .timedOut(let endpoint, let command, let limit):
-            "Redis at \(endpoint) did not answer \(command) within \(limit.inSeconds) s"
+            "Redis at \(endpoint) did not respond to \(command) within \(limit.inSeconds) s"
         case .lost(let endpoint, let reason): "lost the connection to Redis at \(endpoint): \(reason)"
         case .authenticationRefused(let endpoint, let message):
-            "Redis at \(endpoint) refused the login: \(message); check user and password in the result backend's URL"
-        case .server(let error): "Redis answered with an error: \(error)"
-        case .protocolError(let endpoint, let reason): "the server at \(endpoint) does not speak Redis: \(reason)"
-        case .transactionAborted: "Redis dropped the transaction, because a watched key had changed"
+            """
+            Redis at \(endpoint) rejected the login: \(message); check the user and password in the result backend's \
+            URL
+            """
+        case .server(let error): "Redis returned an error: \(error)"
+        case .protocolError(let endpoint, let reason): "Redis protocol error from the server at \(endpoint): \(reason)"
+        case .transactionAborted: "Redis aborted the transaction because a watched key changed"
         case .cancelled: "the call to Redis was cancelled"
-        case .tooManyCalls(let limit): "\(limit) calls already wait for Redis; try again when it answers"
+        case .tooManyCalls(let limit): "\(limit) calls are already waiting for Redis; try again when it responds"
         case .closed: "the Redis client is closed"
         }
     }

@@ -45,13 +45,13 @@ struct RedisGreeting {
     func failure(of step: Step, answer: RedisValue) -> RedisError? {
         switch (step, answer) {
         case (.loadScript(let sha1), .string(let bytes)) where !bytes.elementsEqual(sha1.utf8):
-            return .protocolError(endpoint: endpoint, reason: "SCRIPT LOAD answered another digest than the script's")
+            return .protocolError(endpoint: endpoint, reason: "SCRIPT LOAD returned an unexpected digest")
         case (_, .error(let line)):
             return failure(of: step, RedisServerError(line: line))
         case (.role, .array(let parts)) where parts.first?.text != "master":
-            return .notConnected(endpoint: endpoint, reason: "a replica has not yet taken the place of the master")
+            return .notConnected(endpoint: endpoint, reason: "no replica has been promoted to master yet")
         case (.ping, .null), (.ping, .integer), (.ping, .array):
-            return .protocolError(endpoint: endpoint, reason: "PING was not answered by PONG")
+            return .protocolError(endpoint: endpoint, reason: "the reply to PING is not PONG")
         default:
             return nil
         }

@@ -6,7 +6,7 @@ import Glibc
 /// for a `Lookup`'s thread only.
 extension RedisSentinels {
     /// For servers that hang up on whoever does without TLS.
-    static let cureForReset = "; if it speaks TLS, add ssl=true to the URL"
+    static let cureForReset = "; if it uses TLS, add ssl=true to the URL"
 
     /// The address of the master, by the first sentinel that knows it.
     ///
@@ -25,7 +25,7 @@ extension RedisSentinels {
                 reasons.append("\(server): \(error.reason)")
             }
         }
-        throw LookupFailure(reason: "no sentinel says where it is: \(reasons.joined(separator: "; "))")
+        throw LookupFailure(reason: "no sentinel returned the master's address: \(reasons.joined(separator: "; "))")
     }
 
     private func masterAddresses(
@@ -58,7 +58,9 @@ extension RedisSentinels {
         while try !socket.handshake() {
             // A new socket takes all that a handshake has to say.
             guard socket.isReady(for: .read, until: end) else {
-                throw RedisSocket.Failure(reason: "no answer by TLS in time; if it speaks none, add sentinel_ssl=false")
+                throw RedisSocket.Failure(
+                    reason: "the TLS handshake timed out; if the sentinel does not use TLS, add sentinel_ssl=false"
+                )
             }
         }
         var commands = [RedisCommand("SENTINEL", "GET-MASTER-ADDR-BY-NAME", master)]
@@ -87,19 +89,19 @@ extension RedisSentinels {
 
     private func read(_ answers: [RedisValue]) throws(RedisSocket.Failure) -> ServerAddress {
         if let error = answers.lazy.compactMap(\.firstError).first {
-            let cure = error.isRefusal ? "; say who we are by ?sentinel_password=" : ""
+            let cure = error.isRefusal ? "; add ?sentinel_password= to the URL to authenticate" : ""
             throw RedisSocket.Failure(reason: "\(error)\(cure)")
         }
         guard let parts = answers.last?.array, parts.count == 2, let host = parts[0].text,
             let port = parts[1].text.flatMap({ Int($0) })
-        else { throw RedisSocket.Failure(reason: "it watches no master named \(master)") }
+        else { throw RedisSocket.Failure(reason: "it does not monitor a master named \(master)") }
         return ServerAddress(host, port)
     }
 }
 
 extension RedisSocket {
     fileprivate func wait(for events: ReactorEvents, until end: MonotonicTime) throws(Failure) {
-        guard isReady(for: events, until: end) else { throw Failure(reason: "no answer in time") }
+        guard isReady(for: events, until: end) else { throw Failure(reason: "no response in time") }
     }
 
     /// Blocks until the socket is ready.

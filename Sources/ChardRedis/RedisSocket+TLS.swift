@@ -94,11 +94,11 @@ extension RedisSocket.Failure {
     init(_ error: TLSError) {
         let cure =
             switch error.cause {
-            case .authority: "; name the authority that has signed it by ssl_ca_certs"
-            case .date: "; it has to be renewed at the server"
-            case .name: "; connect by a name that it holds, or set ssl_check_hostname=false"
-            case .refusal: "; check our own certificate, ssl_certfile and ssl_keyfile"
-            case .noTLS: "; without TLS its URL is redis://, or has no ssl=true"
+            case .authority: "; set ssl_ca_certs to the CA that signed it"
+            case .date: "; renew the server's certificate"
+            case .name: "; use a host name that the certificate lists, or set ssl_check_hostname=false"
+            case .refusal: "; check the client certificate (ssl_certfile and ssl_keyfile)"
+            case .noTLS: "; if the server does not use TLS, use redis:// or remove ssl=true"
             case .other: ""
             }
         self.init(reason: error.description + cure)

@@ -133,7 +133,7 @@ final class RedisSocket {
             defer { freeReplyObject(object) }
             guard handle(UnsafePointer(object.assumingMemoryBound(to: redisReply.self))) else { return count }
         }
-        guard !isLineTooLong else { throw Failure(reason: "a line of more than 64 KiB", isProtocolError: true) }
+        guard !isLineTooLong else { throw Failure(reason: "received a line longer than 64 KiB", isProtocolError: true) }
         if let end { throw end }
         return count
     }

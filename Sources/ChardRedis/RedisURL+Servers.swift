@@ -19,7 +19,10 @@ extension RedisURL {
             throw ConnectionURLError(
                 url: text,
                 reason:
-                    "a Redis Cluster has only database 0; end the URL in /0, and tell deployments apart by key_prefix"
+                    """
+                    a Redis Cluster has only database 0; end the URL with /0, and use key_prefix to separate \
+                    deployments
+                    """
             )
         }
         url.ignoredParameters = list.query.map(\.name)
@@ -45,7 +48,7 @@ extension RedisURL {
         guard !sentinels.master.isEmpty else {
             throw ConnectionURLError(
                 url: text,
-                reason: "which master? Write the name that the sentinels give it behind the URL: ?master_name=mymaster"
+                reason: "the master name is missing; add it to the URL, e.g. ?master_name=mymaster"
             )
         }
         var url = RedisURL(

@@ -35,7 +35,7 @@ extension RedisURL {
             guard let name = given.first else { return nil }
             throw ConnectionURLError(
                 url: text,
-                reason: "\(name) needs TLS; begin the URL with rediss instead of redis, or add ssl=true to sentinel://"
+                reason: "\(name) needs TLS; start the URL with rediss instead of redis, or add ssl=true to sentinel://"
             )
         }
         guard settings.keyPath == nil || settings.certificatePath != nil else {

@@ -65,7 +65,7 @@ public struct RedisURL: Sendable, Hashable, CustomStringConvertible {
             guard !parts.path.isEmpty, parts.host == nil else {
                 throw ConnectionURLError(
                     url: text,
-                    reason: "a socket's path follows three slashes; write redis+socket:///run/redis/redis.sock"
+                    reason: "a socket path must follow three slashes, e.g. redis+socket:///run/redis/redis.sock"
                 )
             }
             endpoint = .unix(path: "/" + parts.path)

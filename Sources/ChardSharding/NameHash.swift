@@ -9,7 +9,7 @@ struct NameHash {
         let bytes = Array(name.utf8)
         var digest = [UInt8](repeating: 0, count: 16)
         let done = chard_digest(bytes, bytes.count, &digest, EVP_md5())
-        precondition(done == 1, "OpenSSL computes no MD5; is it restricted to FIPS?")
+        precondition(done == 1, "OpenSSL cannot compute MD5; check whether it is in FIPS mode")
         self.digest = digest
     }
 

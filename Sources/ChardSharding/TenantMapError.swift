@@ -10,14 +10,15 @@ package enum TenantMapError: Error, Sendable, Hashable {
 extension TenantMapError: CustomStringConvertible {
     package var description: String {
         switch self {
-        case .malformed(let text): "\"\(text)\" is not a range of tenants; write 1..99999, or one tenant's number"
+        case .malformed(let text):
+            "\"\(text)\" is not a tenant range; use a range such as 1..99999, or a single tenant number"
         case .outOfRange(let tenant): "tenant \(tenant) is out of range; tenants are numbers from 0 to \(Int32.max)"
         case .backwards(let first, let last):
-            "the range \(first)..\(last) runs backwards; write \(last)..\(first)"
+            "the range \(first)..\(last) is reversed; use \(last)..\(first)"
         case .overlap(let range, let server, let other, let otherServer):
             server == otherServer
-                ? "server \(server) names tenants twice: \(range) and \(other)"
-                : "servers \(server) and \(otherServer) both own tenants: \(range) and \(other)"
+                ? "server \(server) has overlapping tenant ranges: \(range) and \(other)"
+                : "servers \(server) and \(otherServer) have overlapping tenant ranges: \(range) and \(other)"
         }
     }
 }

@@ -62,7 +62,7 @@ struct OTLPReceiver: Sendable {
             let answer = try await call.send()
             if (200..<300).contains(answer.status), let partial = PartialSuccess(answer.body) {
                 let message = partial.message.prefix(200).filter { !$0.isNewline }
-                return .rejected(partial.rejected, "it rejects some: \(message)")
+                return .rejected(partial.rejected, "the receiver rejected some spans: \(message)")
             }
             let text = String(decoding: answer.body, as: UTF8.self)
             return Self.answer(answer.status, retryAfter: answer.retryAfter.flatMap { UInt32($0) }, text)
@@ -75,16 +75,16 @@ struct OTLPReceiver: Sendable {
     static func answer(_ status: Int, retryAfter: UInt32?, _ body: String) -> Answer {
         switch status {
         case 200..<300: .accepted
-        case 429, 502, 503, 504: .busy("it answers HTTP \(status)", after: retryAfter.map { .seconds($0) })
-        case 401, 403: .refused("it answers HTTP \(status); check telemetry.otlp.headers")
-        case 404, 405: .refused("it answers HTTP \(status); is this the address of a receiver of OTLP over HTTP?")
-        default: .refused("it answers HTTP \(status): \(body.prefix(200).filter { !$0.isNewline })")
+        case 429, 502, 503, 504: .busy("the receiver returned HTTP \(status)", after: retryAfter.map { .seconds($0) })
+        case 401, 403: .refused("the receiver returned HTTP \(status); check telemetry.otlp.headers")
+        case 404, 405: .refused("the receiver returned HTTP \(status); check that this is an OTLP/HTTP endpoint")
+        default: .refused("the receiver returned HTTP \(status): \(body.prefix(200).filter { !$0.isNewline })")
         }
     }
 
     private static func reason(_ error: any Error) -> String {
         switch error as? HTTPCall.Failure {
-        case .timedOut: "it does not answer in time"
+        case .timedOut: "the receiver did not respond in time"
         case .unreachable(let reason), .invalid(let reason): reason
         case .tooLarge, nil: "\(error)"
         }

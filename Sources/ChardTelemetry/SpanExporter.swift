@@ -78,7 +78,7 @@ final class SpanExporter: Sendable {
             }
             let dropped = buffer.takeDropped()
             if dropped > 0 {
-                lose(dropped, "they come faster than it takes them; lower telemetry.sample")
+                lose(dropped, "the receiver cannot keep up; lower telemetry.sample")
             } else if isWell {
                 reportSuccess()
             }
@@ -143,7 +143,7 @@ final class SpanExporter: Sendable {
     // MARK: The log
 
     private func giveUp(_ batch: SpanBuffer.Batch) {
-        logger.warning("traces: \(batch.count) spans were not sent to \(url) before the end")
+        logger.warning("traces: \(batch.count) spans were not sent to \(url) before shutdown")
     }
 
     private func lose(_ count: Int, _ reason: String) {
@@ -156,7 +156,7 @@ final class SpanExporter: Sendable {
             defer { state.problem = state.problem ?? reason }
             return state.problem == nil
         }
-        if isNew { logger.warning("traces: spans for \(url) are late or lost: \(reason)") }
+        if isNew { logger.warning("traces: spans for \(url) are delayed or lost: \(reason)") }
     }
 
     private func reportSuccess() {
@@ -164,6 +164,6 @@ final class SpanExporter: Sendable {
             defer { (state.problem, state.lost) = (nil, 0) }
             return state.problem == nil ? nil : state.lost
         }
-        if let lost { logger.notice("traces: spans reach \(url) again; \(lost) were lost") }
+        if let lost { logger.notice("traces: export to \(url) has recovered; \(lost) spans were lost") }
     }
 }

@@ -52,8 +52,8 @@ package struct VectorError: Error, Sendable, Hashable, CustomStringConvertible {
     static func wrongDimension(_ collection: String, expected: Int, given: Int) -> VectorError {
         VectorError(
             .wrongDimension(expected: expected, given: given),
-            "collection \"\(collection)\" has vectors of \(expected) elements, not of \(given); were they made by "
-                + "another model?"
+            "collection \"\(collection)\" has vectors of \(expected) dimensions, not \(given); check that you "
+                + "use the same embedding model"
         )
     }
 

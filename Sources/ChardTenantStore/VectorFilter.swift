@@ -29,7 +29,7 @@ extension VectorFilter {
     private func validate(depth: Int, conditions: inout Int) throws(VectorError) {
         conditions += 1
         guard depth <= 16, conditions <= 256 else {
-            throw VectorError(.badFilter, "a filter has at most 256 conditions and 16 levels")
+            throw VectorError(.badFilter, "a filter can have at most 256 conditions and 16 levels")
         }
         switch self {
         case .equal(let key, let value), .notEqual(let key, let value):

@@ -93,7 +93,7 @@ public final class ClusterMember: ProcessCompanion {
     private func register(_ source: any HealthSource, at url: String) {
         guard let client, configuration.consul.registers else { return }
         guard let service = ConsulService(source, at: url, configuration) else {
-            return logger.error("consul: \(url) is no address that could be registered")
+            return logger.error("consul: cannot register \(url): it is not a valid address")
         }
         let isAnybody = configuration.consul.address == nil && service.address == Hostname.full
         let unsettled = isAnybody ? configuration.consul.url : nil

@@ -62,13 +62,13 @@ final class HealthServer: Sendable {
         do {
             for try await port in ports {
                 state.withLock { $0 = (task, port) }
-                said.info("answering health checks at \(url)/health")
+                said.info("serving health checks at \(url)/health")
                 return
             }
         } catch {
             throw failure(error)
         }
-        throw Failure(description: "answering health checks at \(address):\(port): the server ended")
+        throw Failure(description: "serving health checks at \(address):\(port): the server stopped")
     }
 
     func stop() async {
@@ -93,13 +93,13 @@ final class HealthServer: Sendable {
     }
 
     private func failure(_ error: any Error) -> Failure {
-        let place = "answering health checks at \(address):\(port)"
+        let place = "serving health checks at \(address):\(port)"
         guard let error = error as? IOError else { return Failure(description: "\(place): \(error)") }
         let reason =
             switch error.errnoCode {
-            case EADDRINUSE: "the port is in use; choose another health.port, or 0 for any that is free"
-            case EACCES: "not allowed; choose a health.port above 1023"
-            case EADDRNOTAVAIL: "no such address on this machine; see health.address"
+            case EADDRINUSE: "the port is in use; choose another health.port, or 0 for any free port"
+            case EACCES: "permission denied; choose a health.port above 1023"
+            case EADDRNOTAVAIL: "this machine has no such address; check health.address"
             default: String(cString: strerror(error.errnoCode))
             }
         return Failure(description: "\(place): \(reason)")

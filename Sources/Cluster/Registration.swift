@@ -32,7 +32,7 @@ final class Registration: Sendable {
             try await client.within(.seconds(3)).deregister(service.id)
             logger.info("consul: deregistered \(service.id)")
         } catch {
-            logger.warning("consul: \(error); it forgets the service when its checks fail")
+            logger.warning("consul: \(error); Consul will deregister the service when its checks fail")
         }
     }
 
@@ -65,7 +65,7 @@ final class Registration: Sendable {
         ServiceError(
             code: .notFound,
             attempt: "registering \(service.id) at Consul's agent \(client.address)",
-            reason: "the agent does not know it right after; do several agents answer at this address?"
+            reason: "the agent does not list the service after registration; do several agents share this address?"
         )
     }
 

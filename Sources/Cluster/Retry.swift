@@ -18,7 +18,7 @@ struct Retry {
 
     /// Returns when the next question may be asked.
     mutating func succeeded() async {
-        if failures > 0 { logger.notice("\(subject): Consul answers again") }
+        if failures > 0 { logger.notice("\(subject): Consul is available again") }
         failures = 0
         backoff.reset()
         if let next = lastSuccess.map({ $0 + Self.leastInterval }), next > .now { try? await Task.sleep(until: next) }
@@ -28,7 +28,7 @@ struct Retry {
     /// Returns after a pause, or when the task is cancelled.
     mutating func failed(_ error: any Error) async {
         guard !Task.isCancelled else { return }
-        if failures == 0 { logger.warning("\(subject): \(error); trying again, and working on meanwhile") }
+        if failures == 0 { logger.warning("\(subject): \(error); retrying in the background") }
         failures += 1
         try? await Task.sleep(for: backoff.pause * Double.random(in: 0.75...1.25))
         backoff.grow()

@@ -22,7 +22,7 @@ final class ServiceWatch: Sendable {
         do {
             try await look(client.within(limit))
         } catch {
-            logger.warning("consul: \(error); the address of the settings is used until it answers")
+            logger.warning("consul: \(error); using the configured address until Consul is available")
         }
     }
 
@@ -51,6 +51,8 @@ final class ServiceWatch: Sendable {
         guard isNews else { return }
         target.use(answer.value)
         let places = answer.value.map(\.description).joined(separator: ", ")
-        logger.info("consul: service \(service.name) is at \(places.isEmpty ? "no place; the settings hold" : places)")
+        logger.info(
+            "consul: service \(service.name) is at \(places.isEmpty ? "no address; using the configured one" : places)"
+        )
     }
 }

@@ -57,7 +57,7 @@ class Engine:
         self.process.remember(child.pid)
         wait_for(lambda: self.answers() or child.poll() is not None, 90, "the Docker Engine answers")
         if child.poll() is not None:
-            raise Failure(f"the Docker Engine ended while starting, {log} ends with:{last_lines(log)}")
+            raise Failure(f"the Docker Engine exited during startup; {log} ends with:{last_lines(log)}")
 
     def command(self):
         engine = ["dockerd", "--data-root", f"{self.folder}/data", "--exec-root", f"{self.folder}/exec", "--log-level", "warn",

@@ -40,7 +40,7 @@ def apt_sources():
                              "Created-By: Packages"], capture_output=True, text=True, check=True).stdout
     lines = [f"deb {line}" for line in dict.fromkeys(listed.splitlines()) if " bookworm" in line]
     if not lines:
-        raise Failure("apt knows no source of Debian 12 (bookworm): run apt-get update")
+        raise Failure("apt has no source for Debian 12 (bookworm): run apt-get update")
     return lines
 
 
@@ -88,7 +88,7 @@ def build_stand_in(engine, tag):
 def build_python(engine, tag):
     for folder in (".run/stores-venv", ".run/models"):
         if not (ROOT / folder).exists():
-            raise Failure(f"the image {tag} is made of {folder}, which is missing: run scripts/install stores")
+            raise Failure(f"the image {tag} needs {folder}, which is missing: run scripts/install stores")
     docker_build(engine, tag, STAND_INS / "python.Dockerfile", ROOT, "--target", PYTHON[tag])
 
 
@@ -96,7 +96,7 @@ def build_chard(engine, tag):
     """Chard's own image, around the executable that CHARD names: nothing is compiled here."""
     program = pathlib.Path(os.environ.get("CHARD") or ROOT / ".build" / "release" / "chard")
     if not program.exists():
-        raise Failure(f"{program} is missing: run scripts/build, or name an executable by CHARD")
+        raise Failure(f"{program} is missing: run scripts/build, or set CHARD to an executable")
     folder = ROOT / ".run" / "program"
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)

@@ -24,7 +24,7 @@ class Consul(Web):
 
     def command(self):
         if not self.is_installed():
-            raise Failure("there is no consul: run scripts/install tests, or put one on the PATH")
+            raise Failure("consul is not installed: run scripts/install tests, or put one on the PATH")
         return [program(), "agent", "-dev", "-bind", LOOPBACK, "-client", LOOPBACK, "-http-port", self.port,
                 "-server-port", self.instance.ports["consul_rpc"], "-serf-lan-port", self.instance.ports["consul_serf"],
                 "-serf-wan-port", -1, "-dns-port", -1, "-grpc-port", -1]

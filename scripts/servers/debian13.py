@@ -37,7 +37,7 @@ class Debian13(Machine):
 
     def check(self) -> None:
         if os.geteuid() != 0:
-            raise Failure("the servers of CHARD_SERVERS=13 are entered by chroot, which only root can do")
+            raise Failure("the servers of CHARD_SERVERS=13 run in a chroot, which requires root")
         if not (FOLDER / "packages").exists():
             raise Failure("there is no Debian 13 in .run/debian13: run scripts/install today")
 
@@ -74,7 +74,7 @@ KINDS = {"12": Machine, "13": Debian13, "13-valkey": Valkey}
 
 
 def packages_of(folder: Path, make: bool) -> Machine:
-    """What the instance in `folder` was made with; `make`: it is made now, if it is not there.
+    """What the instance in `folder` was created with; `make`: it is made now, if it is not there.
 
     A new one follows CHARD_SERVERS. An `up` with another value is refused: one generation can't read another's data.
     """
@@ -83,7 +83,7 @@ def packages_of(folder: Path, make: bool) -> Machine:
         raise Failure(f"CHARD_SERVERS must be one of {', '.join(KINDS)}, not '{wanted}'")
     has = read(file) or ("" if (folder / "ports").exists() else wanted) or "12"
     if wanted and wanted != has:
-        raise Failure(f"the instance '{folder.name}' was made with CHARD_SERVERS={has}, not {wanted}: "
+        raise Failure(f"the instance '{folder.name}' was created with CHARD_SERVERS={has}, not {wanted}: "
                       f"run  scripts/services {folder.name} wipe  first")
     packages = KINDS[has]()
     if make:

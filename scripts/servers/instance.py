@@ -35,7 +35,7 @@ GROUPED = (*Member.names, *redis_sets.KINDS)
 class Instance:
     def __init__(self, name):
         if not name.replace("-", "").isalnum():
-            raise Failure(f"'{name}' is no name of an instance: letters, digits and '-'")
+            raise Failure(f"'{name}' is not a valid instance name: use letters, digits and '-'")
         self.name, self.folder = name, RUN / name
 
     @property

@@ -22,7 +22,7 @@ def wait_for(condition, seconds, what):
     deadline, pause = time.monotonic() + seconds, 0.01
     while not condition():
         if time.monotonic() > deadline:
-            raise Failure(f"gave up after {seconds} s waiting until {what}")
+            raise Failure(f"timed out after {seconds} s waiting until {what}")
         time.sleep(pause)
         pause = min(pause * 1.5, 0.2)
 
@@ -47,7 +47,7 @@ def send_signal(pid, number):
     if number == signal.SIGSTOP:
         threads = pathlib.Path(f"/proc/{pid}/task")
         wait_for(lambda: all(found[0] in "TZX" for found in map(fields, threads.glob("*")) if found), 30,
-                 f"process {pid} stands still")
+                 f"process {pid} has stopped")
 
 
 class Process:

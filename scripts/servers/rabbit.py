@@ -114,7 +114,7 @@ class Rabbit:
             self.process.remember(int(read(pid_file)))
         wait_for(lambda: self.answers() or ended(), 120, "RabbitMQ answers")
         if ended():
-            raise Failure(f"RabbitMQ ended while starting, {log} ends with:{last_lines(log)}")
+            raise Failure(f"RabbitMQ exited during startup; {log} ends with:{last_lines(log)}")
 
     def answers(self):
         request = urllib.request.Request(f"http://{LOOPBACK}:{self.port('management')}/api/health/checks/port-listener/"
@@ -134,7 +134,7 @@ class Rabbit:
                                   input=f"{expression}\n", capture_output=True, text=True)
         kind, _, value = done.stdout.strip()[1:-1].partition(", ")
         if kind != "ok":
-            raise Failure(f"{self.name} can't tell the value of {expression} {value or done.stderr.strip()}")
+            raise Failure(f"{self.name} cannot evaluate {expression} {value or done.stderr.strip()}")
         return value
 
     def stop(self):

@@ -45,7 +45,7 @@ class ClusterNode(Member):
                                   capture_output=True, text=True)
             if done.returncode:
                 raise Failure(f"redis-cli could not form the cluster: {(done.stdout + done.stderr).strip()[-500:]}")
-        wait_for(lambda: all("cluster_state:ok" in node.ask("cluster", "info") for node in nodes), 60, "the cluster is whole")
+        wait_for(lambda: all("cluster_state:ok" in node.ask("cluster", "info") for node in nodes), 60, "the cluster is ready")
         wait_for_replicas(nodes, 3)
 
     @classmethod
@@ -80,7 +80,7 @@ class Sentinel(Member):
     @classmethod
     def form(cls, services):
         wait_for(lambda: all(services[name].ask("sentinel", "ckquorum", MASTER).startswith("OK 3") for name in cls.names), 60,
-                 "the sentinels know each other")
+                 "the sentinels have discovered each other")
         wait_for_replicas([services[name] for name in Watched.names], 2)
 
     @classmethod
@@ -92,7 +92,7 @@ def wait_for_replicas(servers, count):
     """One that has not finished its first copy cannot take over."""
     def linked():
         return sum("master_link_status:up" in server.ask("info", "replication") for server in servers)
-    wait_for(lambda: linked() == count, 60, f"{count} replicas have their copy")
+    wait_for(lambda: linked() == count, 60, f"{count} replicas are in sync")
 
 
 #: What `up` takes for several servers at once: their names, and who makes them one.

@@ -40,7 +40,7 @@ class Server:
         self.process.remember(child.pid)
         wait_for(lambda: self.answers() or child.poll() is not None, self.seconds, f"{self.name} answers")
         if child.poll() is not None:
-            raise Failure(f"{self.name} ended while starting, {self.log} ends with:{last_lines(self.log)}")
+            raise Failure(f"{self.name} exited during startup; {self.log} ends with:{last_lines(self.log)}")
 
     @property
     def log(self):

@@ -29,7 +29,7 @@ extension ChromaClient {
             output.raw("}")
         }
         body.raw("}")
-        _ = try await post(collectionPath(id, "update"), body, "changing records")
+        _ = try await post(collectionPath(id, "update"), body, "updating records")
     }
 
     package func delete(_ ids: [String], from id: String) async throws {

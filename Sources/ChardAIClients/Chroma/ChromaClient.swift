@@ -23,7 +23,7 @@ package struct ChromaClient: Sendable {
     }
 
     package func heartbeat() async throws {
-        _ = try await get("/heartbeat", "asking whether it is alive")
+        _ = try await get("/heartbeat", "checking the heartbeat")
     }
 
     package func collections() async throws -> [ChromaCollection] {
@@ -103,7 +103,7 @@ extension ChromaClient {
         do {
             return try body(&input)
         } catch let error as JSONInputError {
-            let reason = "the answer is not Chroma's (\(error)); is this its address?"
+            let reason = "the response is not from Chroma (\(error)); check the address"
             throw ServiceError(code: .malformed, attempt: "\(attempt()) at \(service.address)", reason: reason)
         }
     }

@@ -88,7 +88,7 @@ package struct JSONInput {
         let start = position
         let number = try number()
         guard let exact = Int(String(decoding: bytes[start..<position], as: UTF8.self)) ?? Int(exactly: number) else {
-            throw error("a whole number")
+            throw error("an integer")
         }
         return exact
     }

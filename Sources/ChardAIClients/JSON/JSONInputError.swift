@@ -3,5 +3,5 @@ package struct JSONInputError: Error, Sendable, CustomStringConvertible {
     let offset: Int
     let expected: String
 
-    package var description: String { "expected \(expected) at byte \(offset) of the answer" }
+    package var description: String { "expected \(expected) at byte \(offset) of the response" }
 }

@@ -9,7 +9,7 @@ struct CompletionReading {
 
     /// - Throws: When the stream ended before the answer did.
     func finished() throws -> ModelCompletion {
-        guard isComplete else { throw ModelServerError.unreachable("the answer ended in the middle") }
+        guard isComplete else { throw ModelServerError.unreachable("the response was truncated") }
         return ModelCompletion(
             text: text,
             finishReason: finishReason ?? "",

@@ -62,7 +62,7 @@ struct ModelServerCall: Sendable {
         } catch let failure as HTTPCall.Failure {
             switch failure {
             case .timedOut: throw ModelServerError.timedOut(after: limit())
-            case .tooLarge: throw ModelServerError.garbage("it is larger than is ever read")
+            case .tooLarge: throw ModelServerError.garbage("it exceeds the size limit")
             case .unreachable(let reason), .invalid(let reason): throw ModelServerError.unreachable(reason)
             }
         }

@@ -37,13 +37,13 @@ extension ModelServerError {
 extension ModelServerError: CustomStringConvertible {
     package var description: String {
         switch self {
-        case .unknownModel(let message): "it does not have the model: \(message)"
-        case .refused(let status, let message): "it refused the request (\(status)): \(message)"
-        case .unauthorized(let status): "it does not accept the key (\(status)); check api_key of the instance"
-        case .failed(let status, let message, _): "it answered \(status): \(message)"
-        case .timedOut(let limit): "it did not answer within \(limit.inSeconds) s"
-        case .unreachable(let reason): "it can't be reached: \(reason)"
-        case .garbage(let reason): "its answer makes no sense: \(reason)"
+        case .unknownModel(let message): "the server does not have the model: \(message)"
+        case .refused(let status, let message): "the server rejected the request (\(status)): \(message)"
+        case .unauthorized(let status): "the server rejected the API key (\(status)); check the instance's api_key"
+        case .failed(let status, let message, _): "the server returned \(status): \(message)"
+        case .timedOut(let limit): "the server did not respond within \(limit.inSeconds) s"
+        case .unreachable(let reason): "the server can't be reached: \(reason)"
+        case .garbage(let reason): "the response is invalid: \(reason)"
         }
     }
 }

@@ -20,7 +20,7 @@ package struct QdrantClient: Sendable {
     }
 
     package func ready() async throws {
-        _ = try await service.send("GET", "/readyz", attempt: "asking whether it is ready", said: Self.message)
+        _ = try await service.send("GET", "/readyz", attempt: "checking readiness", said: Self.message)
     }
 
     /// The names of all collections.
@@ -100,7 +100,7 @@ package struct QdrantClient: Sendable {
         ServiceError(
             code: .malformed,
             attempt: "\(attempt) at \(service.address)",
-            reason: "the answer is not Qdrant's (\(reason)); is this its address?"
+            reason: "the response is not from Qdrant (\(reason)); check the address"
         )
     }
 

@@ -41,7 +41,7 @@ extension QdrantClient {
         body.raw(#","field_schema":"#)
         body.value(index.kind)
         body.raw("}")
-        let attempt = "making an index of \(index.field) in \(collection)"
+        let attempt = "creating an index on \(index.field) in \(collection)"
         try await result("PUT", path(collection, "/index?wait=true"), body: body, attempt) { try $0.skip() }
     }
 }

@@ -6,19 +6,20 @@ import Cluster
 struct AutoscaleCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "autoscale",
-        abstract: "Scale the Docker Swarm services of queues.yaml by the work in their queues.",
+        abstract: "Scale the Docker Swarm services in queues.yaml to match the load on their queues.",
         discussion: """
-            Several may run against one Redis or Consul: one scales, and when it dies another takes over. TERM or Ctrl-C \
-            ends it. Workers that grow and shrink by themselves: chard worker --autoscale.
+            You can run several autoscalers against one Redis or Consul. Only one is active, and another takes over \
+            if it dies. Stop it with SIGTERM or Ctrl-C. To scale a single worker's concurrency, use chard worker \
+            --autoscale.
             """
     )
 
     @OptionGroup var settings: SettingsOptions
 
-    @Flag(name: .long, help: "Decide and tell, but change nothing: beside others, without a lock and health checks.")
+    @Flag(name: .long, help: "Log decisions without applying them. Takes no lock and serves no health checks.")
     var dryRun = false
 
-    @Flag(name: .long, help: "There is no other autoscaler: keep no lock.")
+    @Flag(name: .long, help: "Run without a lock. Use this only if there is no other autoscaler.")
     var noLock = false
 
     @OptionGroup var logging: LoggingOptions

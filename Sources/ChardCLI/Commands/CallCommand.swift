@@ -5,10 +5,10 @@ import CeleryWorker
 struct CallCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "call",
-        abstract: "Send a task; print its id, or with --wait its result as JSON.",
+        abstract: "Send a task and print its id. With --wait, print its result as JSON.",
         discussion: """
-            Returns when the broker has confirmed the message. With --wait: exit status 1 when the task failed, 2 when \
-            it has not ended in time.
+            Returns once the broker has confirmed the message. With --wait, the exit status is 1 if the task failed \
+            and 2 if it did not finish in time.
             """
     )
 
@@ -18,28 +18,30 @@ struct CallCommand: AsyncParsableCommand {
     var name: String
 
     func validate() throws {
-        guard !name.allSatisfy(\.isWhitespace) else { throw ValidationError("the task's name is empty; is a variable not set?") }
+        guard !name.allSatisfy(\.isWhitespace) else {
+            throw ValidationError("the task name is empty; check for an unset shell variable")
+        }
     }
 
-    @Option(name: [.customShort("a"), .long], help: "Positional arguments, a JSON array.")
+    @Option(name: [.customShort("a"), .long], help: "Positional arguments, as a JSON array.")
     var args = "[]"
 
-    @Option(name: [.customShort("k"), .long], help: "Keyword arguments, a JSON object.")
+    @Option(name: [.customShort("k"), .long], help: "Keyword arguments, as a JSON object.")
     var kwargs = "{}"
 
-    @Option(name: [.customShort("Q"), .long], help: "The queue. Default: as the routes say.")
+    @Option(name: [.customShort("Q"), .long], help: "The queue to send to. Default: chosen by the routes.")
     var queue: String?
 
-    @Option(name: .long, help: "Whose task it is: it goes to the partition of that agent.")
+    @Option(name: .long, help: "The agent ID (ordering key). The task goes to that agent's partition.")
     var agent: String?
 
-    @Option(name: .long, help: "Seconds to wait before the task may run, or 5m, 2h.")
+    @Option(name: .long, help: "Delay before the task can run, in seconds or as 5m, 2h.")
     var countdown: Seconds?
 
-    @Option(name: .long, help: "Seconds after which it shall not run any more.")
+    @Option(name: .long, help: "Seconds until the task expires.")
     var expires: Seconds?
 
-    @Option(name: .long, help: "0 to 255, higher first; needs a queue with max_priority.")
+    @Option(name: .long, help: "0 to 255; higher runs first. Requires a queue with max_priority.")
     var priority: UInt8 = 0
 
     @Option(name: .long, help: "json, msgpack or yaml.")
@@ -48,7 +50,7 @@ struct CallCommand: AsyncParsableCommand {
     @Option(name: .long, help: "The task's id. Default: a new UUID.")
     var taskID: String?
 
-    @Flag(name: .long, help: "Have nothing stored for it.")
+    @Flag(name: .long, help: "Do not store the result.")
     var ignoreResult = false
 
     @OptionGroup var waiting: ResultWait
@@ -75,8 +77,10 @@ struct CallCommand: AsyncParsableCommand {
         guard let file = configuration.file, agent == nil, !catalogue.isPartitioned(name) else { return nil }
         let target = queue ?? catalogue.queue(forTask: name).name
         guard catalogue[target] == nil else { return nil }
-        let why = queue == nil ? "no route of \(file) matches \(name), so it goes to queue \(target)" : "it goes to queue \(target)"
-        return "\(why), which is not in \(file); does a worker consume it?"
+        let why =
+            queue == nil
+            ? "no route in \(file) matches \(name), so it goes to queue \(target)" : "it goes to queue \(target)"
+        return "\(why), which is not in \(file); check that a worker consumes it"
     }
 
     private func positional() throws -> [CeleryValue] {
@@ -98,7 +102,7 @@ struct CallCommand: AsyncParsableCommand {
             throw ValidationError("--serializer must be json, msgpack or yaml, not \(serializer)")
         }
         if ignoreResult, waiting.wait != nil {
-            throw ValidationError("--wait needs a result; leave out --ignore-result")
+            throw ValidationError("--wait needs a result and cannot be used with --ignore-result")
         }
         var options = SendOptions(
             queue: queue,
@@ -107,7 +111,7 @@ struct CallCommand: AsyncParsableCommand {
             priority: priority
         )
         if agent != nil, queue != nil {
-            throw ValidationError("--agent decides the queue; leave out --queue")
+            throw ValidationError("--agent selects the queue and cannot be used with --queue")
         }
         options.agentID = agent
         options.id = taskID

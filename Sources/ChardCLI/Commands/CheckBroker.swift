@@ -77,7 +77,7 @@ enum CheckBroker {
     ) async throws -> [Finding] {
         guard let management = configuration.management.client else {
             return [
-                Finding(.note, "management", "no management.url is set: alarms, arguments and policies can't be seen")
+                Finding(.note, "management", "set management.url to check alarms, queue arguments and policies")
             ]
         }
         let nodes = try await management.nodes()

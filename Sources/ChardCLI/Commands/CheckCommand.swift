@@ -5,7 +5,7 @@ import CeleryWorker
 struct CheckCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "check",
-        abstract: "Check settings, broker, queues, result backend and Consul. Exit status 1 if anything is wrong."
+        abstract: "Check the settings, broker, queues, result backend and Consul. Exits with 1 if there is a problem."
     )
 
     @OptionGroup var settings: SettingsOptions
@@ -32,7 +32,7 @@ struct CheckCommand: AsyncParsableCommand {
     private static func settings(_ configuration: WorkerConfiguration) -> [SettingsCheck.Finding] {
         let names = configuration.catalogue.queues.map(\.name).joined(separator: ", ")
         let partitions = configuration.catalogue.partitions.map { ", \($0.count) partitions \($0.exchange)" } ?? ""
-        let file = configuration.file ?? "none, so Celery's defaults hold"
+        let file = configuration.file ?? "no file, using Celery's defaults"
         return [.init(.ok, "settings", "\(file): queues \(names)\(partitions)")]
             + configuration.warnings.map { .init(.note, "settings", $0) }
     }

@@ -12,10 +12,10 @@ enum CheckConsul {
             let missing = try await client.missing(rights(configuration))
             guard missing.isEmpty else {
                 let list = missing.map { "\($0)" }.joined(separator: ", ")
-                let text = "the token lacks rights: \(list); see docs/rights.md"
+                let text = "the token lacks permissions: \(list); see docs/permissions.md"
                 return [.init(.problem, "consul rights", text)]
             }
-            return [.init(.ok, "consul", "\(url) answers, and the token has the rights it needs")]
+            return [.init(.ok, "consul", "\(url) is reachable, and the token has the required permissions")]
         } catch {
             return [.init(.problem, "consul", "\(error)")]
         }

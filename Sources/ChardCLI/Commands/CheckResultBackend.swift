@@ -9,10 +9,10 @@ enum CheckResultBackend {
     static func findings(_ configuration: WorkerConfiguration) async -> [SettingsCheck.Finding] {
         let settings = configuration.resultBackend
         if settings.isRPC {
-            return [.init(.note, subject, "rpc://: results go to their senders' own queues and nowhere else")]
+            return [.init(.note, subject, "rpc://: results are sent only to each producer's reply queue")]
         }
         guard let url = settings.url else {
-            return [.init(.note, subject, "none: results are not stored, and nobody can wait for one")]
+            return [.init(.note, subject, "none: results are not stored, so clients cannot wait for them")]
         }
         let client = RedisClient(url: url)
         defer { client.close() }
@@ -25,7 +25,7 @@ enum CheckResultBackend {
             }
             for (server, info) in try await client.askAll(RedisCommand("INFO"), timeout: timeout) {
                 guard let text = info.text else {
-                    return [.init(.problem, subject, "\(server): its answer to INFO is not Redis's")]
+                    return [.init(.problem, subject, "\(server): the reply to INFO is not from a Redis server")]
                 }
                 let name = url.isCluster ? "\(subject), \(server.servers.first?.description ?? "")" : subject
                 findings += SettingsCheck.redis(info: text, expires: settings.expires, subject: name)

@@ -5,13 +5,13 @@ import CeleryWorker
 struct ControlCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "control",
-        abstract: "Send the workers, Chard's and Python's, a control command.",
+        abstract: "Send a control command to Chard and Celery workers.",
         discussion: """
             Commands:
 
             \(RemoteCommand.listing(.control))
 
-            Exit status 69 when no worker answers in time.
+            Exits with 69 if no worker replies in time.
             """
     )
 

@@ -6,9 +6,10 @@ import Foundation
 struct EventsCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "events",
-        abstract: "Show the events of workers and tasks as they happen.",
+        abstract: "Show worker and task events as they happen.",
         discussion: """
-            Workers send task events when they were started with -E, or after `control enable_events`. Ends with Ctrl-C.
+            Workers send task events if they were started with -E, or after `chard control enable_events`. Press \
+            Ctrl-C to stop.
             """
     )
 

@@ -5,13 +5,13 @@ import CeleryWorker
 struct InspectCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "inspect",
-        abstract: "Inspect the workers, Chard's and Python's, by sending them an inspect command.",
+        abstract: "Send an inspect command to Chard and Celery workers.",
         discussion: """
             Commands:
 
             \(RemoteCommand.listing(.inspect))
 
-            Exit status 69 when no worker answers in time.
+            Exits with 69 if no worker replies in time.
             """
     )
 

@@ -4,7 +4,7 @@ import ChardHTTP
 
 /// `--json`, for scripts. Notes then go to standard error.
 struct JSONOption: ParsableArguments {
-    @Flag(name: [.customShort("j"), .long], help: "JSON instead of tables.")
+    @Flag(name: [.customShort("j"), .long], help: "Print JSON instead of tables.")
     var json = false
 
     /// - Parameter text: What people read in place of an empty table.

@@ -5,6 +5,6 @@ struct LoggingOptions: ParsableArguments {
     @Option(name: .shortAndLong, help: "debug, info, warning, error or critical. Default: info.")
     var loglevel: String?
 
-    @Option(help: "text (as Celery), json or logfmt. Default: worker.log_format.")
+    @Option(help: "text (Celery's format), json or logfmt. Default: worker.log_format.")
     var logFormat: String?
 }

@@ -12,28 +12,28 @@ import UnixSignals
 struct MonitorCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "monitor",
-        abstract: "Serve the web monitor: queues, workers, tasks and workflows in a browser.",
+        abstract: "Serve the web dashboard for queues, workers, tasks and workflows.",
         subcommands: [MonitorHashPassword.self, MonitorRoutes.self]
     )
 
     @OptionGroup var settings: SettingsOptions
 
-    @Option(help: "The address to listen at; default 127.0.0.1.")
+    @Option(help: "The address to listen on. Default: 127.0.0.1.")
     var address: String?
 
-    @Option(help: "The port to listen at; 0: any that is free; default 5555.")
+    @Option(help: "The port to listen on, or 0 for any free port. Default: 5555.")
     var port: Int?
 
-    @Option(help: "In front of every path, behind a proxy, e.g. /chard.")
+    @Option(help: "The URL path prefix to use behind a proxy, e.g. /chard.")
     var urlPrefix: String?
 
-    @Option(help: "The file of the history; :memory: keeps none; default in /var/lib/chard or ~/.local/state/chard.")
+    @Option(help: "The history file, or :memory: for no file. Default: in /var/lib/chard or ~/.local/state/chard.")
     var history: String?
 
-    @Option(help: "The folder monitor/ with pages, style and scripts.")
+    @Option(help: "The monitor/ directory that contains the pages, styles and scripts.")
     var assets: String?
 
-    @Flag(help: "Nothing can be changed through it.")
+    @Flag(help: "Disable all actions that make changes.")
     var readOnly = false
 
     @OptionGroup var logging: LoggingOptions
@@ -82,7 +82,7 @@ struct MonitorCommand: AsyncParsableCommand {
         }
         defer { signals.cancel() }
         let renewal = Task { [health = server.health, logger = celery.logger] in
-            let isChanged = await SecretFiles.haveChanged("the monitor misses a server", logger: logger) {
+            let isChanged = await SecretFiles.haveChanged("the monitor cannot connect to a server", logger: logger) {
                 await !health.health().isReady
             }
             if isChanged { await services.triggerGracefulShutdown() }

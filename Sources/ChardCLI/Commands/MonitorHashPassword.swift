@@ -5,12 +5,14 @@ import CeleryMonitor
 struct MonitorHashPassword: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "hash-password",
-        abstract: "Read a password from standard input, and print what stands for it in monitor.access.users."
+        abstract: "Read a password from standard input and print its hash for monitor.access.users."
     )
 
     func run() throws {
         guard let password = readLine(strippingNewline: true), !password.isEmpty else {
-            throw ValidationError("hashing a password: standard input is empty; write the password there")
+            throw ValidationError(
+                "cannot hash the password: standard input is empty; pass the password on standard input"
+            )
         }
         print(try MonitorPassword.hash(password))
     }

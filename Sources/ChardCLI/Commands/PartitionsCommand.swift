@@ -5,29 +5,28 @@ import CeleryWorker
 struct PartitionsCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "partitions",
-        abstract: "Show the partitions: owner, waiting messages, consumers; or the one of an agent.",
+        abstract: "Show each partition's owner, queued messages and consumers, or find an agent's partition.",
         discussion: """
-            The owner is who the workers have agreed on, by way of Redis. "served by" is who consumes the partition at \
-            this moment: while it is handed over that is the old owner too, until what runs there has ended. Where there \
-            are more consumers than that, a worker hangs, and the broker serves it until it has missed two heartbeats. \
-            Exit status \
-            1 when messages wait in a partition that nobody consumes.
+            The owner is the worker that was assigned the partition through Redis. "served by" lists the current \
+            consumers. During a handover it includes the previous owner until that worker's running tasks finish. Any \
+            additional consumer is a hung worker, which the broker disconnects after two missed heartbeats. Exits \
+            with 1 if a partition has queued messages but no consumer.
             """
     )
 
     @OptionGroup var settings: SettingsOptions
 
-    @Option(name: .long, help: "Only the partition of this agent.")
+    @Option(name: .long, help: "Show only the partition for this agent ID.")
     var agent: String?
 
-    @Flag(name: [.customShort("j"), .long], help: "A JSON array instead of a table.")
+    @Flag(name: [.customShort("j"), .long], help: "Print a JSON array instead of a table.")
     var json = false
 
     func run() async throws {
         let configuration = try settings.load().quiet
         guard let partitions = configuration.catalogue.partitions else {
             throw ValidationError(
-                "nothing is partitioned: \(configuration.file ?? "queues.yaml") has no section partitions"
+                "no partitions are configured: \(configuration.file ?? "queues.yaml") has no partitions section"
             )
         }
         let rows = try await PartitionRow.all(configuration, partitions)

@@ -7,11 +7,11 @@ import Foundation
 struct PurgeCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "purge",
-        abstract: "Drop all messages that wait in the queues. There is no undo.",
+        abstract: "Delete all queued messages. This cannot be undone.",
         discussion: """
-            Tasks that a limit or a pause has parked are dropped too. \
-            Tasks that wait for their time (countdown, eta, retries) are not in the queues yet and stay. A queue that -Q \
-            names and the broker does not have is an error; nothing is dropped then.
+            Tasks parked by a limit or a pause are also deleted. Delayed tasks (countdown, eta, retries) are not in \
+            the queues yet and are kept. If a queue passed to -Q does not exist, the command fails and deletes \
+            nothing.
             """
     )
 
@@ -19,17 +19,17 @@ struct PurgeCommand: AsyncParsableCommand {
 
     @Option(
         name: [.customShort("Q"), .long],
-        help: "Names of queues, separated by commas. Default: all of the settings."
+        help: "Comma-separated queue names. Default: all queues in the settings."
     )
     var queues: String?
 
-    @Option(name: [.customShort("X"), .long], help: "Names of queues to leave alone.")
+    @Option(name: [.customShort("X"), .long], help: "Names of queues to exclude.")
     var excludeQueues: String?
 
     @Flag(name: .long, help: "Purge the dead-letter queues of these queues instead.")
     var dead = false
 
-    @Flag(name: [.customShort("f"), .long], help: "Do not ask.")
+    @Flag(name: [.customShort("f"), .long], help: "Do not ask for confirmation.")
     var force = false
 
     @OptionGroup var output: JSONOption
@@ -56,7 +56,7 @@ struct PurgeCommand: AsyncParsableCommand {
         let waiting = try await admin.delayedMessages()
         await admin.close()
         show(purged)
-        if waiting > 0 { output.note("\(waiting) task\(waiting == 1 ? "" : "s") of this virtual host wait for their time and stay") }
+        if waiting > 0 { output.note("\(waiting) delayed task\(waiting == 1 ? "" : "s") in this vhost will be kept") }
     }
 
     private func show(_ purged: [(queue: String, count: Int?)]) {
@@ -89,9 +89,9 @@ struct PurgeCommand: AsyncParsableCommand {
     private static func confirm(_ names: [String], _ configuration: WorkerConfiguration) throws {
         let broker = configuration.broker.urls.map(\.description).joined(separator: ";")
         guard isatty(STDIN_FILENO) != 0 else {
-            throw ValidationError("nobody is there to be asked; -f drops the messages without asking")
+            throw ValidationError("cannot ask for confirmation without a terminal; use -f to confirm")
         }
-        print("This drops all messages that wait in \(names.joined(separator: ", ")) at \(broker). There is no undo.")
+        print("This drops all queued messages in \(names.joined(separator: ", ")) at \(broker). It cannot be undone.")
         print("Drop them? [yes/no] ", terminator: "")
         fflush(nil)
         guard readLine(strippingNewline: true)?.lowercased() == "yes" else {

@@ -7,7 +7,7 @@ import Cluster
 struct RelayCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "relay",
-        abstract: "Send the tasks that PostgreSQL transactions have left in their outbox.",
+        abstract: "Publish tasks from the transactional outbox in PostgreSQL.",
         discussion: """
             SELECT chard.enqueue('mail.send', '{"to": 7}') in any transaction sends a task when that commits, and not at all when \
             it is rolled back. Several may run against one database: one works, and when it dies another takes over.
@@ -20,13 +20,13 @@ struct RelayCommand: AsyncParsableCommand {
 struct RelayDatabase: ParsableArguments {
     @OptionGroup var settings: SettingsOptions
 
-    @Option(name: .long, help: "The database, postgres://user@host:5432/database. Default: relay.url.")
+    @Option(name: .long, help: "The database URL, e.g. postgres://user@host:5432/database. Default: relay.url.")
     var database: String?
 
     func url(_ configuration: WorkerConfiguration) throws -> PostgresURL {
         if let database { return try PostgresURL(database) }
         guard let url = configuration.section(RelaySettings.self).url else {
-            throw ValidationError("no database is named; set relay.url or CHARD_RELAY_URL, or give --database")
+            throw ValidationError("no database is configured; set relay.url or CHARD_RELAY_URL, or pass --database")
         }
         return url
     }
@@ -36,7 +36,7 @@ struct RelayDatabase: ParsableArguments {
 struct RelayRunCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "run",
-        abstract: "Send until TERM or Ctrl-C (the default)."
+        abstract: "Publish tasks until SIGTERM or Ctrl-C (the default)."
     )
 
     @OptionGroup var database: RelayDatabase
@@ -59,12 +59,12 @@ struct RelayRunCommand: AsyncParsableCommand {
 struct RelayInstallCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "install",
-        abstract: "Make the outbox and the function chard.enqueue in the database."
+        abstract: "Create the outbox and the chard.enqueue function in the database."
     )
 
     @OptionGroup var database: RelayDatabase
 
-    @Flag(help: "Only print the SQL, for a migration of your own.")
+    @Flag(help: "Print the SQL instead of running it, for use in your own migration.")
     var print = false
 
     func run() async throws {

@@ -7,7 +7,8 @@ struct ResultCommand: AsyncParsableCommand {
         commandName: "result",
         abstract: "Show the result of a task as JSON.",
         discussion: """
-            Exit status 1 when the task failed, 2 when it has not ended or no result is stored (with --wait: in time).
+            Exits with 1 if the task failed. Exits with 2 if it has not finished or no result is stored (with --wait, \
+            by the timeout).
             """
     )
 

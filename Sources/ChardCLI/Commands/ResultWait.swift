@@ -7,7 +7,7 @@ struct ResultWait: ParsableArguments {
     private static let standard = 60
     private static let notInTime = ExitCode(2)
 
-    @Option(name: .long, help: "Wait for the result, so many seconds at most; \(standard) if none are given.")
+    @Option(name: .long, help: "Wait up to this many seconds for the result (\(standard) if no number is given).")
     var wait: Seconds?
 
     @Flag(name: [.customShort("t"), .long], help: "Show the traceback of a failed task.")
@@ -32,13 +32,13 @@ struct ResultWait: ParsableArguments {
         } catch CeleryError.timedOut(let what) {
             // Whoever does not answer has no result either; that error says more.
             _ = try await celery.checkResultBackend()
-            throw Self.late("\(what): no result within the time allowed")
+            throw Self.late("\(what): timed out waiting for the result")
         }
         guard let meta else {
-            throw Self.late("nothing is stored for task \(result.id): it waits, has expired, or never was; try --wait")
+            throw Self.late("no result is stored for task \(result.id): it is pending, expired or unknown; try --wait")
         }
         guard meta.status.isReady else {
-            throw Self.late("task \(result.id) has not ended; its state is \(meta.status) \(Self.json(meta.result))")
+            throw Self.late("task \(result.id) has not finished; its state is \(meta.status) \(Self.json(meta.result))")
         }
         guard meta.status == .success else { throw failure(meta) }
         print(Self.json(meta.result))
@@ -47,7 +47,7 @@ struct ResultWait: ParsableArguments {
     private func failure(_ meta: ResultMeta) -> ExitCode {
         if traceback, let text = meta.traceback { Self.complain(text) }
         guard let exception = meta.exception else {
-            return Self.complain("error: task \(meta.taskID) ended as \(meta.status)", .failure)
+            return Self.complain("error: task \(meta.taskID) finished with state \(meta.status)", .failure)
         }
         let text = exception.pythonString
         return Self.complain("error: \(exception.className)\(text.isEmpty ? "" : ": \(text)")", .failure)

@@ -4,7 +4,7 @@ import ArgumentParser
 struct ShardsCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "shards",
-        abstract: "Set up, show and rebalance the servers that hold tenants' data.",
+        abstract: "Set up, inspect and rebalance the servers that store tenant data.",
         subcommands: [ShardsMigrate.self, ShardsStatus.self, ShardsMove.self, ShardsVectors.self],
         defaultSubcommand: ShardsStatus.self
     )

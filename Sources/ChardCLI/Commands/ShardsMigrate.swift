@@ -6,10 +6,11 @@ import ChardTenantStore
 struct ShardsMigrate: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "migrate",
-        abstract: "Bring tables and roles of every server up to date, and give it the tenants that nobody owns yet.",
+        abstract: "Update the tables and roles on every server, and assign tenants that have no owner yet.",
         discussion: """
-            The URLs' user must own the database, and may create the role chard_tenant unless it exists. What a server \
-            owns already stays there; only `chard shards move` takes it elsewhere.
+            The user in each URL must own the database. It must also be allowed to create the role chard_tenant, \
+            unless that role exists. Tenants that already have a server stay there. To move them, use `chard shards \
+            move`.
             """
     )
 

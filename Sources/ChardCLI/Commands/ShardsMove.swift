@@ -7,23 +7,23 @@ import ChardTenantStore
 struct ShardsMove: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "move",
-        abstract: "Move tenants to another server while tasks go on.",
+        abstract: "Move tenants to another server while tasks keep running.",
         discussion: """
-            Writes of the tenants wait for a moment at the end; nothing else does. A move that was interrupted goes on \
-            when the command is given again. Workers follow by themselves; change shards.servers afterwards, so that new \
-            ones find the tenants at once.
+            Writes for these tenants pause briefly at the end. Nothing else is blocked. To resume an interrupted \
+            move, run the command again. Running workers follow the move automatically. Update shards.servers \
+            afterwards, so that new workers find the tenants directly.
             """
     )
 
     @OptionGroup var settings: SettingsOptions
 
-    @Option(name: .long, help: "The tenants, as 1000..1999 or one tenant's number.")
+    @Option(name: .long, help: "The tenants to move: a range such as 1000..1999, or a single tenant number.")
     var tenants: String
 
-    @Option(name: .customLong("to"), help: "The server's name in shards.servers.")
+    @Option(name: .customLong("to"), help: "The name of the target server in shards.servers.")
     var server: String
 
-    @Option(name: .long, help: "Seconds to wait for servers that are away, default 60.")
+    @Option(name: .long, help: "Seconds to wait for unavailable servers. Default: 60.")
     var timeout: Seconds?
 
     func run() async throws {

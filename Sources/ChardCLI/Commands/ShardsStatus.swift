@@ -8,7 +8,7 @@ import Foundation
 struct ShardsStatus: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status",
-        abstract: "Show the servers, their tenants, partitions, rows and sizes. Exit status 1 if one does not answer."
+        abstract: "Show each server's tenants, partitions, rows and size. Exits with 1 if a server is unavailable."
     )
 
     @OptionGroup var settings: SettingsOptions
@@ -16,7 +16,7 @@ struct ShardsStatus: AsyncParsableCommand {
     @Flag(name: .long, help: "Count rows instead of using PostgreSQL's statistics.")
     var exact = false
 
-    @Flag(name: [.customShort("j"), .long], help: "A JSON array instead of tables.")
+    @Flag(name: [.customShort("j"), .long], help: "Print a JSON array instead of tables.")
     var json = false
 
     func run() async throws {
@@ -58,7 +58,7 @@ struct ShardsStatus: AsyncParsableCommand {
     private static func text(_ range: KnownRange) -> String {
         switch range.state {
         case "moved": "moved to \(range.owner)"
-        case "fenced": "owned, writes wait for a move"
+        case "fenced": "owned, writes paused for a move"
         case "arriving": "arriving"
         default: range.state
         }

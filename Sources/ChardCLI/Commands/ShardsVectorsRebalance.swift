@@ -6,12 +6,12 @@ import ChardTenantStore
 struct ShardsVectorsRebalance: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "rebalance",
-        abstract: "Move collections to where the settings want them, while workers go on.",
+        abstract: "Move collections to match the settings while workers keep running.",
         discussion: """
-            After a change of vectors.stores, vectors.routing or vectors.spread: first restart all workers with the new \
-            settings, then run this. To remove a store give it `leaving: true`, and take it out of the settings when \
-            this has ended. It may be interrupted, and goes on when it is run again. It reads nothing but the stores of \
-            the settings, and moves every collection on them.
+            After you change vectors.stores, vectors.routing or vectors.spread, restart all workers with the new \
+            settings, then run this command. To remove a store, set `leaving: true` on it, run this command, then \
+            delete the store from the settings. To resume an interrupted rebalance, run the command again. It reads \
+            only the stores in the settings, and applies to every collection in them.
             """
     )
 
@@ -20,10 +20,10 @@ struct ShardsVectorsRebalance: AsyncParsableCommand {
     func run() async throws {
         let vectors = try settings.load().vectors(logger: .errorsOnly)
         let report = try await VectorRebalance(vectors) { print($0) }.run()
-        guard report.wasNeeded else { return print("nothing to do: the layout of the settings is in force") }
+        guard report.wasNeeded else { return print("nothing to do: the configured layout is already active") }
         print(
-            "done: \(report.movedPoints) points of \(report.movedCollections) collections moved, "
-                + "\(report.clearedCollections) collections deleted at their old place"
+            "done: moved \(report.movedPoints) points in \(report.movedCollections) collections, deleted "
+                + "\(report.clearedCollections) collections from their old stores"
         )
     }
 }

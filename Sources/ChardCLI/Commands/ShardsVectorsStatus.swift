@@ -6,12 +6,12 @@ import ChardTenantStore
 struct ShardsVectorsStatus: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status",
-        abstract: "Show the vector stores and their collections. Exit status 1 if one does not answer."
+        abstract: "Show the vector stores and their collections. Exits with 1 if a store is unavailable."
     )
 
     @OptionGroup var settings: SettingsOptions
 
-    @Flag(name: [.customShort("j"), .long], help: "A JSON object instead of tables.")
+    @Flag(name: [.customShort("j"), .long], help: "Print a JSON object instead of tables.")
     var json = false
 
     func run() async throws {
@@ -25,11 +25,11 @@ struct ShardsVectorsStatus: AsyncParsableCommand {
     }
 
     private static func show(_ status: VectorStatus) {
-        print("in force: \(status.inForce)")
+        print("active:   \(status.inForce)")
         if let pending = status.pending {
-            print("pending:  \(pending); `chard shards vectors rebalance` goes on with it")
+            print("pending:  \(pending); run `chard shards vectors rebalance` to resume")
         } else if status.wanted != status.inForce {
-            print("settings: \(status.wanted); `chard shards vectors rebalance` puts it in force")
+            print("settings: \(status.wanted); run `chard shards vectors rebalance` to apply them")
         }
         for store in status.stores {
             print("\n\(store.name)  \(store.address)")

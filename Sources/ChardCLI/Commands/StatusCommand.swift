@@ -6,7 +6,7 @@ struct StatusCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status",
         abstract: "Show list of workers that are online.",
-        discussion: "Exit status 69 when no worker answers in time."
+        discussion: "Exits with 69 if no worker replies in time."
     )
 
     @OptionGroup var settings: SettingsOptions

@@ -7,7 +7,7 @@ import ChardHTTP
 struct TopologyApply: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "apply",
-        abstract: "Declare what is missing on the broker and set the policies; delete nothing."
+        abstract: "Declare missing exchanges, queues and bindings, and set policies. Never deletes anything."
     )
 
     @OptionGroup var settings: SettingsOptions
@@ -36,7 +36,12 @@ struct TopologyApply: AsyncParsableCommand {
         output.show(table)
         for note in plan.notes { output.note(note) }
         if management == nil, !plan.policies.isEmpty {
-            output.note("no management.url is set, so no policy was; the queues work without, but only Chard dead-letters")
+            output.note(
+                """
+                management.url is not set, so no policies were applied; the queues still work, but only Chard workers \
+                dead-letter messages
+                """
+            )
         }
         if steps.contains(where: { $0.outcome == .failed }) || !plan.notes.isEmpty { throw ExitCode.failure }
     }

@@ -5,7 +5,7 @@ import CeleryWorker
 struct TopologyCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "topology",
-        abstract: "Show, declare or compare what the queues need on the broker.",
+        abstract: "Show, declare or compare the broker topology that your queues need.",
         subcommands: [TopologyShow.self, TopologyApply.self, TopologyDiffCommand.self],
         defaultSubcommand: TopologyShow.self
     )

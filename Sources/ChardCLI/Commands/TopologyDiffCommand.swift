@@ -9,7 +9,7 @@ import ChardHTTP
 struct TopologyDiffCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "diff",
-        abstract: "Report what differs between the settings and the broker; change nothing."
+        abstract: "Compare the settings with the broker. Changes nothing."
     )
 
     @OptionGroup var settings: SettingsOptions
@@ -50,7 +50,7 @@ struct TopologyDiffCommand: AsyncParsableCommand {
             queues: configuration.catalogue.allQueues,
             version: RabbitMQVersion(admin.brokerVersion)
         )
-        output.note("no management.url is set, so arguments, bindings and policies can't be seen")
+        output.note("management.url is not set, so queue arguments, bindings and policies cannot be compared")
         var differences: [TopologyDiff.Difference] = []
         for exchange in plan.exchanges where try await !admin.exchangeExists(exchange.name) {
             differences.append(.init(.missing, "exchange \(exchange.name)"))

@@ -7,7 +7,7 @@ import ChardHTTP
 struct TopologyShow: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "show",
-        abstract: "Print exchanges, queues, bindings and policies that the settings ask for."
+        abstract: "Print the exchanges, queues, bindings and policies that the settings require."
     )
 
     @OptionGroup var settings: SettingsOptions
@@ -20,7 +20,7 @@ struct TopologyShow: AsyncParsableCommand {
     func run() async throws {
         let configuration = try settings.load()
         if let version, RabbitMQVersion(version) == nil {
-            throw ValidationError("--version: \"\(version)\" is no version; write e.g. 3.13 or 4.1.2")
+            throw ValidationError("--version: \"\(version)\" is not a valid version; use e.g. 3.13 or 4.1.2")
         }
         let plan = TopologyPlan(
             queues: configuration.catalogue.allQueues,

@@ -93,11 +93,11 @@ struct FleetSurvey {
     }
 
     private func reason(_ node: String, _ member: Roster.Member?) -> String {
-        if node == worker { return "it asks, but does not answer itself: its remote control is off or not connected" }
+        if node == worker { return "this worker did not reply to itself: remote control is off or disconnected" }
         guard let member else {
-            return "never heard of by this worker, and no answer within \(timeout / .seconds(1)) s"
+            return "unknown to this worker, and no reply within \(timeout / .seconds(1)) s"
         }
         return member.isLost
-            ? "its heartbeats have stopped" : "it sends heartbeats, but no answer within \(timeout / .seconds(1)) s"
+            ? "its heartbeats have stopped" : "it sends heartbeats, but did not reply within \(timeout / .seconds(1)) s"
     }
 }

@@ -53,7 +53,7 @@ struct HealthProbe: Codable, Sendable {
         let alarm = Task {
             let late = await measure {
                 try await Task.sleep(for: limit)
-                throw Unhealthy(reason: "no answer within \(limit / .seconds(1)) s", measured: [:])
+                throw Unhealthy(reason: "no response within \(limit / .seconds(1)) s", measured: [:])
             }
             continuation.yield(late)
         }

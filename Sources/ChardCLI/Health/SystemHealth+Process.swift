@@ -7,7 +7,7 @@ extension SystemHealth {
     /// ago (`/proc/self`, proc(5)).
     static func process() throws -> CeleryValue {
         guard let usage = ProcessUsage.current, let resident = ProcessUsage.residentBytes else {
-            throw Unknown(what: "what this process uses")
+            throw Unknown(what: "the resource usage of this process")
         }
         return [
             "pid": .int(Int(ProcessInfo.processInfo.processIdentifier)),
@@ -26,7 +26,7 @@ extension SystemHealth {
         let fields = stat[(stat.lastIndex(of: ")") ?? stat.startIndex)...].split(separator: " ")
         let machine = try read("/proc/uptime").split(separator: " ").first.flatMap { Double($0) }
         guard fields.count > 20, let start = Double(fields[20]), let machine else {
-            throw Unknown(what: "when this process began")
+            throw Unknown(what: "the start time of this process")
         }
         return max(0, machine - start / Double(max(1, sysconf(Int32(_SC_CLK_TCK)))))
     }

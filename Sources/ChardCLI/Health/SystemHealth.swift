@@ -27,13 +27,13 @@ enum SystemHealth {
 
     /// Tasks that run or wait for a core, on average over 1, 5 and 15 minutes.
     static func load() throws -> CeleryValue {
-        guard let numbers = Machine.loads else { throw Unknown(what: "the load") }
+        guard let numbers = Machine.loads else { throw Unknown(what: "the load average") }
         let cores = Machine.processors
         let measured: CeleryValue = [
             "1m": .double(numbers[0]), "5m": .double(numbers[1]), "15m": .double(numbers[2]), "cores": .int(cores),
         ]
         guard numbers[0] / Double(cores) <= mostLoadPerCore else {
-            let reason = "the load of the last minute, \(numbers[0]), is high for \(cores) cores"
+            let reason = "the 1-minute load average of \(numbers[0]) is high for \(cores) cores"
             throw HealthProbe.Unhealthy(reason: reason, measured: measured)
         }
         return measured

@@ -225,7 +225,7 @@ final class Relay: HealthSource {
     }
 
     private func setAside(_ id: Int, _ label: String, _ reason: String, _ connection: PostgresConnection) async throws {
-        logger.error("relay: \(label) can't be sent and is set aside in chard.outbox_refused: \(reason)")
+        logger.error("relay: \(label) cannot be published and was moved to chard.outbox_refused: \(reason)")
         condition.withLock { $0.refused += 1 }
         _ = try await Task {
             try await connection.query(
@@ -251,18 +251,18 @@ final class Relay: HealthSource {
     func metrics() -> [HealthMetric] {
         let condition = condition.withLock { $0 }
         return [
-            HealthMetric("chard_relay_leading", "Whether it is the one that publishes", condition.isLeading ? 1 : 0),
-            HealthMetric("chard_relay_age_seconds", "How long the oldest task has waited in the outbox", condition.age),
+            HealthMetric("chard_relay_leading", "1 if this relay is the leader", condition.isLeading ? 1 : 0),
+            HealthMetric("chard_relay_age_seconds", "Age of the oldest task in the outbox", condition.age),
             HealthMetric(
                 "chard_relay_sent_total",
                 isCounter: true,
-                "Tasks that it has published",
+                "Tasks published by this relay",
                 Double(condition.sent)
             ),
             HealthMetric(
                 "chard_relay_refused_total",
                 isCounter: true,
-                "Tasks that the broker will never take, set aside in chard.outbox_refused",
+                "Tasks that the broker permanently rejected, moved to chard.outbox_refused",
                 Double(condition.refused)
             ),
         ]

@@ -9,7 +9,7 @@ struct RemoteCall: ParsableArguments {
     @Argument(help: "The command.")
     var method: String?
 
-    @Argument(help: "Its arguments.")
+    @Argument(help: "The command's arguments.")
     var arguments: [String] = []
 
     func validate(_ kind: RemoteCommand.Kind) throws {

@@ -4,13 +4,13 @@ import Foundation
 
 /// What `chard status`, `inspect` and `control` have in common.
 struct RemoteOptions: ParsableArguments {
-    @Option(name: [.customShort("t"), .long], help: "Seconds to wait for answers.")
+    @Option(name: [.customShort("t"), .long], help: "Seconds to wait for replies.")
     var timeout: Seconds = Seconds(1)
 
-    @Option(name: [.customShort("d"), .long], help: "Names of the nodes that are meant, separated by commas.")
+    @Option(name: [.customShort("d"), .long], help: "Comma-separated names of the destination nodes.")
     var destination: [String] = []
 
-    @Flag(name: [.customShort("j"), .long], help: "Print the answers as JSON.")
+    @Flag(name: [.customShort("j"), .long], help: "Print the replies as JSON.")
     var json = false
 
     /// Nil when none is named.
@@ -46,7 +46,7 @@ struct RemoteOptions: ParsableArguments {
             throw Self.unavailable("\(error)")
         }
         if changes {
-            let outcome = replies.isEmpty ? "nobody answered" : "\(replies.map(\.node).joined(separator: ", ")) answered"
+            let outcome = replies.isEmpty ? "no replies" : "\(replies.map(\.node).joined(separator: ", ")) replied"
             let subject = nodes?.joined(separator: ", ") ?? "all workers"
             let deed = Deed(
                 who: Celery.user,

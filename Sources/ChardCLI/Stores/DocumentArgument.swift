@@ -22,19 +22,19 @@ struct DocumentArgument {
         switch value {
         case .string(let text): map = ["text": .string(text)]
         case .map(let given): map = given
-        default: throw wrong("must be a text, or a map with text, id and metadata, not \(value.pythonTypeName)")
+        default: throw wrong("must be a string, or a map with text, id and metadata, not \(value.pythonTypeName)")
         }
         if let unknown = map.keys.first(where: { !["id", "text", "metadata"].contains($0) }) {
             throw wrong("unknown key \"\(unknown.prefix(60))\"; known: text, id, metadata")
         }
-        guard let text = map["text"]?.stringValue, !text.isEmpty else { throw wrong("text must be a text, not empty") }
+        guard let text = map["text"]?.stringValue, !text.isEmpty else { throw wrong("text must be a non-empty string") }
         guard text.utf8.count <= Self.maxBytes else {
-            throw wrong("its text has \(text.utf8.count) bytes, at most \(Self.maxBytes) are taken; split it")
+            throw wrong("the text has \(text.utf8.count) bytes, but the limit is \(Self.maxBytes); split it")
         }
         switch map["id"] {
         case nil, .null: id = "\(task)-\(index)"
         case .string(let given) where !given.isEmpty: id = given
-        default: throw wrong("id must be a text, not empty")
+        default: throw wrong("id must be a non-empty string")
         }
         self.text = text
         metadata = try Self.metadata(map["metadata"], wrong)
@@ -50,7 +50,7 @@ struct DocumentArgument {
         var metadata: [String: VectorValue] = [:]
         for (key, value) in map {
             guard let single = VectorValue(value) else {
-                throw wrong("metadata \"\(key.prefix(60))\" must be a text, a number or a bool")
+                throw wrong("metadata \"\(key.prefix(60))\" must be a string, a number or a bool")
             }
             metadata[key] = single
         }

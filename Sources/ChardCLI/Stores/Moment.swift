@@ -20,7 +20,7 @@ enum Moment {
         guard let text else { return nil }
         guard let date = date(text) else {
             throw ExceptionRecord.valueError(
-                "\(name) must be a moment in ISO 8601, e.g. 2026-11-21T12:00:00Z, not \"\(text.prefix(40))\""
+                "\(name) must be an ISO 8601 timestamp, e.g. 2026-11-21T12:00:00Z, not \"\(text.prefix(40))\""
             )
         }
         return date

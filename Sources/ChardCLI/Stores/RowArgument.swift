@@ -17,13 +17,13 @@ struct RowArgument {
             throw wrong("unknown key \"\(unknown.prefix(60))\"; known: agent_id, data, created_at")
         }
         guard let agent = map["agent_id"]?.stringValue.flatMap(UUID.init) else {
-            throw wrong("agent_id must be a UUID as text")
+            throw wrong("agent_id must be a UUID string")
         }
         guard let data = map["data"] else { throw wrong("data is missing") }
         var createdAt: Date?
         if let moment = map["created_at"], !moment.isNull {
             guard let date = moment.stringValue.flatMap(Moment.date) else {
-                throw wrong("created_at must be a moment in ISO 8601, e.g. 2026-11-21T12:00:00Z")
+                throw wrong("created_at must be an ISO 8601 timestamp, e.g. 2026-11-21T12:00:00Z")
             }
             createdAt = date
         }

@@ -52,7 +52,7 @@ final class Stores: Sendable {
     /// - Parameter model: nil: `inference.embedding_model` of the settings.
     func embed(_ texts: [String], model: String?) async throws -> [[Float]] {
         guard let model = model ?? inference.embeddingModel else {
-            throw ExceptionRecord.valueError("name a model, or set inference.embedding_model in queues.yaml")
+            throw ExceptionRecord.valueError("pass a model, or set inference.embedding_model in queues.yaml")
         }
         return try await inference.service.embed(model: model, texts: texts)
     }
@@ -72,6 +72,6 @@ final class Stores: Sendable {
     }
 
     private static func missing(_ what: String, _ example: String) -> ExceptionRecord {
-        .runtimeError("no \(what) is configured; name one in queues.yaml: \(example)")
+        .runtimeError("no \(what) is configured; add one to queues.yaml: \(example)")
     }
 }

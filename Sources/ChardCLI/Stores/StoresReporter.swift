@@ -45,8 +45,8 @@ final class StoresReporter: ShardsReporter {
             servers: found.map(Self.server),
             tables: [
                 .init(
-                    title: "Partitions of tenants' rows",
-                    columns: ["Partition", "Server", "Tenants", "Rows, about", "Size"],
+                    title: "Tenant table partitions",
+                    columns: ["Partition", "Server", "Tenants", "Rows (estimated)", "Size"],
                     rows: partitions
                 ),
                 .init(title: "Unfinished moves", columns: ["Tenants", "From", "To", "Phase"], rows: moves),
@@ -68,7 +68,7 @@ final class StoresReporter: ShardsReporter {
             facts: status.problem != nil
                 ? []
                 : ranges + [
-                    ("Partitions", "\(status.partitions.count)"), ("Rows, about", rows.formatted()),
+                    ("Partitions", "\(status.partitions.count)"), ("Rows (estimated)", rows.formatted()),
                     ("Size", Self.bytes(bytes)), ("Schema", "version \(status.schemaVersion)"),
                 ]
         )
@@ -80,19 +80,19 @@ final class StoresReporter: ShardsReporter {
         do {
             status = try await VectorStatus.of(vectors)
         } catch {
-            let problem = "the layout of the vector stores can't be read: \(error)"
+            let problem = "cannot read the vector store layout: \(error)"
             let server = ShardsReport.Server(name: "vectors", kind: "Redis", address: "", problem: problem, facts: [])
             return ShardsReport(servers: [server], tables: [])
         }
         let layout =
-            status.pending.map { "\(status.inForce); being changed to \($0)" }
+            status.pending.map { "\(status.inForce); changing to \($0)" }
             ?? (status.wanted == status.inForce
-                ? "\(status.inForce)" : "\(status.inForce); the settings say \(status.wanted)")
+                ? "\(status.inForce)" : "\(status.inForce); the settings specify \(status.wanted)")
         return ShardsReport(
             servers: status.stores.map { Self.server($0, layout) },
             tables: [
                 .init(
-                    title: "Collections of vectors",
+                    title: "Vector collections",
                     columns: ["Collection", "Store", "Points", "Dimension", "Metric", "Place"],
                     rows: status.stores.flatMap { store in store.collections.map { Self.row($0, store) } }
                 )
@@ -118,7 +118,7 @@ final class StoresReporter: ShardsReporter {
         [
             collection.name, store.name, collection.points.formatted(), collection.dimension.map { "\($0)" } ?? "?",
             collection.metric.rawValue,
-            collection.belongsHere ? (collection.isSpread ? "spread" : "its own") : "belongs elsewhere",
+            collection.belongsHere ? (collection.isSpread ? "spread" : "single store") : "belongs elsewhere",
         ]
     }
 

@@ -15,8 +15,8 @@ enum TenantCollection {
         let hasPlainEnd = collection.last.map { $0.isLetter || $0.isNumber } ?? false
         guard isPlain, hasPlainEnd, collection.utf8.count <= maxBytes, tenant >= 0 else {
             throw ExceptionRecord.valueError(
-                "\"\(collection.prefix(60))\" can't name a collection: write up to \(maxBytes) of a-z, A-Z, 0-9, '.', '_' and "
-                    + "'-', the last a letter or digit"
+                "\"\(collection.prefix(60))\" is not a valid collection name: use up to \(maxBytes) characters "
+                    + "from a-z, A-Z, 0-9, '.', '_' and '-', ending with a letter or digit"
             )
         }
         return prefix(of: tenant) + collection

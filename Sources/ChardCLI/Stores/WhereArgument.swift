@@ -49,7 +49,7 @@ enum WhereArgument {
 
     private static func single(_ value: CeleryValue, _ key: String) throws -> VectorValue {
         guard let single = VectorValue(value) else {
-            throw ExceptionRecord.valueError("where: \"\(key.prefix(60))\" needs a text, a number or a bool")
+            throw ExceptionRecord.valueError("where: \"\(key.prefix(60))\" needs a string, a number or a bool")
         }
         return single
     }

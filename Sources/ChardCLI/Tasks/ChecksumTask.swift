@@ -22,7 +22,7 @@ struct ChecksumTask: RunnableTask {
         switch (url, text) {
         case (let url?, nil): return try await Self.checksum(at: url)
         case (nil, let text?): return Self.checksum(of: text)
-        default: throw ExceptionRecord.valueError("give either url or text")
+        default: throw ExceptionRecord.valueError("pass either url or text")
         }
     }
 

@@ -22,7 +22,7 @@ struct HealthFleetTask: CeleryTask {
             throw ExceptionRecord.valueError("timeout must be from 0.1 to 8 seconds, not \(seconds)")
         }
         guard (expected?.count ?? 0) <= Self.maxExpected else {
-            throw ExceptionRecord.valueError("expected must name at most \(Self.maxExpected) nodes")
+            throw ExceptionRecord.valueError("expected must list at most \(Self.maxExpected) nodes")
         }
         let survey = FleetSurvey(
             celery: celery,

@@ -48,7 +48,7 @@ struct IndexTask: CeleryTask {
 
     func run(_ stores: Stores, _ context: TaskContext) async throws -> Summary {
         guard (1...Self.maxDocuments).contains(documents.count) else {
-            throw ExceptionRecord.valueError("give 1 to \(Self.maxDocuments) documents, not \(documents.count)")
+            throw ExceptionRecord.valueError("pass 1 to \(Self.maxDocuments) documents, not \(documents.count)")
         }
         let name = try TenantCollection.name(collection, of: tenantID)
         let agent = try AgentArgument.id(agentID) ?? Self.noAgent

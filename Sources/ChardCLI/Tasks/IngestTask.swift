@@ -31,7 +31,9 @@ struct IngestTask: CeleryTask {
 
     func run(_ stores: Stores, _ context: TaskContext) async throws -> Summary {
         guard rows.count <= Self.maxRows else {
-            throw ExceptionRecord.valueError("\(rows.count) rows are too many for one task; at most \(Self.maxRows)")
+            throw ExceptionRecord.valueError(
+                "\(rows.count) rows are too many for one task; the limit is \(Self.maxRows)"
+            )
         }
         let rows = try rows.enumerated().map { try RowArgument($1, at: $0).row }
         let inserted = try await context.attempt {

@@ -32,7 +32,7 @@ struct SearchTask: CeleryTask {
     func run(_ stores: Stores, _ context: TaskContext) async throws -> CeleryValue {
         let name = try TenantCollection.name(collection, of: tenantID)
         let filter = try WhereArgument.filter(filter)
-        guard (text == nil) != (vector == nil) else { throw ExceptionRecord.valueError("give either text or vector") }
+        guard (text == nil) != (vector == nil) else { throw ExceptionRecord.valueError("pass either text or vector") }
         let matches = try await context.attempt {
             let nearest =
                 if let vector { vector.map(Float.init) } else {

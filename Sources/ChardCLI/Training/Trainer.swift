@@ -17,7 +17,7 @@ struct Trainer: Sendable {
         let checkpoints = TrainingCheckpoints(context, folder: folder, shared: settings.checkpointDirectory)
         checkpoints.removeOld()
         let resumes = recipe.hasCheckpoints ? try await checkpoints.restore() : false
-        context.logger.info("recipe \(recipe.name): \(resumes ? "goes on from its last checkpoint" : "begins")")
+        context.logger.info("recipe \(recipe.name): \(resumes ? "resuming from the last checkpoint" : "starting")")
         var command = command(recipe, folder, context)
         command.input = request(recipe, parameters, resumes: resumes, context)
         if recipe.hasCheckpoints { command.onCheckpoint = { _ in try await checkpoints.keep() } }
@@ -44,14 +44,14 @@ struct Trainer: Sendable {
         let size = JSONWriter.bytes(.map(parameters)).count
         guard size <= settings.parametersLimit else {
             throw .valueError(
-                "the parameters have \(size) bytes as JSON, and training.parameters_limit allows \(settings.parametersLimit)"
+                "the parameters are \(size) bytes as JSON, but training.parameters_limit is \(settings.parametersLimit)"
             )
         }
         guard let known = recipe.parameters else { return parameters }
         for name in parameters.keys where !known.contains(name) {
             let shown = PythonRepr.full(.string(String(name.prefix(100))))
             throw .typeError(
-                "recipe \(recipe.name) takes no parameter \(shown); \(Suggestion.text(for: name, among: known))"
+                "recipe \(recipe.name) has no parameter \(shown); \(Suggestion.text(for: name, among: known))"
             )
         }
         return parameters

@@ -33,7 +33,7 @@ final class TrainingCheckpoints: Sendable {
         do {
             return shared == nil ? try await restoreContent() : try await restoreFile()
         } catch let error as CheckpointError where error.isOfContent {
-            context.logger.warning("\(error); the training begins anew")
+            context.logger.warning("\(error); restarting the training from the beginning")
             return false
         }
     }
@@ -64,7 +64,9 @@ final class TrainingCheckpoints: Sendable {
         } catch let error as CheckpointError where error.isFinal {
             throw error
         } catch {
-            context.logger.warning("keeping a checkpoint: \(error); the training goes on, and the one before it counts")
+            context.logger.warning(
+                "cannot save a checkpoint: \(error); training continues, and the previous checkpoint is kept"
+            )
         }
     }
 
@@ -133,7 +135,7 @@ final class TrainingCheckpoints: Sendable {
 
     private func path(_ name: String) throws -> String {
         guard let shared, !name.contains("/"), !name.hasPrefix(".") else {
-            throw CheckpointError.unreadable("\(name) is no file of checkpoint_dir")
+            throw CheckpointError.unreadable("\(name) is not a file in checkpoint_dir")
         }
         return "\(shared)/\(name)"
     }

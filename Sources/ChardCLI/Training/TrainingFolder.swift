@@ -19,7 +19,10 @@ struct TrainingFolder: Sendable {
         } catch {
             throw .builtin(
                 "OSError",
-                "making the folder \(path) for a training: \(error.localizedDescription); set TMPDIR to one that can be written"
+                """
+                cannot create the training directory \(path): \(error.localizedDescription); set TMPDIR to a writable \
+                directory
+                """
             )
         }
     }

@@ -14,7 +14,7 @@ extension ConsulClient {
         var query: [(String, String?)] = [("passing", "true")]
         if let tag { query.append(("tag", tag)) }
         if index > 0 { query += [("index", "\(index)"), ("wait", wait.consulText)] }
-        let attempt = "looking where service \(service) is"
+        let attempt = "looking up service \(service)"
         let answer = try await send(
             "GET",
             "health/service/\(URLParts.encode(service))",

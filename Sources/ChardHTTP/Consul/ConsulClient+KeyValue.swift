@@ -16,7 +16,7 @@ extension ConsulClient {
         after index: UInt64 = 0,
         wait: Duration = .seconds(60)
     ) async throws -> ConsulQuery<[ConsulEntry]> {
-        let attempt = "reading the keys below \(prefix)"
+        let attempt = "reading the keys under \(prefix)"
         var query: [(String, String?)] = [("recurse", nil)]
         if index > 0 { query += [("index", "\(index)"), ("wait", wait.consulText)] }
         let answer = try await send(
@@ -44,7 +44,7 @@ extension ConsulClient {
             "Value": .string(Data(value.utf8).base64EncodedString()),
         ])
         let body: JSONValue = .array([.object(["KV": check]), .object(["KV": take])])
-        let attempt = "taking the lock \(key)"
+        let attempt = "acquiring the lock \(key)"
         let answer = try await send("PUT", "txn", body: body, allowed: [409], attempt: attempt)
         guard answer.status == 409 else { return true }
         let refusal = try decode(Refusal.self, answer, attempt: attempt)

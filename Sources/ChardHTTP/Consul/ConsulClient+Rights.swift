@@ -32,7 +32,7 @@ package struct ConsulRight: Sendable, Hashable, Codable, CustomStringConvertible
 extension ConsulClient {
     /// Those that the token does not have, as the question of Consul's own pages answers it; nothing is changed.
     package func missing(_ rights: [ConsulRight]) async throws -> [ConsulRight] {
-        let attempt = "asking for the token's rights"
+        let attempt = "checking the token's permissions"
         let answer = try await send(
             "POST",
             "internal/acl/authorize",

@@ -10,7 +10,7 @@ extension ConsulClient {
     /// - Returns: Its id.
     package func createSession(name: String, ttl: Duration, lockDelay: Duration) async throws -> String {
         struct Made: Decodable { var ID: String }
-        let attempt = "making the session \"\(name)\""
+        let attempt = "creating the session \"\(name)\""
         let body: JSONValue = .object([
             "Name": .string(name), "TTL": .string(ttl.consulText), "LockDelay": .string(lockDelay.consulText),
             "Behavior": .string("release"), "Checks": .array([]), "NodeChecks": .array([]),
@@ -26,6 +26,6 @@ extension ConsulClient {
     }
 
     package func destroySession(_ id: String) async throws {
-        _ = try await send("PUT", "session/destroy/\(id)", attempt: "ending a session")
+        _ = try await send("PUT", "session/destroy/\(id)", attempt: "destroying a session")
     }
 }

@@ -32,7 +32,7 @@ package struct ConsulClient: Sendable {
             + (token.map { [("X-Consul-Token", $0)] } ?? [])
         self.datacenter = datacenter
         self.timeout = timeout
-        self.tls = url.tls ? try tls.checked(attempt: "speaking TLS to Consul at \(url)") : nil
+        self.tls = url.tls ? try tls.checked(attempt: "setting up TLS for Consul at \(url)") : nil
     }
 
     /// Makes its calls end sooner, where an answer that comes later is of no use.
@@ -109,7 +109,7 @@ package struct ConsulClient: Sendable {
             throw ServiceError(
                 code: .malformed,
                 attempt: at(attempt()),
-                reason: "the answer is not Consul's; is this the address of an agent's HTTP API?"
+                reason: "the response is not from Consul; check that this is the address of an agent's HTTP API"
             )
         }
     }
@@ -119,17 +119,17 @@ package struct ConsulClient: Sendable {
     private func error(_ failure: HTTPCall.Failure, _ attempt: String) -> ServiceError {
         switch failure {
         case .timedOut:
-            ServiceError(code: .timedOut, attempt: at(attempt), reason: "no answer within \(timeout.inSeconds) s")
+            ServiceError(code: .timedOut, attempt: at(attempt), reason: "no response within \(timeout.inSeconds) s")
         case .tooLarge:
-            ServiceError(code: .malformed, attempt: at(attempt), reason: "the answer is larger than 64 MiB")
+            ServiceError(code: .malformed, attempt: at(attempt), reason: "the response is larger than 64 MiB")
         case .unreachable(let reason):
             ServiceError(
                 code: .unreachable,
                 attempt: at(attempt),
-                reason: "can't be reached (\(reason)); does the agent run there?"
+                reason: "can't be reached (\(reason)); is the agent running there?"
             )
         case .invalid(let reason):
-            ServiceError(code: .unreachable, attempt: at(attempt), reason: "the address can't be used (\(reason))")
+            ServiceError(code: .unreachable, attempt: at(attempt), reason: "invalid address (\(reason))")
         }
     }
 
@@ -158,7 +158,7 @@ package struct ConsulClient: Sendable {
             return ServiceError(
                 code: .refused(429),
                 attempt: at(attempt),
-                reason: "too many connections from here (HTTP 429); raise the agent's limits.http_max_conns_per_client"
+                reason: "too many connections (HTTP 429); raise the agent's limits.http_max_conns_per_client"
             )
         case 404: return ServiceError(code: .notFound, attempt: at(attempt), reason: said ?? "not found (HTTP 404)")
         default:

@@ -13,13 +13,13 @@ public struct ConsulURL: Sendable, Hashable, CustomStringConvertible {
     public init(_ text: String) throws(ConnectionURLError) {
         let parts = try URLParts(text.contains("://") ? text : "http://" + text)
         guard parts.scheme == "http" || parts.scheme == "https", let host = parts.host else {
-            throw ConnectionURLError(url: text, reason: "a Consul agent is http://host:8500 or https://host:8501")
+            throw ConnectionURLError(url: text, reason: "use http://host:8500 or https://host:8501 for a Consul agent")
         }
         guard parts.user == nil, parts.password == nil else {
-            throw ConnectionURLError(url: text, reason: "a token is not part of the URL; set consul.token")
+            throw ConnectionURLError(url: text, reason: "the URL must not contain a token; set consul.token instead")
         }
         guard parts.path.allSatisfy({ $0 == "/" }) else {
-            throw ConnectionURLError(url: text, reason: "the address of an agent has no path")
+            throw ConnectionURLError(url: text, reason: "the agent's URL must not have a path")
         }
         tls = parts.scheme == "https"
         self.host = host

@@ -3,7 +3,7 @@ import CChardOpenSSL
 import Foundation
 
 extension CurlTransfer {
-    static let closed = "it closed the connection before the end of its answer"
+    static let closed = "the server closed the connection before the response was complete"
 
     /// Why the transfer failed, in a person's words.
     package func reason(_ code: CURLcode, host: String) -> String {
@@ -22,7 +22,7 @@ extension CurlTransfer {
         // E.g. "error:0A00010B:SSL routines::wrong version number, errno 0".
         if let start = words.range(of: "SSL routines::")?.upperBound {
             let reason = words[start...].prefix { $0 != "," }
-            return reason == "unexpected eof while reading" ? Self.closed : "TLS fails: \(reason)"
+            return reason == "unexpected eof while reading" ? Self.closed : "TLS error: \(reason)"
         }
         // Others may be left from an address of the host that could not be reached.
         return chard_curl_errno(pointer) == ECONNRESET ? String(cString: strerror(ECONNRESET)) : Self.closed
@@ -32,8 +32,8 @@ extension CurlTransfer {
         let verdict = chard_curl_verdict(pointer)
         // libcurl compares the names itself; OpenSSL's verdict is then none, or what it was at the beginning.
         guard ![Int(X509_V_OK), Int(X509_V_ERR_UNSPECIFIED)].contains(verdict) else {
-            return "its certificate is not for \(host)"
+            return "the certificate is not valid for \(host)"
         }
-        return "its certificate can't be trusted: \(String(cString: X509_verify_cert_error_string(verdict)))"
+        return "the certificate is not trusted: \(String(cString: X509_verify_cert_error_string(verdict)))"
     }
 }

@@ -35,11 +35,11 @@ public struct ManagementURL: Sendable, Hashable, CustomStringConvertible {
         guard parts.scheme == "http" || parts.scheme == "https" else {
             throw ConnectionURLError(
                 url: text,
-                reason: "the management API speaks http:// or https://, e.g. http://guest:guest@localhost:15672"
+                reason: "the management API URL must use http:// or https://, e.g. http://guest:guest@localhost:15672"
             )
         }
         guard let host = parts.host else {
-            throw ConnectionURLError(url: text, reason: "no host; write http://user:password@host:15672")
+            throw ConnectionURLError(url: text, reason: "the host is missing; use http://user:password@host:15672")
         }
         var path = parts.path.drop { $0 == "/" }
         while path.last == "/" { path.removeLast() }

@@ -17,7 +17,7 @@ public struct RabbitMQManagement: Sendable {
     }
 
     public func overview() async throws(ManagementError) -> Overview {
-        try await get("overview", attempt: "asking for the broker's version")
+        try await get("overview", attempt: "reading the broker's version")
     }
 
     /// What makes the broker tell rates over ten seconds. Without it a rate is that between the newest two of its counts,
@@ -41,7 +41,7 @@ public struct RabbitMQManagement: Sendable {
         do {
             return try await get(
                 "queues/\(Self.encoded(virtualHost))/\(Self.encoded(name))?\(Self.rates)",
-                attempt: "looking at queue \"\(name)\""
+                attempt: "reading queue \"\(name)\""
             )
         } catch  where error.code == .notFound {
             return nil
@@ -61,7 +61,7 @@ public struct RabbitMQManagement: Sendable {
             var name: String
             var default_queue_type: String?
         }
-        let hosts: [VirtualHost] = try await get("vhosts", attempt: "asking for the default type of queues")
+        let hosts: [VirtualHost] = try await get("vhosts", attempt: "reading the default queue type")
         let type = hosts.first { $0.name == virtualHost }?.default_queue_type
         return type == "undefined" || type == "" ? nil : type
     }
@@ -75,7 +75,7 @@ public struct RabbitMQManagement: Sendable {
             var default_queue_type: String?
         }
         let path = "vhosts/\(Self.encoded(virtualHost))"
-        let attempt = "setting the default type of queues in \"\(virtualHost)\""
+        let attempt = "setting the default queue type in \"\(virtualHost)\""
         var metadata: Metadata = try await get(path, attempt: attempt)
         metadata.default_queue_type = type
         try await put(metadata, path, attempt: attempt)
@@ -102,7 +102,7 @@ public struct RabbitMQManagement: Sendable {
     /// Why the cluster accepts no publishes, or nil when no alarm is in force. RabbitMQ from 3.8.10.
     public func alarm() async throws(ManagementError) -> String? {
         do {
-            _ = try await send("GET", "health/checks/alarms", body: nil, attempt: "asking for alarms")
+            _ = try await send("GET", "health/checks/alarms", body: nil, attempt: "checking for alarms")
             return nil
         } catch  where error.code == .refused(503) {
             return error.reason
@@ -114,7 +114,7 @@ public struct RabbitMQManagement: Sendable {
         do {
             body = try JSONEncoder().encode(value)
         } catch {
-            throw ManagementError(code: .malformed, attempt: at(attempt), reason: "can't be written as JSON")
+            throw ManagementError(code: .malformed, attempt: at(attempt), reason: "cannot be encoded as JSON")
         }
         _ = try await send("PUT", path, body: body, attempt: attempt)
     }
@@ -127,7 +127,7 @@ public struct RabbitMQManagement: Sendable {
             throw ManagementError(
                 code: .malformed,
                 attempt: at(attempt),
-                reason: "the answer is not RabbitMQ's; is this the port of the management API?"
+                reason: "the response is not from RabbitMQ; check that this is the port of the management API"
             )
         }
     }
@@ -168,13 +168,13 @@ public struct RabbitMQManagement: Sendable {
 
 extension RabbitMQManagement {
     private func failure(_ error: any Error, attempt: String) -> ManagementError {
-        let advice = "is the address right, and the management plugin enabled?"
+        let advice = "check the address, and that the management plugin is enabled"
         func failed(_ code: ManagementError.Code, _ reason: String) -> ManagementError {
             ManagementError(code: code, attempt: at(attempt), reason: reason)
         }
         return switch error as? HTTPCall.Failure {
-        case .timedOut: failed(.timedOut, "no answer within \(timeout); \(advice)")
-        case .tooLarge: failed(.malformed, "the answer is larger than 64 MiB")
+        case .timedOut: failed(.timedOut, "no response within \(timeout); \(advice)")
+        case .tooLarge: failed(.malformed, "the response is larger than 64 MiB")
         case .unreachable(let why), .invalid(let why): failed(.unreachable, "can't be reached (\(why)); \(advice)")
         case nil: failed(.timedOut, "cancelled")
         }
@@ -193,11 +193,15 @@ extension RabbitMQManagement {
             code = isUntagged ? .forbidden : .unauthorized
             reason =
                 isUntagged
-                ? "user \(url.user) lacks the tag for it; rabbitmqctl set_user_tags \(url.user) management"
+                ? "user \(url.user) lacks the required tag; run: rabbitmqctl set_user_tags \(url.user) management"
                 : "wrong user or password for \(url.user) (guest is accepted from localhost only)"
         case 403:
             code = .forbidden
-            reason = "user \(url.user) may not do this; policies need the tag policymaker, the default type of queues administrator"
+            reason =
+                """
+                permission denied for user \(url.user); policies need the policymaker tag, and the default queue type \
+                needs the administrator tag
+                """
         case 404:
             code = .notFound
             reason = "not found (virtual host or name)"

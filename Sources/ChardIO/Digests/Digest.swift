@@ -15,7 +15,7 @@ package enum Digest {
         chard_openssl_prepare()
         var code = [UInt8](repeating: 0, count: 32)
         let result = HMAC(EVP_sha256(), key, Int32(key.count), bytes, bytes.count, &code, nil)
-        precondition(result != nil, "OpenSSL computes no HMAC-SHA256")
+        precondition(result != nil, "OpenSSL cannot compute HMAC-SHA256")
         return code
     }
 
@@ -62,7 +62,7 @@ package enum Digest {
     private static func hash(_ bytes: [UInt8], _ kind: OpaquePointer?, size: Int) -> [UInt8] {
         var digest = [UInt8](repeating: 0, count: size)
         let done = chard_digest(bytes, bytes.count, &digest, kind)
-        precondition(done == 1, "OpenSSL computes no such hash; is it restricted to FIPS?")
+        precondition(done == 1, "OpenSSL cannot compute this hash; check whether it is in FIPS mode")
         return digest
     }
 }

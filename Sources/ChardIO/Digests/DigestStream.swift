@@ -9,7 +9,7 @@ package final class DigestStream: Sendable {
         init() {
             chard_openssl_prepare()
             pointer = EVP_MD_CTX_new()
-            precondition(EVP_DigestInit_ex(pointer, EVP_sha256(), nil) == 1, "OpenSSL computes no SHA-256")
+            precondition(EVP_DigestInit_ex(pointer, EVP_sha256(), nil) == 1, "OpenSSL cannot compute SHA-256")
         }
 
         deinit { EVP_MD_CTX_free(pointer) }
@@ -22,14 +22,14 @@ package final class DigestStream: Sendable {
     package func add(_ bytes: some Sequence<UInt8>) {
         let bytes = Array(bytes)
         let done = context.withLock { EVP_DigestUpdate($0.pointer, bytes, bytes.count) }
-        precondition(done == 1, "OpenSSL does not go on with a SHA-256")
+        precondition(done == 1, "OpenSSL cannot update a SHA-256 digest")
     }
 
     /// Of all that was added. Nothing can be added afterwards.
     package func end() -> [UInt8] {
         var digest = [UInt8](repeating: 0, count: 32)
         let done = context.withLock { EVP_DigestFinal_ex($0.pointer, &digest, nil) }
-        precondition(done == 1, "OpenSSL does not end a SHA-256")
+        precondition(done == 1, "OpenSSL cannot finalize a SHA-256 digest")
         return digest
     }
 }

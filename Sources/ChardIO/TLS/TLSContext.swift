@@ -24,7 +24,7 @@ package final class TLSContext: @unchecked Sendable {
         if let path = settings.authorityPath {
             guard SSL_CTX_load_verify_file(pointer, path) == 1 else { throw Self.failure(path) }
         } else if settings.verifiesPeer {
-            guard SSL_CTX_set_default_verify_paths(pointer) == 1 else { throw Self.failure("the system's authorities") }
+            guard SSL_CTX_set_default_verify_paths(pointer) == 1 else { throw Self.failure("the system's CA store") }
         }
         if settings.verifiesPeer { SSL_CTX_set_verify(pointer, SSL_VERIFY_PEER, nil) }
         // A server's own certificate, or one between it and the authority, may be all that the file holds.
@@ -39,7 +39,7 @@ package final class TLSContext: @unchecked Sendable {
             throw Self.failure("preparing TLS")
         }
         (pointer, self.isServer, self.verifiesHostname) = (made, isServer, verifiesHostname)
-        guard chard_tls_require_version(pointer, TLS1_2_VERSION) == 1 else { throw Self.failure("asking for TLS 1.2") }
+        guard chard_tls_require_version(pointer, TLS1_2_VERSION) == 1 else { throw Self.failure("requiring TLS 1.2") }
         chard_tls_forbid_renegotiation(pointer)
         // Clients keep what is needed to go on with a session; a connection without traffic keeps no buffers.
         chard_tls_keep_no_sessions(pointer)

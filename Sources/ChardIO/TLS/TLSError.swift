@@ -51,24 +51,24 @@ package struct TLSError: Error, Sendable, Hashable, CustomStringConvertible {
     private static func reason(_ code: UInt) -> String {
         let (library, reason) = (ERR_GET_LIB(code), ERR_GET_REASON(code))
         switch (library, reason) {
-        case (ERR_LIB_NONE, _): return "OpenSSL does not say why"
+        case (ERR_LIB_NONE, _): return "OpenSSL reported no reason"
         case (ERR_LIB_SYS, _): return String(cString: strerror(reason))
         case (ERR_LIB_X509, X509_R_KEY_VALUES_MISMATCH), (ERR_LIB_X509, X509_R_KEY_TYPE_MISMATCH),
             (ERR_LIB_SSL, SSL_R_NO_CERTIFICATE_ASSIGNED):
-            return "the key does not belong to the certificate"
+            return "the key does not match the certificate"
         case (ERR_LIB_PEM, PEM_R_NO_START_LINE), (ERR_LIB_OSSL_DECODER, Int32(ERR_R_UNSUPPORTED)):
-            return "it holds no certificate or key in PEM that would do here"
+            return "it contains no usable PEM certificate or key"
         // What comes of refusing to type a password.
         case (ERR_LIB_CRYPTO, Int32(ERR_R_INTERRUPTED_OR_CANCELLED)): return "the key is encrypted with a password"
-        case (ERR_LIB_SSL, SSL_R_HTTP_REQUEST): return "plain HTTP came instead of TLS"
+        case (ERR_LIB_SSL, SSL_R_HTTP_REQUEST): return "received plain HTTP instead of TLS"
         case (ERR_LIB_SSL, SSL_R_WRONG_VERSION_NUMBER), (ERR_LIB_SSL, SSL_R_PACKET_LENGTH_TOO_LONG):
-            return "what came is not TLS"
-        case (ERR_LIB_SSL, SSL_AD_REASON_OFFSET...): return "the peer refuses: \(text(code))"
+            return "the received data is not TLS"
+        case (ERR_LIB_SSL, SSL_AD_REASON_OFFSET...): return "the peer rejected the connection: \(text(code))"
         default: return text(code)
         }
     }
 
     private static func text(_ code: UInt) -> String {
-        ERR_reason_error_string(code).map { String(cString: $0) } ?? "OpenSSL's error \(code)"
+        ERR_reason_error_string(code).map { String(cString: $0) } ?? "OpenSSL error \(code)"
     }
 }

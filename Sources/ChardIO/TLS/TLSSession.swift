@@ -42,7 +42,7 @@ package final class TLSSession {
     private func setHost(isVerified: Bool) throws(TLSError) {
         let isAddress = HostResolver.isNumeric(host)
         // OpenSSL takes any certificate when it is given no name.
-        guard !host.isEmpty || !isVerified else { throw TLSError("there is no host to look for in the certificate") }
+        guard !host.isEmpty || !isVerified else { throw TLSError("no host name to verify the certificate against") }
         if isVerified {
             let rules = SSL_get0_param(connection)
             X509_VERIFY_PARAM_set_hostflags(rules, UInt32(X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS))
@@ -50,11 +50,11 @@ package final class TLSSession {
                 isAddress
                 ? X509_VERIFY_PARAM_set1_ip_asc(rules, host)
                 : X509_VERIFY_PARAM_set1_host(rules, host, host.utf8.count)
-            guard isSet == 1 else { throw TLSError("\(host) is no name of a host") }
+            guard isSet == 1 else { throw TLSError("\(host) is not a valid host name") }
         }
         // Servers with several certificates choose by the name; there are no addresses in it (RFC 6066).
         guard host.isEmpty || isAddress || chard_tls_set_server_name(connection, host) == 1 else {
-            throw TLSError("\(host) is no name of a host")
+            throw TLSError("\(host) is not a valid host name")
         }
     }
 
@@ -82,7 +82,7 @@ package final class TLSSession {
     package func handshake() throws(TLSError) -> Bool {
         switch try progress({ SSL_do_handshake(connection) }) {
         case SSL_ERROR_NONE: return true
-        case SSL_ERROR_ZERO_RETURN: throw TLSError("the peer closed the connection instead of agreeing on TLS")
+        case SSL_ERROR_ZERO_RETURN: throw TLSError("the peer closed the connection during the TLS handshake")
         default: return false
         }
     }
@@ -101,7 +101,7 @@ package final class TLSSession {
         guard !bytes.isEmpty else { return }
         var count = 0
         let state = try progress { SSL_write_ex(connection, bytes.baseAddress, bytes.count, &count) }
-        guard state == SSL_ERROR_NONE else { throw TLSError("nothing can be written any more") }
+        guard state == SSL_ERROR_NONE else { throw TLSError("the connection is closed for writing") }
     }
 
     /// Tells the peer that nothing follows (close_notify). What it still sends can be read.
@@ -113,7 +113,7 @@ package final class TLSSession {
 
     /// - Returns: What `SSL_get_error` says of a call that did not fail.
     private func progress(_ call: () -> Int32) throws(TLSError) -> Int32 {
-        guard !isBroken else { throw TLSError("the connection is over") }
+        guard !isBroken else { throw TLSError("the connection is closed") }
         // It looks at all that the thread's earlier calls left.
         ERR_clear_error()
         let state = SSL_get_error(connection, call())
@@ -132,11 +132,11 @@ package final class TLSSession {
         let verdict = SSL_get_verify_result(connection)
         switch Int32(truncatingIfNeeded: verdict) {
         case X509_V_ERR_HOSTNAME_MISMATCH, X509_V_ERR_IP_ADDRESS_MISMATCH:
-            return TLSError("the certificate is not for \(host)", .name)
+            return TLSError("the certificate is not valid for \(host)", .name)
         default:
             let reason = String(cString: X509_verify_cert_error_string(verdict))
             let isDate = [X509_V_ERR_CERT_HAS_EXPIRED, X509_V_ERR_CERT_NOT_YET_VALID].contains(Int32(verdict))
-            return TLSError("the certificate can't be trusted: \(reason)", isDate ? .date : .authority)
+            return TLSError("the certificate is not trusted: \(reason)", isDate ? .date : .authority)
         }
     }
 }

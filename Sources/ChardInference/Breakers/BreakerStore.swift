@@ -62,7 +62,7 @@ struct BreakerStore: Sendable {
             timeout: .seconds(1)
         )
         guard let parts = reply.array, parts.count == 4, let now = parts[3].integer else {
-            throw RedisError.protocolError(endpoint: "\(redis.url)", reason: "not a breaker's state")
+            throw RedisError.protocolError(endpoint: "\(redis.url)", reason: "not a valid circuit breaker state")
         }
         var stored = Stored(mark: parts[1].text ?? "", now: Int64(now))
         if let bytes = parts[2].bytes, !bytes.isEmpty {

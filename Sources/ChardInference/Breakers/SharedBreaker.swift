@@ -154,15 +154,15 @@ final class SharedBreaker: Sendable {
 
     private func tell(from before: CircuitBreaker.Phase, to after: CircuitBreaker.Phase) {
         switch (before, after) {
-        case (.closed, .open): logger.warning("breaker of \(name) opened: no calls for \(settings.openFor)")
-        case (.open, .closed), (.probing, .closed): logger.notice("breaker of \(name) closed")
-        case (.probing, .open): logger.warning("breaker of \(name) stays open: the probe failed")
+        case (.closed, .open): logger.warning("circuit breaker for \(name) opened: no calls for \(settings.openFor)")
+        case (.open, .closed), (.probing, .closed): logger.notice("circuit breaker for \(name) closed")
+        case (.probing, .open): logger.warning("circuit breaker for \(name) stays open: the probe failed")
         default: break
         }
     }
 
     private func complain(_ error: any Error) {
-        logger.debug("breaker of \(name) is kept by this worker alone: \(error)")
+        logger.debug("circuit breaker for \(name) is not shared with other workers: \(error)")
     }
 
     private func view(of state: borrowing State) -> CircuitBreaker {

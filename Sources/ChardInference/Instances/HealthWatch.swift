@@ -35,7 +35,7 @@ struct HealthWatch: Sendable {
                     for member in pool.members { await member.breaker.refresh() }
                 }
             } catch {
-                logger.debug("breakers of other workers are not heard of: \(error)")
+                logger.debug("cannot receive circuit breaker updates from other workers: \(error)")
                 try? await Task.sleep(for: interval)
             }
         }

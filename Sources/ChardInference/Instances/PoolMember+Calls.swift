@@ -37,7 +37,7 @@ extension PoolMember: ModelServer {
                 task.cancel()
             }
         } catch is CancellationError where !Task.isCancelled {
-            throw ModelServerError.unreachable("it does not answer its health checks any more")
+            throw ModelServerError.unreachable("it no longer responds to health checks")
         }
     }
 }

@@ -68,7 +68,7 @@ final class PostgresCopyExchange: PostgresExchange {
             noticesBefore = link.notices
             return
         }
-        phase = .stopping(failure: "the server spoke during the COPY")
+        phase = .stopping(failure: "the server sent an unexpected message during COPY")
     }
 
     private func sendData(_ link: PostgresLink) throws(PostgresLinkFailure) {

@@ -113,7 +113,7 @@ final class PostgresPipelineExchange: PostgresExchange {
             }
             // The end of one statement's results; libpq says so once more between a Sync and what follows.
             empty += 1
-            guard empty < 4 else { throw PostgresError(.connection, "the answers do not fit", endpoint: endpoint) }
+            guard empty < 4 else { throw PostgresError(.connection, "unexpected replies", endpoint: endpoint) }
             if hasResult { advanceExpected() }
         }
         return isSyncSent
@@ -134,7 +134,7 @@ final class PostgresPipelineExchange: PostgresExchange {
         case PGRES_PIPELINE_ABORTED:
             break
         case PGRES_COPY_IN, PGRES_COPY_OUT, PGRES_COPY_BOTH:
-            throw PostgresError(.invalid, "COPY of data must be made with copyIn", endpoint: endpoint)
+            throw PostgresError(.invalid, "use copyIn to COPY data", endpoint: endpoint)
         default:
             note(PostgresError(result, endpoint: endpoint), of: item, &cache)
         }

@@ -30,7 +30,7 @@ final class PostgresScriptExchange: PostgresExchange {
             case PGRES_COMMAND_OK, PGRES_TUPLES_OK, PGRES_EMPTY_QUERY:
                 rows.append(PostgresRows(result: result))
             case PGRES_COPY_IN, PGRES_COPY_OUT, PGRES_COPY_BOTH:
-                let reason = "COPY of data must be made with copyIn"
+                let reason = "use copyIn to COPY data"
                 return .unusable(PostgresError(.invalid, reason, endpoint: endpoint))
             default:
                 failure = failure ?? PostgresError(result, endpoint: endpoint)

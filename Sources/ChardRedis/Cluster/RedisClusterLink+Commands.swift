@@ -42,7 +42,7 @@ extension RedisClusterLink {
         guard let node else {
             return .notConnected(
                 endpoint: endpoint,
-                reason: knowsSlots ? "no node has the key's slot" : "still connecting"
+                reason: knowsSlots ? "no node serves the key's slot" : "still connecting"
             )
         }
         if case .down(let error) = node.connection.state { return error }

@@ -78,7 +78,7 @@ extension RedisClusterLink {
     /// A server that is no part of a cluster says so.
     private func refuse(_ error: RedisServerError, at node: RedisClusterNode) {
         node.connection.drop(
-            reason: "it does not say who has which slot (\(error)); of a single Redis the URL is redis://"
+            reason: "cannot read the cluster's slot map (\(error)); for a standalone Redis, use redis://"
         )
     }
 

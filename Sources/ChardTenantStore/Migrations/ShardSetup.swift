@@ -71,8 +71,8 @@ package struct ShardSetup: Sendable {
         let name = try await server.pool.query("SELECT name FROM chard.server")[0].text("name")
         guard name == server.name else {
             throw TenantError.conflict(
-                "the server at \(server.pool.url.endpoint) was set up as \"\(name)\", shards.servers calls it "
-                    + "\"\(server.name)\"; give it its name, or another database"
+                "the server at \(server.pool.url.endpoint) was set up as \"\(name)\", but shards.servers calls "
+                    + "it \"\(server.name)\"; use its original name, or another database"
             )
         }
     }
@@ -96,7 +96,7 @@ package struct ShardSetup: Sendable {
                 [.int(claim.range.first), .int(claim.range.last), .text(claim.server.name)]
             )
         }
-        return claims.map { Step(server: $0.server.name, text: "owns tenants \($0.range) now") }
+        return claims.map { Step(server: $0.server.name, text: "now owns tenants \($0.range)") }
     }
 
     private static func check(
@@ -109,8 +109,8 @@ package struct ShardSetup: Sendable {
             guard let owned = known.first(where: { $0.state != "moved" && $0.range.overlaps(range) }) else { continue }
             let both = owned.range.intersection(range) ?? range
             throw TenantError.conflict(
-                "shards.servers gives tenants \(both) to \(server), but they live on \(other); give them to \(other) "
-                    + "there, then run: chard shards move --tenants \(both) --to \(server)"
+                "shards.servers assigns tenants \(both) to \(server), but they are stored on \(other); assign "
+                    + "them to \(other), then run: chard shards move --tenants \(both) --to \(server)"
             )
         }
     }

@@ -61,8 +61,8 @@ extension MoveCopy {
         try await set("settled = 0, watermark = 0, cursor_tenant = -1, cursor_id = 0, row_count = 0")
         throw TenantError.moveFailed(
             range,
-            reason: "tenant \(tenant) has \(there?.rows ?? 0) rows on \(source.name) and \(here?.rows ?? 0) on "
-                + "\(target.name), or other ones; the copy begins anew"
+            reason: "tenant \(tenant) differs between the servers (\(there?.rows ?? 0) rows on \(source.name), "
+                + "\(here?.rows ?? 0) on \(target.name)); the copy will restart"
         )
     }
 }

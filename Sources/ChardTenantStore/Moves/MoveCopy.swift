@@ -55,7 +55,10 @@ struct MoveCopy: Sendable {
 
     private func settledID() async throws -> Int {
         guard let id = try await source.settledID(of: range, within: .seconds(600)) else {
-            throw TenantError.moveFailed(range, reason: "a transaction has been writing there for 10 min")
+            throw TenantError.moveFailed(
+                range,
+                reason: "a write transaction on the source server has been open for 10 min"
+            )
         }
         return id
     }

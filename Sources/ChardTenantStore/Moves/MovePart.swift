@@ -75,7 +75,10 @@ struct MovePart: Sendable {
             let start = ContinuousClock.now
             if try await fenceAndSwitch(copy, prefix: prefix) { return start.duration(to: .now) }
         }
-        throw TenantError.moveFailed(range, reason: "writes went on for longer than a fence may stand, five times")
+        throw TenantError.moveFailed(
+            range,
+            reason: "in five attempts, active writes did not finish before the write pause expired"
+        )
     }
 
     /// Stops writes, copies and compares the rest, and gives the range away. False: the fence did not stand long enough.
@@ -144,6 +147,6 @@ struct MovePart: Sendable {
     }
 
     var takenOver: TenantError {
-        .moveFailed(range, reason: "another mover has taken this move over")
+        .moveFailed(range, reason: "another `chard shards move` has taken over this move")
     }
 }

@@ -33,7 +33,7 @@ struct MoveServer: Sendable {
             PostgresStatement("SELECT chard.make_partition($1, $2)", [.int(tenant), .int(width)]),
         ])
         guard let made = try await partitions(of: TenantRange(clamping: tenant, tenant)).first else {
-            throw TenantError.conflict("server \(name) made no partition for tenant \(tenant)")
+            throw TenantError.conflict("server \(name) did not create a partition for tenant \(tenant)")
         }
         return made
     }

@@ -40,7 +40,9 @@ package final class TenantMove: Sendable {
         }
         guard let server = servers.first(where: { $0.name == target }) else {
             let names = layout.servers.map(\.name).joined(separator: ", ")
-            throw TenantError.conflict("there is no server \"\(target)\" in shards.servers; there are: \(names)")
+            throw TenantError.conflict(
+                "there is no server \"\(target)\" in shards.servers; configured servers: \(names)"
+            )
         }
         self.target = server
         self.range = range
@@ -58,7 +60,12 @@ package final class TenantMove: Sendable {
             guard let source = servers.first(where: { $0.name == record.source }),
                 let target = servers.first(where: { $0.name == record.target })
             else {
-                throw TenantError.conflict("an unfinished move names server \(record.source) or \(record.target)")
+                throw TenantError.conflict(
+                    """
+                    an unfinished move refers to server \(record.source) or \(record.target), which is not in \
+                    shards.servers
+                    """
+                )
             }
             let part = MovePart(
                 record: record,
@@ -88,7 +95,7 @@ package final class TenantMove: Sendable {
                     throw TenantError.moveFailed(part.record.range, reason: error.description)
                 }
                 since = since ?? now
-                logger.warning("the move waits for a server", metadata: ["reason": "\(error)"])
+                logger.warning("the move is waiting for an unavailable server", metadata: ["reason": "\(error)"])
                 try await Task.sleep(for: .milliseconds(500))
             }
         }

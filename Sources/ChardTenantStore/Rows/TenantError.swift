@@ -36,22 +36,25 @@ extension TenantError: CustomStringConvertible {
     package var description: String {
         switch self {
         case .unknownTenant(let tenant):
-            "tenant \(tenant) is on no server; add its range to shards.servers and run: chard shards migrate"
+            """
+            tenant \(tenant) is not assigned to a server; add its range to shards.servers and run: chard shards \
+            migrate
+            """
         case .unknownServer(let server, let tenant):
-            "tenant \(tenant) has moved to server \(server), which these settings don't name; add it to shards.servers"
+            "tenant \(tenant) has moved to server \(server), which is not configured; add it to shards.servers"
         case .beingMoved(let tenant, let waited):
-            "tenant \(tenant) is being moved to another server, for more than \(waited.components.seconds) s by now"
+            "tenant \(tenant) is still being moved to another server after \(waited.components.seconds) s"
         case .unavailable(let server, let reason): "server \(server) is not available: \(reason)"
         case .notMigrated(let server, let reason):
-            "server \(server) is not set up for tenants' rows (\(reason)); run: chard shards migrate"
+            "server \(server) is not set up for tenant data (\(reason)); run: chard shards migrate"
         case .newerSchema(let server, let found, let known):
-            "the schema of \(server) has version \(found), this Chard knows \(known); use a newer Chard"
+            "the schema of \(server) has version \(found), but this Chard supports up to \(known); upgrade Chard"
         case .malformedJSON(let row, let reason):
             row.map { "data of row \($0) is not valid JSON: \(reason)" } ?? "not valid JSON: \(reason)"
-        case .rejected(let reason): "PostgreSQL refused the values: \(reason)"
+        case .rejected(let reason): "PostgreSQL rejected the values: \(reason)"
         case .conflict(let reason): reason
         case .moveFailed(let range, let reason):
-            "tenants \(range) were not moved: \(reason); run the same command again to go on"
+            "tenants \(range) were not moved: \(reason); run the same command again to resume"
         }
     }
 }

@@ -59,7 +59,7 @@ package final class TenantShard: Sendable {
             [.int(tenant), .int(layout.partitionWidth), .int(layout.partitionsAhead)]
         )
         guard let row = rows.first else {
-            throw PostgresError(.invalid, "the partition of tenant \(tenant) was not made")
+            throw PostgresError(.invalid, "the partition for tenant \(tenant) was not created")
         }
         let partition = PartitionCache.Partition(
             first: try row.int("first"),

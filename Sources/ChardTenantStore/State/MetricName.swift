@@ -11,7 +11,7 @@ package struct MetricName: Sendable, Hashable, CustomStringConvertible {
             throw .badName(.metric, name: description, reason: "service and metric must not be empty")
         }
         if service.contains(":") {
-            throw .badName(.metric, name: description, reason: "the service holds a colon")
+            throw .badName(.metric, name: description, reason: "the service name contains a colon")
         }
         _ = try StateKind.metric.key(description)
     }

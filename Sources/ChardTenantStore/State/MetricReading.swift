@@ -18,7 +18,7 @@ package struct MetricReading: Sendable, Hashable {
             let field = fields[index].text ?? ""
             guard let amount = fields[index + 1].text.flatMap({ Int($0) }), amount >= 0,
                 let suffix = [MetricScripts.addedSuffix, MetricScripts.takenSuffix].first(where: field.hasSuffix)
-            else { throw .wrongData(key: key, reason: "its field \(field.prefix(60)) is no node's count") }
+            else { throw .wrongData(key: key, reason: "its field \(field.prefix(60)) is not a per-node count") }
             let signed = suffix == MetricScripts.addedSuffix ? amount : -amount
             let node = String(field.dropLast(suffix.count).prefix { $0 != "#" })
             nodes[node] = Self.sum(nodes[node] ?? 0, signed)

@@ -75,7 +75,7 @@ extension Metrics {
                 defer { state.isFailing = true }
                 return !state.isFailing && !state.isClosed
             }
-            if isNew { logger.warning("counts wait in memory: \(error)") }
+            if isNew { logger.warning("cannot store metric counts, buffering them in memory: \(error)") }
             if !state.withLock({ $0.isClosed }) { schedule() }
         }
     }
@@ -121,6 +121,6 @@ extension Metrics {
 
     private func failure(in value: RedisValue, key: String) -> StateError? {
         if let error = value.firstError { return StateError.from(error, key: key) }
-        return value.integer == 1 ? nil : .wrongData(key: key, reason: "a node's count is no number")
+        return value.integer == 1 ? nil : .wrongData(key: key, reason: "a per-node count is not a number")
     }
 }

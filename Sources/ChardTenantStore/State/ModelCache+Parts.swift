@@ -50,7 +50,7 @@ extension ModelCache {
             value = try await evaluate(Self.publishScript, [key, staging], arguments, key)
         }
         guard case .done(let version) = try StateReply(value, key: key) else {
-            throw .redis(key: key, .lost(endpoint: "the server", reason: "it has forgotten the parts that were sent"))
+            throw .redis(key: key, .lost(endpoint: "the server", reason: "the parts already uploaded were lost"))
         }
         return ModelWeights.Info(model: model, version: version, bytes: bytes)
     }

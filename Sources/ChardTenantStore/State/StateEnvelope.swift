@@ -42,11 +42,11 @@ struct StateEnvelope: Hashable {
     static func parse(_ bytes: ArraySlice<UInt8>, key: String) throws(StateError) -> (StateEnvelope, ArraySlice<UInt8>)
     {
         guard let end = bytes.prefix(maxHeader).firstIndex(of: UInt8(ascii: "\n")) else {
-            throw .wrongData(key: key, reason: "it does not begin with a line of version, encoding and writer")
+            throw .wrongData(key: key, reason: "it does not start with a header line (version, encoding and writer)")
         }
         let fields = String(decoding: bytes[..<end], as: UTF8.self).split(separator: " ")
         guard fields.count == 3, let version = Int(fields[0]), version > 0 else {
-            throw .wrongData(key: key, reason: "its first line is not version, encoding and writer")
+            throw .wrongData(key: key, reason: "its first line is not a valid header (version, encoding and writer)")
         }
         guard let encoding = Encoding(rawValue: String(fields[1])) else {
             throw .wrongData(key: key, reason: "its encoding is neither plain nor zstd")

@@ -23,18 +23,18 @@ extension StateError: CustomStringConvertible {
     package var description: String {
         switch self {
         case .badName(let kind, let name, let reason):
-            "\(String(reflecting: String(name.prefix(60)))) can't be the name of a \(kind.rawValue): \(reason)"
-        case .exists(let key): "can't create \(key): it exists; update it, or choose another name"
-        case .missing(let key): "there is no \(key): it was never created, was deleted or has expired"
+            "\(String(reflecting: String(name.prefix(60)))) is not a valid \(kind.rawValue) name: \(reason)"
+        case .exists(let key): "can't create \(key): it already exists; update it, or choose another name"
+        case .missing(let key): "\(key) does not exist: it was never created, was deleted or has expired"
         case .conflict(let key, let expected, let found):
-            "can't change \(key): it has version \(found), not \(expected), because somebody else has changed it; "
+            "can't change \(key): it has version \(found), not \(expected), because another client changed it; "
                 + "read it again"
         case .contended(let key, let attempts):
-            "can't update \(key): others changed it during each of \(attempts) attempts; try again later"
+            "can't update \(key): all \(attempts) attempts conflicted with other writes; try again later"
         case .wrongData(let key, let reason):
-            "\(key) does not hold what Chard stores there: \(reason); delete the key, or use another database"
+            "\(key) contains unexpected data: \(reason); delete the key, or use another database"
         case .tooLarge(let key, let bytes, let limit):
-            "can't store \(key): \(bytes) bytes are more than the \(limit) allowed"
+            "can't store \(key): its \(bytes) bytes exceed the limit of \(limit)"
         case .redis(let key, let error): "can't reach \(key): \(error)"
         }
     }
@@ -56,7 +56,7 @@ extension StateError: CustomStringConvertible {
 
     static func from(_ answer: RedisServerError, key: String) -> StateError {
         if answer.code == "WRONGTYPE" || answer.message.contains("WRONGTYPE ") {
-            return .wrongData(key: key, reason: "it is of another type")
+            return .wrongData(key: key, reason: "the key has the wrong Redis type")
         }
         return .redis(key: key, .server(answer))
     }

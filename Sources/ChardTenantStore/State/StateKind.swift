@@ -40,9 +40,9 @@ package enum StateKind: String, Sendable, Hashable, CaseIterable {
     private static func problem(with name: String) -> String? {
         if name.isEmpty { return "it is empty" }
         if name.utf8.count > maxNameBytes { return "it is longer than \(maxNameBytes) bytes" }
-        if name.utf8.contains(where: { $0 < 0x20 || $0 == 0x7F }) { return "it holds a control character" }
+        if name.utf8.contains(where: { $0 < 0x20 || $0 == 0x7F }) { return "it contains a control character" }
         if name.utf8.contains(where: { $0 == UInt8(ascii: "{") || $0 == UInt8(ascii: "}") }) {
-            return "it holds a brace"
+            return "it contains a brace"
         }
         return nil
     }

@@ -14,13 +14,16 @@ enum StateReply: Hashable {
         if let error = value.firstError { throw StateError.from(error, key: key) }
         let numbers = value.array?.compactMap(\.integer) ?? []
         guard numbers.count == 2 else {
-            throw .wrongData(key: key, reason: "the server's answer to a script is not two numbers")
+            throw .wrongData(key: key, reason: "the script's reply is not two numbers")
         }
         switch numbers[0] {
         case 1: self = .done(version: numbers[1])
         case 0: self = .refused(version: numbers[1])
         case -1: self = .missing
-        default: throw .wrongData(key: key, reason: "it does not begin with a line of version, encoding and writer")
+        default: throw .wrongData(
+            key: key,
+            reason: "it does not start with a header line (version, encoding and writer)"
+        )
         }
     }
 }

@@ -34,8 +34,8 @@ package struct ChromaVectorStore: VectorStore {
     package func create(_ collection: VectorCollection) async throws -> VectorCollection {
         guard !Self.refuses(collection.name) else {
             let name = VectorRules.shortened(collection.name)
-            let reason = "its names are no addresses and have no two dots in a row"
-            throw VectorError(.badName, "Chroma takes no collection named \"\(name)\": \(reason)")
+            let reason = "a name must not be an IP address or contain two consecutive dots"
+            throw VectorError(.badName, "Chroma does not allow the collection name \"\(name)\": \(reason)")
         }
         var metadata: [String: MetadataValue] = ["chard.metric": .string(collection.metric.rawValue)]
         if let dimension = collection.dimension { metadata[Self.dimensionKey] = .int(dimension) }

@@ -36,7 +36,7 @@ package struct QdrantVectorStore: VectorStore {
 
     package func create(_ collection: VectorCollection) async throws -> VectorCollection {
         guard let dimension = collection.dimension else {
-            throw VectorError(.refused(store: name), "a collection in Qdrant needs the size of its vectors")
+            throw VectorError(.refused(store: name), "a Qdrant collection requires a vector size")
         }
         let isNew = try await told {
             try await client.create(

@@ -22,7 +22,7 @@ struct MoveLease: Sendable {
             let busy = try await coordination.beginMove(collection, token: token, lease: options.lease)
             if busy == 0 { return }
             guard MonotonicTime.now < deadline else {
-                throw VectorError(.moving(collection), "writes to \"\(collection)\" do not end; try again later")
+                throw VectorError(.moving(collection), "writes to \"\(collection)\" did not finish; try again later")
             }
             try await Task.sleep(for: .milliseconds(5))
         }

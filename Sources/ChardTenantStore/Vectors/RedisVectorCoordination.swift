@@ -27,7 +27,7 @@ package struct RedisVectorCoordination: VectorCoordination {
         let reply = try await run(Self.stateScript, [prefix + "layout"], [try Self.text(layout)]).array ?? []
         guard reply.count == 3, let inForce = reply[0].bytes, let pending = reply[1].bytes,
             let wait = reply[2].integer
-        else { throw unreadable("the answer has another form") }
+        else { throw unreadable("the reply has an unexpected format") }
         return VectorLayoutState(
             inForce: try decoded(inForce),
             pending: pending.isEmpty ? nil : try decoded(pending),
@@ -96,7 +96,7 @@ package struct RedisVectorCoordination: VectorCoordination {
 
     package func beginMove(_ collection: String, token: String, lease: Duration) async throws -> Int? {
         let reply = try await run(Self.beginMoveScript, keys(collection), [token, lease.milliseconds])
-        guard let busy = reply.integer else { throw unreadable("the answer has another form") }
+        guard let busy = reply.integer else { throw unreadable("the reply has an unexpected format") }
         return busy < 0 ? nil : busy
     }
 
@@ -170,12 +170,12 @@ extension RedisVectorCoordination {
         do {
             return try JSONDecoder().decode(VectorLayout.self, from: Data(bytes))
         } catch {
-            throw unreadable("\(prefix)layout is not a layout")
+            throw unreadable("\(prefix)layout does not contain a valid layout")
         }
     }
 
     private func unreadable(_ reason: String) -> VectorError {
-        VectorError(.stateUnreachable, "the layout of the vector stores can't be read: \(reason)")
+        VectorError(.stateUnreachable, "cannot read the vector store layout: \(reason)")
     }
 }
 

@@ -40,7 +40,10 @@ package struct VectorRebalance: Sendable {
     /// `say` is given a line for each step. Throws `VectorError` of kind `layout` without a place for the state.
     package init(_ vectors: Vectors, say: @escaping @Sendable (String) -> Void = { _ in }) throws(VectorError) {
         guard let coordination = vectors.coordination else {
-            throw VectorError(.layout, "a rebalance keeps its state in Redis; set state.url or the result backend")
+            throw VectorError(
+                .layout,
+                "a rebalance needs Redis to store its state; set state.url or the result backend"
+            )
         }
         self.vectors = vectors
         self.coordination = coordination
@@ -74,7 +77,7 @@ package struct VectorRebalance: Sendable {
         let deadline = MonotonicTime.now.advanced(by: lease + .seconds(5))
         while try await !coordination.holdRebalance(token: token, lease: lease) {
             guard MonotonicTime.now < deadline else {
-                throw VectorError(.layout, "another rebalance is running; wait until it has ended")
+                throw VectorError(.layout, "another rebalance is running; wait until it finishes")
             }
             try await Task.sleep(for: .milliseconds(200))
         }
@@ -84,7 +87,7 @@ package struct VectorRebalance: Sendable {
         while true {
             try await Task.sleep(for: lease / 3)
             guard try await coordination.holdRebalance(token: token, lease: lease) else {
-                throw VectorError(.layout, "this rebalance stood still for too long and another one has taken over")
+                throw VectorError(.layout, "this rebalance stalled for too long, and another one has taken over")
             }
         }
     }
@@ -105,10 +108,10 @@ package struct VectorRebalance: Sendable {
             if found.isEmpty { break }
         }
         guard try await coordination.finish(target.layout) else {
-            throw VectorError(.layout, "the layout was changed by somebody else meanwhile; run the rebalance again")
+            throw VectorError(.layout, "another client changed the layout; run the rebalance again")
         }
         vectors.forgetView()
-        say("in force: \(target.layout)")
+        say("active: \(target.layout)")
         return report
     }
 
@@ -119,14 +122,14 @@ package struct VectorRebalance: Sendable {
             let pending = state.pending.map { "\($0)" } ?? "another layout"
             throw VectorError(
                 .layout,
-                "a rebalance to \(pending) has begun and must end first; run it with the settings it began with"
+                "an unfinished rebalance to \(pending) must complete first; run it again with its original settings"
             )
         }
         let left = try await coordination.state(adopting: target.layout).startsIn
         // One request of a write that began just before may have been sent twice. A rebalance that goes on after a kill
         // can't know how long ago the start was.
         let wait = left + vectors.options.callTimeout * 2
-        say("from \(state.inForce) to \(target.layout); begins in \(wait.milliseconds / 1000) s")
+        say("from \(state.inForce) to \(target.layout); starting in \(wait.milliseconds / 1000) s")
         try await Task.sleep(for: wait)
         vectors.forgetView()
     }
@@ -143,7 +146,7 @@ package struct VectorRebalance: Sendable {
                 report.clearedCollections += done.isCleared ? 1 : 0
                 guard done.points > 0 || done.isCleared else { continue }
                 changed.insert(collection.name)
-                let cleared = done.isCleared ? ", collection deleted there" : ""
+                let cleared = done.isCleared ? ", collection deleted from that store" : ""
                 say("\(collection.name): \(done.points) points moved off \(name)\(cleared)")
             }
         }

@@ -26,15 +26,15 @@ package enum VectorRules {
         else {
             throw VectorError(
                 .badName,
-                "\"\(shortened(name))\" can't name a collection: write 3 to 200 of the characters a-z, A-Z, 0-9, "
-                    + "'.', '_' and '-', with a letter or digit at both ends"
+                "\"\(shortened(name))\" is not a valid collection name: use 3 to 200 characters from a-z, A-Z, "
+                    + "0-9, '.', '_' and '-', starting and ending with a letter or digit"
             )
         }
     }
 
     package static func check(_ points: [VectorPoint]) throws(VectorError) {
         guard points.count <= maxPoints else {
-            throw VectorError(.tooLarge, "\(points.count) points at once; at most \(maxPoints) are taken")
+            throw VectorError(.tooLarge, "\(points.count) points are too many for one call; the limit is \(maxPoints)")
         }
         var ids: Set<String> = []
         ids.reserveCapacity(points.count)
@@ -47,8 +47,7 @@ package enum VectorRules {
             if let bytes = point.document?.utf8.count, bytes > maxDocumentBytes {
                 throw VectorError(
                     .tooLarge,
-                    "the document of \"\(shortened(point.id))\" has \(bytes) bytes; at most \(maxDocumentBytes) are "
-                        + "kept"
+                    "the document of \"\(shortened(point.id))\" has \(bytes) bytes; the limit is \(maxDocumentBytes)"
                 )
             }
             try check(metadata: point.metadata, of: point.id)
@@ -59,7 +58,7 @@ package enum VectorRules {
         guard (1...maxDimension).contains(vector.count) else {
             throw VectorError(
                 .tooLarge,
-                "the vector of \(what()) has \(vector.count) elements; 1 to \(maxDimension) are possible"
+                "the vector of \(what()) has \(vector.count) elements; it must have 1 to \(maxDimension)"
             )
         }
         // A sum of products with zero is NaN as soon as one element is NaN or infinite; one pass without branches.
@@ -92,7 +91,7 @@ package enum VectorRules {
         guard bytes <= maxMetadataBytes else {
             throw VectorError(
                 .tooLarge,
-                "the metadata of \"\(shortened(id))\" has \(bytes) bytes; at most \(maxMetadataBytes) are kept"
+                "the metadata of \"\(shortened(id))\" has \(bytes) bytes; the limit is \(maxMetadataBytes)"
             )
         }
     }
@@ -104,8 +103,8 @@ package enum VectorRules {
         guard !key.isEmpty, !isReserved, !key.utf8.contains(where: { $0 == 0x22 || $0 == 0x5C || $0 == 0 }) else {
             throw VectorError(
                 .badMetadata,
-                "\"\(shortened(key))\" can't be a metadata key: it must not be empty, not begin with $, # or chroma:, "
-                    + "and hold no double quote and no backslash"
+                "\"\(shortened(key))\" is not a valid metadata key: it must not be empty, start with $, # or "
+                    + "chroma:, or contain a double quote or a backslash"
             )
         }
         if case .double(let number) = value, !number.isFinite {

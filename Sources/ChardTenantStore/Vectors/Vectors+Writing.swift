@@ -64,7 +64,7 @@ extension Vectors {
             guard MonotonicTime.now < deadline else {
                 throw VectorError(
                     .moving(collection),
-                    "collection \"\(collection)\" was being moved for longer than a write waits; try again"
+                    "the write timed out because collection \"\(collection)\" is being moved; try again"
                 )
             }
             try await Task.sleep(for: backoff.pause)

@@ -34,8 +34,8 @@ package final class Vectors: Sendable {
         if let store = stores[name] { return store }
         throw VectorError(
             .layout,
-            "vector store \"\(name)\" belongs to the layout in force, but not to the settings; list it under "
-                + "vectors.stores, with leaving: true until `chard shards vectors rebalance` has emptied it"
+            "vector store \"\(name)\" is in the active layout but not in the settings; list it under "
+                + "vectors.stores with leaving: true until `chard shards vectors rebalance` has emptied it"
         )
     }
 

@@ -28,16 +28,16 @@ extension Autoscaler: HealthSource {
             )
         }
         return [
-            HealthMetric("chard_autoscaler_leading", "Whether it is the one that scales", fence == 0 ? 0 : 1),
-            HealthMetric("chard_autoscaler_fence", "The fencing number of its lease, 0 without one", Double(fence)),
-            gauge("replicas", "Replicas that there shall be") { $0.sample?.replicas },
-            gauge("running", "Replicas that run") { $0.sample?.running },
-            gauge("wanted", "Replicas that the rules ask for") { $0.decision?.wanted },
-            gauge("min_replicas", "Fewest replicas by the settings") { $0.service.rules.min },
-            gauge("max_replicas", "Most replicas by the settings") { $0.service.rules.max },
+            HealthMetric("chard_autoscaler_leading", "1 if this autoscaler is the leader", fence == 0 ? 0 : 1),
+            HealthMetric("chard_autoscaler_fence", "Fencing token of the lease, or 0 without one", Double(fence)),
+            gauge("replicas", "Desired replicas of the service") { $0.sample?.replicas },
+            gauge("running", "Running replicas") { $0.sample?.running },
+            gauge("wanted", "Replicas that the scaling rules require") { $0.decision?.wanted },
+            gauge("min_replicas", "Configured minimum number of replicas") { $0.service.rules.min },
+            gauge("max_replicas", "Configured maximum number of replicas") { $0.service.rules.max },
             HealthMetric(
                 "chard_autoscaler_figure",
-                "What the rules look at: percent, messages, seconds, messages a second, tasks",
+                "Inputs of the scaling rules, in percent, messages, seconds, messages per second or tasks",
                 condition.services.flatMap { state in
                     (state.sample?.figures ?? []).compactMap { figure in
                         figure.value.map { ([("service", state.service.name), ("figure", figure.name)], $0) }
@@ -47,7 +47,7 @@ extension Autoscaler: HealthSource {
             HealthMetric(
                 "chard_autoscaler_changes_total",
                 isCounter: true,
-                "Changes that were made",
+                "Scaling changes that were applied",
                 condition.changes.sorted { $0.key < $1.key }.flatMap { service, counts in
                     counts.sorted { $0.key < $1.key }.map { ([("service", service), ("direction", $0)], Double($1)) }
                 }
@@ -55,7 +55,7 @@ extension Autoscaler: HealthSource {
             HealthMetric(
                 "chard_autoscaler_refused_total",
                 isCounter: true,
-                "Changes that the engine did not make",
+                "Scaling changes that Docker did not apply",
                 condition.refused.sorted { $0.key < $1.key }.map { ([("service", $0)], Double($1)) }
             ),
         ]

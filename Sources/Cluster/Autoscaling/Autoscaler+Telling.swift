@@ -70,7 +70,7 @@ extension Autoscaler {
         do {
             try await celery.tell(type, fields, as: name, clock: clock, timeout: .seconds(3))
         } catch {
-            logger.debug("autoscaler: telling monitors: \(error)")
+            logger.debug("autoscaler: cannot send an event to monitors: \(error)")
         }
     }
 }

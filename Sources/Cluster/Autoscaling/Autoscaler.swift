@@ -63,9 +63,9 @@ package final class Autoscaler: Sendable {
     /// Goes on until the task is cancelled.
     package func run() async {
         let names = settings.services.map(\.name).joined(separator: ", ")
-        logger.info("autoscaler: Following \(names) at \(docker.url)\(isDryRun ? "; a dry run changes nothing" : "")")
+        logger.info("autoscaler: Watching \(names) at \(docker.url)\(isDryRun ? " (dry run, nothing is changed)" : "")")
         if celery.configuration.management.url == nil {
-            let advice = "without it the queues are unknown, and only processors and memory are followed"
+            let advice = "queue metrics are unavailable, so only CPU and memory are used"
             logger.warning("autoscaler: management.url (CHARD_MANAGEMENT_URL) is not set: \(advice)")
         }
         let standby = Task { await standBy() }
@@ -83,7 +83,7 @@ package final class Autoscaler: Sendable {
         }
         standby.cancel()
         condition.withLock { $0.isStopping = true }
-        logger.info("autoscaler: Ended")
+        logger.info("autoscaler: Stopped")
     }
 
     /// Returns also when its engine is away for longer: others may reach theirs.
@@ -133,9 +133,9 @@ package final class Autoscaler: Sendable {
         }
         guard isNews else { return }
         if let problem {
-            logger.warning("autoscaler: \(problem); it does not ask for the lock meanwhile")
+            logger.warning("autoscaler: \(problem); not requesting the lock until Docker is available")
         } else {
-            logger.notice("autoscaler: The engine answers again; asking for the lock")
+            logger.notice("autoscaler: Docker is available again; requesting the lock")
         }
     }
 }
@@ -148,11 +148,11 @@ package enum AutoscalerError: Error, Sendable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .noServices:
-            "starting the autoscaler: no service is named; add autoscale.services to queues.yaml, e.g. "
-                + "{worker-inference: {queues: [inference], max: 10}}"
+            "cannot start the autoscaler: no services are configured; add autoscale.services to queues.yaml, "
+                + "e.g. {worker-inference: {queues: [inference], max: 10}}"
         case .noLock:
-            "starting the autoscaler: nothing is configured that could keep its lock; set result_backend.url, or "
-                + "consul.url and autoscale.lock: consul, or use --no-lock if this is the only one"
+            "cannot start the autoscaler: no store is configured for its lock; set result_backend.url, or "
+                + "consul.url and autoscale.lock: consul, or use --no-lock if this is the only autoscaler"
         }
     }
 }

@@ -33,7 +33,7 @@ struct AutoscalerTerm {
         var (states, hasChanged) = ([ServiceState](), false)
         for service in autoscaler.settings.services {
             guard let (docker, sample) = result.services[service.name] else {
-                let problem = result.dockerProblem ?? "the swarm has no replicated service of this name"
+                let problem = result.dockerProblem ?? "the swarm has no replicated service with this name"
                 if result.dockerProblem == nil { note(service.name, "\(service.name): \(problem)") }
                 states.append(ServiceState(service: service, problem: problem))
                 continue
@@ -96,7 +96,7 @@ struct AutoscalerTerm {
                 else { return .overtaken }
                 docker = new
             }
-            return .failed("somebody changes the service all the time")
+            return .failed("another client keeps updating the service")
         } catch {
             return .failed("\(error)")
         }
@@ -121,9 +121,9 @@ struct AutoscalerTerm {
     private mutating func note(_ subject: String, _ problem: String?) {
         guard said[subject] != problem else { return }
         if let problem {
-            autoscaler.logger.warning("autoscaler: \(problem); nothing is shrunk meanwhile")
+            autoscaler.logger.warning("autoscaler: \(problem); scaling down is suspended")
         } else {
-            autoscaler.logger.notice("autoscaler: \(subject): all is known again")
+            autoscaler.logger.notice("autoscaler: \(subject): all metrics are available again")
         }
         said[subject] = problem
     }

@@ -25,7 +25,7 @@ struct QueueGauge: Sendable {
         guard queues.count == names.count else { return }
         let waiting = queues.compactMap(\.messagesReady)
         guard waiting.count == names.count else {
-            sample.missing.append("the broker has not counted the messages yet")
+            sample.missing.append("the broker has not reported message counts yet")
             return
         }
         sample.queueLength = Double(waiting.reduce(0, +))
@@ -33,7 +33,7 @@ struct QueueGauge: Sendable {
         // A queue that was never used has no statistics.
         let rates = queues.map { $0.rates ?? ($0.messages == 0 ? .zero : nil) }
         guard rates.allSatisfy({ $0 != nil }) else {
-            sample.missing.append("the broker keeps no rates of messages")
+            sample.missing.append("the broker does not collect message rates")
             return
         }
         sample.arrivalRate = rates.reduce(0) { $0 + ($1?.published ?? 0) }

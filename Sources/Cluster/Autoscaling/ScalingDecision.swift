@@ -28,9 +28,9 @@ struct ScalingDecision: Sendable, Hashable {
         let rules = service.rules
         self.init(staying: sample, "")
         if let update = sample.update {
-            reason = "the service is left alone while its update is \(update)"
+            reason = "the service is not scaled while its update is \(update)"
         } else if sample.replicas == 0, rules.min > 0 {
-            reason = "somebody has set it to 0 replicas; it is left alone until it has some again"
+            reason = "the service was manually scaled to 0 replicas; autoscaling resumes when you scale it up"
         } else if sample.replicas < rules.min {
             let reason = "min is \(rules.min)"
             grow(.init(rule: .minimum, replicas: rules.min, reason: reason), sample, rules, history, now)
@@ -70,7 +70,7 @@ struct ScalingDecision: Sendable, Hashable {
     ) {
         reason = demand.reason
         if let problem = sample.placeProblem {
-            reason += "; but the swarm has no place for all \(sample.replicas) replicas: \(problem)"
+            reason += "; but the swarm cannot place all \(sample.replicas) replicas: \(problem)"
             return
         }
         if demand.replicas > rules.max {
@@ -94,7 +94,7 @@ struct ScalingDecision: Sendable, Hashable {
         let enough = sample.replicas > rules.max ? (rules.max, since: history.since) : fewest(sample, rules, history)
         guard let enough else { return }
         guard enough.0 < sample.replicas else {
-            reason = "nothing needs more, and no fewer would do"
+            reason = "the replica count matches the load"
             return
         }
         if let danger = Self.danger(sample, rules) {
@@ -138,7 +138,7 @@ struct ScalingDecision: Sendable, Hashable {
             }
         }
         guard 2 * known > count else {
-            reason = "too much was unknown lately to say that fewer would do"
+            reason = "too many recent metrics are missing to scale down safely"
             return nil
         }
         return (max(fewest, rules.min), since)
@@ -148,17 +148,17 @@ struct ScalingDecision: Sendable, Hashable {
     private static func danger(_ sample: ServiceSample, _ rules: ScalingRules) -> String? {
         guard !rules.interruptsTasks else { return nil }
         guard let busy = sample.busy else {
-            return "it is not known whether tasks run: \(sample.missing.joined(separator: "; "))"
+            return "cannot determine whether tasks are running: \(sample.missing.joined(separator: "; "))"
         }
         guard busy > 0, sample.taskTime ?? .infinity > sample.graceTime else { return nil }
-        let time = sample.taskTime.map { "up to \(ScalingNeed.text($0)) s" } ?? "without limit"
-        return "\(ScalingNeed.text(busy)) tasks run, which may take \(time), and a replica that is to end gives them "
+        let time = sample.taskTime.map { "up to \(ScalingNeed.text($0)) s" } ?? "unlimited time"
+        return "\(ScalingNeed.text(busy)) tasks are running and may take \(time), but a stopping replica waits only "
             + "\(ScalingNeed.text(sample.graceTime)) s (stop_grace_period, worker.grace_period)"
     }
 
     private mutating func explainWait(_ history: ScalingHistory) {
         guard cooldown > 0, let change = history.lastChange, change.isForeign else { return }
         reason +=
-            "; somebody else has changed it from \(change.from) to \(change.to) replicas, which is left for a while"
+            "; the service was externally scaled from \(change.from) to \(change.to) replicas, so the cooldown applies"
     }
 }

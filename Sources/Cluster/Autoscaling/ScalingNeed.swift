@@ -41,7 +41,7 @@ struct ScalingNeed: Sendable, Hashable {
         return Demand(
             rule: .cpu,
             replicas: ceiling(Double(sample.running) * cpu / band.target),
-            reason: "the replicas use \(text(cpu)) % of their processors, more than \(text(band.up)) %"
+            reason: "the replicas use \(text(cpu)) % of their CPU, more than \(text(band.up)) %"
         )
     }
 
@@ -59,7 +59,7 @@ struct ScalingNeed: Sendable, Hashable {
         return Demand(
             rule: .active,
             replicas: ceiling(Double(sample.running) * active / limit),
-            reason: "\(text(active)) tasks run in a worker, more than \(text(limit))"
+            reason: "\(text(active)) tasks are running per worker, more than \(text(limit))"
         )
     }
 
@@ -67,7 +67,7 @@ struct ScalingNeed: Sendable, Hashable {
         guard let length = sample.queueLength else { return nil }
         let isOff = sample.replicas == 0 && length > 0
         guard isOff || length > service.rules.queueLength?.up ?? .infinity else { return nil }
-        let limit = isOff ? "and nobody serves them" : "more than \(text(service.rules.queueLength?.up ?? 0))"
+        let limit = isOff ? "and there are no replicas" : "more than \(text(service.rules.queueLength?.up ?? 0))"
         let target = service.rules.queueLength?.target ?? 0
         let (replicas, why) = replicas(service.rules, sample, waiting: length, surplus: max(0, length - target))
         return Demand(
@@ -108,12 +108,12 @@ struct ScalingNeed: Sendable, Hashable {
         let most = (waiting + (sample.busy ?? 0)) / slots
         guard let finished = sample.finishRate, finished > 0, sample.running > 0 else {
             let twice = Double(max(1, 2 * sample.running))
-            return (ceiling(min(most, twice)), "how many one replica can do is not known yet")
+            return (ceiling(min(most, twice)), "the throughput per replica is not known yet")
         }
         let arriving = sample.arrivalRate ?? 0
         let wanted = Double(sample.running) * (arriving + surplus / rules.drainTime) / finished
-        let what = "\(Self.replicas(sample.running)) \(sample.running == 1 ? "does" : "do")"
-        return (ceiling(min(most, wanted)), "\(text(arriving)) a second arrive, \(what) \(text(finished))")
+        let what = "\(Self.replicas(sample.running)) \(sample.running == 1 ? "completes" : "complete")"
+        return (ceiling(min(most, wanted)), "\(text(arriving)) arrive per second, \(what) \(text(finished))")
     }
 
     // MARK: Fewer
@@ -121,25 +121,25 @@ struct ScalingNeed: Sendable, Hashable {
     private static func fewest(_ rules: ScalingRules, _ sample: ServiceSample) -> Fewest {
         guard sample.running > 0 || sample.replicas > 0 else { return .replicas(0) }
         var missing = sample.missing
-        if rules.cpu != nil, sample.cpu == nil { missing.append("how busy the processors are") }
-        if rules.memory != nil, sample.memory == nil { missing.append("how much memory is in use") }
-        if rules.oldestMessage != nil, sample.oldestMessage == nil { missing.append("how long messages wait") }
+        if rules.cpu != nil, sample.cpu == nil { missing.append("no CPU usage data") }
+        if rules.memory != nil, sample.memory == nil { missing.append("no memory usage data") }
+        if rules.oldestMessage != nil, sample.oldestMessage == nil { missing.append("no message wait time data") }
         guard missing.isEmpty, let length = sample.queueLength, let arriving = sample.arrivalRate,
             let busy = sample.busy, let slots = sample.slots, slots > 0
         else {
-            return .unknown("not everything is known: \(missing.joined(separator: "; "))")
+            return .unknown("some metrics are missing: \(missing.joined(separator: "; "))")
         }
         if sample.isNotServed {
             return .all(
-                "\(text(length)) messages wait, but the replicas do not consume them: they are starting, or the queue is "
-                    + "paused"
+                "\(text(length)) messages are queued, but the replicas are not consuming them: they are "
+                    + "starting, or the queue is paused"
             )
         }
         if let band = rules.queueLength, length >= band.down {
-            return .all("\(text(length)) messages wait, not less than \(text(band.down))")
+            return .all("\(text(length)) messages are queued, not below \(text(band.down))")
         }
         if let band = rules.cpu, let cpu = sample.cpu, cpu >= band.down {
-            return .all("the replicas use \(text(cpu)) % of their processors, not less than \(text(band.down)) %")
+            return .all("the replicas use \(text(cpu)) % of their CPU, not below \(text(band.down)) %")
         }
         if let limit = rules.memory, let memory = sample.memory, memory > limit {
             return .all("\(text(memory)) % of the replicas' memory is in use")

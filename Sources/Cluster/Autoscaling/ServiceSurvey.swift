@@ -51,7 +51,7 @@ struct ServiceSurvey: Sendable {
             let tasks = found.value?.tasks.filter { $0.serviceID == docker.id } ?? []
             var sample = ServiceSample(replicas: replicas, running: tasks.count(where: \.isRunning))
             sample.update = docker.isUpdating ? docker.updateState : nil
-            sample.placeProblem = tasks.first(where: \.hasNoPlace).map { $0.problem ?? "no node has taken them yet" }
+            sample.placeProblem = tasks.first(where: \.hasNoPlace).map { $0.problem ?? "no node has accepted them yet" }
             describeEnd(service, docker, &sample)
             if let all = queues.value {
                 self.queues.add(service.queues, of: all, to: &sample, now: now, time: WallClock.seconds)
@@ -64,7 +64,7 @@ struct ServiceSurvey: Sendable {
                 let consumers = service.queues.reduce(into: [String: Int]()) { $0[$1] = queues.value?[$1]?.consumers }
                 sample.add(own, cpuLimit: docker.cpuLimit, consumersByQueue: consumers)
             } else {
-                sample.missing.append(answers.problem ?? "the workers were not asked")
+                sample.missing.append(answers.problem ?? "the workers were not queried")
             }
             if sample.slots == nil { sample.slots = slots(service) }
             result.services[service.name] = (docker, sample)

@@ -72,7 +72,7 @@ extension ServiceSample {
     ///   - consumersByQueue: How many workers the broker gives messages to.
     mutating func add(_ workers: [WorkerGauge.Reading], cpuLimit: Double?, consumersByQueue: [String: Int]) {
         guard !workers.isEmpty else {
-            if running > 0 { missing.append("no worker of these queues has answered") }
+            if running > 0 { missing.append("no worker for these queues has replied") }
             return
         }
         func mean(_ figure: (WorkerGauge.Reading) -> Double?) -> Double? {
@@ -95,14 +95,14 @@ extension ServiceSample {
         // The tasks of those that do not tell them are among the messages that are held.
         if silent.isEmpty || held != nil { busy = told.reduce(0, +) + min(most, held ?? 0) }
         if workers.count < running {
-            missing.append("\(running - workers.count) of \(running) replicas have not answered")
+            missing.append("\(running - workers.count) of \(running) replicas have not replied")
             busy = nil
         }
         // Others may consume the same queues: their answers must not stand for those of a replica that is silent.
         for (queue, count) in consumersByQueue.sorted(by: { $0.key < $1.key }) {
             let answered = workers.count { $0.queues.contains(queue) }
             guard answered < count else { continue }
-            missing.append("\(count - answered) of \(count) workers of queue \(queue) have not answered")
+            missing.append("\(count - answered) of \(count) workers for queue \(queue) have not replied")
             busy = nil
         }
     }

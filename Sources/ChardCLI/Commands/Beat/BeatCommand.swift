@@ -6,9 +6,10 @@ import Cluster
 struct BeatCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "beat",
-        abstract: "Send the periodic tasks of queues.yaml when they are due.",
+        abstract: "Send the periodic tasks in queues.yaml when they are due.",
         discussion: """
-            Several may run against one Redis: one sends, and when it dies another takes over. TERM or Ctrl-C ends it.
+            You can run several beats against one Redis. Only one sends tasks, and another takes over if it dies. \
+            Stop it with SIGTERM or Ctrl-C.
             """,
         subcommands: [
             BeatRunCommand.self, BeatListCommand.self, BeatSetCommand.self, BeatDeleteCommand.self,
@@ -24,17 +25,20 @@ struct BeatCommand: AsyncParsableCommand {
 struct BeatRunCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "run",
-        abstract: "Send periodic tasks until TERM or Ctrl-C (the default)."
+        abstract: "Send periodic tasks until SIGTERM or Ctrl-C (the default)."
     )
 
     @OptionGroup var settings: SettingsOptions
 
     @OptionGroup var logging: LoggingOptions
 
-    @Option(name: .long, help: "Longest sleep between two looks at the clock, in seconds. Default: beat.max_interval.")
+    @Option(name: .long, help: "Maximum seconds to sleep between schedule checks. Default: beat.max_interval.")
     var maxInterval: Seconds?
 
-    @Flag(name: .long, help: "There is no other beat: keep no lock, and the last runs only in memory.")
+    @Flag(
+        name: .long,
+        help: "Run without a lock and keep last run times in memory. Use this only if there is no other beat."
+    )
     var noLock = false
 
     func run() async throws {

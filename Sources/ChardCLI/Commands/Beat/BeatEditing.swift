@@ -5,17 +5,17 @@ import CeleryWorker
 struct BeatSetCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "set",
-        abstract: "Make a periodic task, or change one, while beats run.",
+        abstract: "Create or change a periodic task at run time.",
         discussion: """
-            The definition is YAML, as below beat.entries: '{task: reports.daily, schedule: {crontab: "0 4 * * *"}}'. What it does \
-            not name stays as it is, and null takes something away. A task of queues.yaml stays in the file, and counts again when \
-            this one is deleted.
+            The definition is YAML, in the same format as an entry in beat.entries: '{task: reports.daily, schedule: \
+            {crontab: "0 4 * * *"}}'. Keys that you omit keep their values, and null removes a key. This command does \
+            not change queues.yaml. The definition in the file applies again after `chard beat delete`.
             """
     )
 
     @OptionGroup var entry: SteeredEntry
 
-    @Argument(help: "What is to be set, in YAML.")
+    @Argument(help: "The keys to set, in YAML.")
     var definition: String
 
     func run() async throws { try await entry.steer("set") { try await $0.set(entry.name, to: definition) } }
@@ -25,14 +25,14 @@ struct BeatSetCommand: AsyncParsableCommand {
 struct BeatDeleteCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "delete",
-        abstract: "Delete a periodic task that was set while beats run."
+        abstract: "Delete a periodic task that was set at run time."
     )
 
     @OptionGroup var entry: SteeredEntry
 
     func run() async throws {
         try await entry.steer("delete") {
-            if try await $0.delete(entry.name) { print("\(entry.name) is as in queues.yaml again") }
+            if try await $0.delete(entry.name) { print("\(entry.name) now uses its definition in queues.yaml") }
         }
     }
 }

@@ -7,7 +7,7 @@ import Foundation
 struct BeatImportCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "import",
-        abstract: "Take over the periodic tasks of RedBeat or django-celery-beat.",
+        abstract: "Import periodic tasks from RedBeat or django-celery-beat.",
         subcommands: [BeatImportRedBeat.self, BeatImportDjango.self]
     )
 }
@@ -15,7 +15,7 @@ struct BeatImportCommand: AsyncParsableCommand {
 struct ImportOptions: ParsableArguments {
     @OptionGroup var settings: SettingsOptions
 
-    @Flag(help: "Only show what would be set.")
+    @Flag(help: "Show the tasks without importing them.")
     var dryRun = false
 
     /// Sets what can be read, and tells the others.
@@ -34,7 +34,7 @@ struct ImportOptions: ParsableArguments {
                         terminator: ""
                     )
                 } else {
-                    try await celery.audited("schedule-set", schedule.name, details: "taken over") {
+                    try await celery.audited("schedule-set", schedule.name, details: "imported") {
                         _ = try await control.store(definition, schedule.name)
                     }
                     print(schedule.name)
@@ -43,7 +43,7 @@ struct ImportOptions: ParsableArguments {
                 throw error
             } catch {
                 failed += 1
-                StandardError.write("\(schedule.name): can't be taken over: \(error)")
+                StandardError.write("\(schedule.name): cannot be imported: \(error)")
             }
         }
         if failed > 0 { throw ExitCode.failure }
@@ -53,15 +53,15 @@ struct ImportOptions: ParsableArguments {
 struct BeatImportRedBeat: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "redbeat",
-        abstract: "From RedBeat's keys in Redis, which stay as they are."
+        abstract: "Import from RedBeat's keys in Redis. The keys are not changed."
     )
 
     @OptionGroup var options: ImportOptions
 
-    @Option(help: "RedBeat's Redis (redbeat_redis_url). Default: result_backend.url.")
+    @Option(help: "The URL of RedBeat's Redis (redbeat_redis_url). Default: result_backend.url.")
     var url: String?
 
-    @Option(help: "Before its keys (redbeat_key_prefix).")
+    @Option(help: "The prefix of RedBeat's keys (redbeat_key_prefix).")
     var prefix = "redbeat:"
 
     func run() async throws {
@@ -74,7 +74,7 @@ struct BeatImportRedBeat: AsyncParsableCommand {
         let keys = try await client.send(RedisCommand("ZRANGE", key: "\(prefix):schedule", "0", "-1")).array ?? []
         guard !keys.isEmpty else {
             throw ValidationError(
-                "\(url) has no schedule of RedBeat under \(prefix):schedule; name its Redis with --url, or its --prefix"
+                "\(url) has no RedBeat schedule at \(prefix):schedule; check --url and --prefix"
             )
         }
         var schedules: [ForeignSchedule] = []
@@ -91,12 +91,12 @@ struct BeatImportRedBeat: AsyncParsableCommand {
 struct BeatImportDjango: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "django",
-        abstract: "From what `manage.py dumpdata django_celery_beat` has written."
+        abstract: "Import from the output of `manage.py dumpdata django_celery_beat`."
     )
 
     @OptionGroup var options: ImportOptions
 
-    @Argument(help: "The file; - is standard input.")
+    @Argument(help: "The dump file, or - for standard input.")
     var file: String
 
     func run() async throws {

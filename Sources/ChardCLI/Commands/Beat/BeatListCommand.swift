@@ -6,12 +6,12 @@ import Foundation
 struct BeatListCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "list",
-        abstract: "Show the periodic tasks, when they ran last and when they run next."
+        abstract: "List the periodic tasks with their last and next run times."
     )
 
     @OptionGroup var settings: SettingsOptions
 
-    @Flag(name: [.customShort("j"), .long], help: "A JSON array instead of a table.")
+    @Flag(name: [.customShort("j"), .long], help: "Print a JSON array instead of a table.")
     var json = false
 
     func run() async throws {
@@ -30,7 +30,7 @@ struct BeatListCommand: AsyncParsableCommand {
                 arguments(row.entry)
             )
         }
-        if table.isEmpty { return print("There are no periodic tasks: beat.entries is empty, and none was set.") }
+        if table.isEmpty { return print("No periodic tasks are defined in beat.entries or at run time.") }
         table.show()
     }
 

@@ -7,7 +7,7 @@ import Foundation
 struct BeatRunsCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "runs",
-        abstract: "Show the last twenty runs of a periodic task, with their outcome."
+        abstract: "Show the last 20 runs of a periodic task and their outcomes."
     )
 
     @OptionGroup var entry: SteeredEntry
@@ -44,28 +44,29 @@ struct TimeArgument: ExpressibleByArgument {
 struct BeatBackfillCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "backfill",
-        abstract: "Send a periodic task for each time at which it was due in a span of the past.",
+        abstract: "Send a periodic task once for each time it was due in a past period.",
         discussion: """
-            Runs that have a result are not sent again. A task finds the time for which it runs in the header scheduled_at.
+            Runs that already have a result are skipped. A task can read its scheduled time from the scheduled_at \
+            header.
             """
     )
 
     @OptionGroup var entry: SteeredEntry
 
-    @Option(help: "The first moment, in ISO 8601; without a zone it is UTC.")
+    @Option(help: "The start of the period, in ISO 8601. The default time zone is UTC.")
     var from: TimeArgument
 
-    @Option(help: "The moment after the last. Default: now.")
+    @Option(help: "The end of the period (exclusive). Default: now.")
     var to: TimeArgument?
 
-    @Option(help: "More runs are refused.")
+    @Option(help: "Fail if the period has more runs than this.")
     var limit = BeatControl.mostRuns
 
-    @Flag(help: "Only show the times.")
+    @Flag(help: "Show the times without sending any tasks.")
     var dryRun = false
 
     func validate() throws {
-        guard limit > 0 else { throw ValidationError("--limit must be above 0") }
+        guard limit > 0 else { throw ValidationError("--limit must be greater than 0") }
         if let to, to.time <= from.time { throw ValidationError("--to must be after --from") }
     }
 

@@ -5,7 +5,7 @@ import CeleryWorker
 struct SteeredEntry: ParsableArguments {
     @OptionGroup var settings: SettingsOptions
 
-    @Argument(help: "Its name.")
+    @Argument(help: "The name of the periodic task.")
     var name: String
 
     /// - Parameter action: As the monitor's audit log calls it; nil: nothing is changed.
@@ -22,15 +22,15 @@ struct SteeredEntry: ParsableArguments {
 struct BeatPauseCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "pause",
-        abstract: "Leave out the runs of a periodic task, on all beats, until it is resumed."
+        abstract: "Pause a periodic task on all beats. Its runs are skipped until you resume it."
     )
 
     @OptionGroup var entry: SteeredEntry
 
-    @Option(name: .customLong("for"), help: "For this long: 30m, 2h, 7d. Default: until somebody resumes it.")
+    @Option(name: .customLong("for"), help: "How long to pause, e.g. 30m, 2h or 7d. Default: until resumed.")
     var time: Seconds?
 
-    @Option(help: "Why, for whoever finds it paused.")
+    @Option(help: "A reason to show with the pause.")
     var reason = ""
 
     func run() async throws {
@@ -45,7 +45,7 @@ struct BeatPauseCommand: AsyncParsableCommand {
 struct BeatResumeCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "resume",
-        abstract: "Let a paused periodic task go on, with its next time."
+        abstract: "Resume a paused periodic task from its next scheduled time."
     )
 
     @OptionGroup var entry: SteeredEntry
@@ -61,7 +61,7 @@ struct BeatResumeCommand: AsyncParsableCommand {
 struct BeatTriggerCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "trigger",
-        abstract: "Send a periodic task now, and print its id. Its schedule stays as it is."
+        abstract: "Send a periodic task now and print its id. Its schedule does not change."
     )
 
     @OptionGroup var entry: SteeredEntry

@@ -46,7 +46,7 @@ extension ForeignSchedule {
         do throws(Problem) {
             guard let entry = try? JSONParser.parse(bytes), let task = entry["task"], let schedule = entry["schedule"]
             else {
-                throw Problem(description: "its definition can't be read")
+                throw Problem(description: "its definition cannot be parsed")
             }
             var map: CeleryMap = ["task": task, "args": entry["args"] ?? .null, "kwargs": entry["kwargs"] ?? .null]
             switch schedule["__type__"]?.stringValue {
@@ -54,14 +54,14 @@ extension ForeignSchedule {
             case "interval":
                 map["schedule"] = Self.seconds(schedule["every"]?.doubleValue ?? 0)
                 if schedule["relative"] == true { map["relative"] = true }
-            case let type: throw Problem(description: "a schedule of the kind \(type ?? "unknown") has no counterpart")
+            case let type: throw Problem(description: "schedules of type \(type ?? "unknown") are not supported")
             }
             if entry["enabled"] == false { map["enabled"] = false }
             for (key, value) in entry["options"]?.mapValue ?? [:] where !value.isNull {
                 if Self.options.contains(key), value["__type__"] == nil {
                     map[key] = value
                 } else {
-                    notes.append("\(key) has no counterpart and is left out")
+                    notes.append("\(key) is not supported and was skipped")
                 }
             }
             definition = .success(Self.filled(map))
@@ -90,7 +90,7 @@ extension ForeignSchedule {
         }
         guard let tasks = models["periodictask"] else {
             throw Problem(
-                description: "this is no dump with periodic tasks; write one with manage.py dumpdata django_celery_beat"
+                description: "not a dump of periodic tasks; create one with manage.py dumpdata django_celery_beat"
             )
         }
         return tasks.values.map { ForeignSchedule(django: $0, models) }.sorted { $0.name < $1.name }
@@ -123,13 +123,13 @@ extension ForeignSchedule {
                     )
                 ]
             } else {
-                throw Problem(description: "it runs once, at a fixed time; send it with an eta")
+                throw Problem(description: "it is a one-off task with a fixed time; send it with an eta")
             }
-            if task["one_off"] == true { throw Problem(description: "it runs only once; send it with an eta") }
+            if task["one_off"] == true { throw Problem(description: "it is a one-off task; send it with an eta") }
             if task["enabled"] == false { map["enabled"] = false }
             for key in ["exchange", "routing_key", "start_time", "expires"] where ![nil, .null, ""].contains(task[key])
             {
-                notes.append("\(key) has no counterpart and is left out")
+                notes.append("\(key) is not supported and was skipped")
             }
             definition = .success(Self.filled(map))
         } catch {

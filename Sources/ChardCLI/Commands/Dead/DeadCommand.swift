@@ -4,7 +4,7 @@ import ArgumentParser
 struct DeadCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "dead",
-        abstract: "Show, requeue or drop dead letters: messages that could not be run.",
+        abstract: "Show, requeue or drop dead letters (messages that could not be run).",
         subcommands: [DeadList.self, DeadShow.self, DeadRequeue.self, DeadDrop.self],
         defaultSubcommand: DeadList.self
     )

@@ -7,13 +7,13 @@ import Foundation
 struct DeadDeed: ParsableArguments {
     @OptionGroup var options: DeadOptions
 
-    @Argument(help: "Only those of these tasks: ids, or their beginnings.")
+    @Argument(help: "Select only these task ids or id prefixes.")
     var ids: [String] = []
 
-    @Flag(name: .long, help: "Only show which they are.")
+    @Flag(name: .long, help: "Show the matching messages without changing anything.")
     var dryRun = false
 
-    @Flag(name: [.customShort("f"), .long], help: "Do not ask.")
+    @Flag(name: [.customShort("f"), .long], help: "Do not ask for confirmation.")
     var force = false
 
     typealias Work = (DeadLetterQueue, DeadFilter, @escaping @Sendable (Int) -> Void) async -> DeadLetterQueue.Outcome
@@ -55,7 +55,7 @@ struct DeadDeed: ParsableArguments {
     private func confirm(_ verb: String, _ count: Int) throws {
         guard isatty(STDIN_FILENO) != 0 else {
             throw ValidationError(
-                "nobody is there to be asked; -f does it without asking, --dry-run only shows what it would be"
+                "cannot ask for confirmation without a terminal; use -f to confirm, or --dry-run to preview"
             )
         }
         print(
@@ -64,7 +64,7 @@ struct DeadDeed: ParsableArguments {
         )
         fflush(nil)
         guard readLine(strippingNewline: true)?.lowercased() == "yes" else {
-            print("Nothing was done.")
+            print("Nothing was changed.")
             throw ExitCode.failure
         }
     }
@@ -90,16 +90,19 @@ struct DeadDeed: ParsableArguments {
                 print("\(queue): \(outcome.done) message\(outcome.done == 1 ? "" : "s") \(past)")
             }
             if outcomes.allSatisfy({ $0.outcome.done == 0 && $0.outcome.refused == 0 && $0.outcome.problem == nil }) {
-                print("No dead letter is meant; nothing was \(past).")
+                print("No dead letters match; nothing was \(past).")
             }
         }
         for (queue, outcome) in outcomes {
             if outcome.refused > 0 {
                 StandardError.write(
-                    "error: \(outcome.refused) of \(queue) stay there, for the queue that they come from does not exist"
+                    """
+                    error: \(outcome.refused) message(s) remain in \(queue) because their original queue does not \
+                    exist
+                    """
                 )
             }
-            if let problem = outcome.problem { StandardError.write("error: \(queue) was not worked off: \(problem)") }
+            if let problem = outcome.problem { StandardError.write("error: processing \(queue) failed: \(problem)") }
         }
         if outcomes.contains(where: { $0.outcome.refused > 0 || $0.outcome.problem != nil }) { throw ExitCode.failure }
     }

@@ -5,7 +5,7 @@ import CeleryMonitor
 struct DeadDrop: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "drop",
-        abstract: "Delete dead letters. There is no undo."
+        abstract: "Delete dead letters. This cannot be undone."
     )
 
     @OptionGroup var deed: DeadDeed

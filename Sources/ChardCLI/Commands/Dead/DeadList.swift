@@ -6,15 +6,15 @@ import CeleryWorker
 struct DeadList: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "list",
-        abstract: "Show dead letters by their cause: task, reason and error."
+        abstract: "List dead letters, grouped by task, reason and error."
     )
 
     @OptionGroup var options: DeadOptions
 
-    @Flag(help: "A line for each message.")
+    @Flag(help: "Print one line per message.")
     var each = false
 
-    @Option(help: "How many messages of a queue are looked at.")
+    @Option(help: "Maximum number of messages to read from each queue.")
     var limit = 10_000
 
     func validate() throws {

@@ -9,23 +9,23 @@ struct DeadOptions: ParsableArguments {
 
     @Option(
         name: [.customShort("Q"), .long],
-        help: "Of these queues, separated by commas. Default: of all in the settings."
+        help: "Comma-separated queue names. Default: all queues in the settings."
     )
     var queues: String?
 
-    @Option(help: "Of this task; with a * of all that match, as mail.*.")
+    @Option(help: "Filter by task name or pattern, such as mail.*.")
     var task: String?
 
-    @Option(help: "With this reason, such as unknown-task, max-deliveries or rejected.")
+    @Option(help: "Filter by reason, such as unknown-task, max-deliveries or rejected.")
     var reason: String?
 
-    @Option(help: "With this kind of exception, such as KeyError.")
+    @Option(help: "Filter by exception type, such as KeyError.")
     var exception: String?
 
-    @Option(help: "Dead for no longer than this: 30m, 2h, 7d.")
+    @Option(help: "Only messages dead-lettered within this time, e.g. 30m, 2h or 7d.")
     var newerThan: Seconds?
 
-    @Option(help: "Dead for longer than this.")
+    @Option(help: "Only messages dead-lettered longer ago than this.")
     var olderThan: Seconds?
 
     @OptionGroup var output: JSONOption
@@ -34,7 +34,7 @@ struct DeadOptions: ParsableArguments {
     func filter(ids: [String] = []) throws -> DeadFilter {
         if let short = ids.first(where: { $0.utf8.count < DeadFilter.shortestID }) {
             throw ValidationError(
-                "\"\(short)\" is too short for the beginning of an id: give \(DeadFilter.shortestID) characters or more"
+                "\"\(short)\" is too short for an id prefix; use at least \(DeadFilter.shortestID) characters"
             )
         }
         var filter = DeadFilter()
@@ -62,7 +62,7 @@ struct DeadOptions: ParsableArguments {
             if status == nil, queues != nil {
                 await admin.close()
                 throw CeleryError.notRunning(
-                    "the broker has no queue \"\(name)\" with dead letters of \"\(queue.name)\""
+                    "the broker has no dead-letter queue \"\(name)\" for queue \"\(queue.name)\""
                 )
             }
             if let status, status.messages > 0, !found.contains(where: { $0.name == name }) {
@@ -79,7 +79,7 @@ struct DeadOptions: ParsableArguments {
         for queue in queues {
             let (letters, unread) = try await queue.letters(filter, count: count)
             causes += DeadGroup.groups(letters).map { DeadCause(queue: queue.name, group: $0) }
-            if unread > 0 { output.note("\(unread) more in \(queue.name) were not looked at; --limit looks at more") }
+            if unread > 0 { output.note("\(unread) more in \(queue.name) were not read; raise --limit to read them") }
         }
         return causes
     }

@@ -6,21 +6,21 @@ import CeleryWorker
 struct DeadRequeue: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "requeue",
-        abstract: "Send dead letters back to the queues that they come from.",
+        abstract: "Send dead letters back to their original queues.",
         discussion: """
-            A message leaves its dead-letter queue when the broker has confirmed it in the other, so none is lost. One \
-            whose queue no longer exists stays, and the exit status is 1.
+            A message is removed from the dead-letter queue only after the broker confirms it in the original queue, \
+            so none are lost. If the original queue no longer exists, the message stays and the exit status is 1.
             """
     )
 
     @OptionGroup var deed: DeadDeed
 
-    @Option(help: "No faster than this: 50/s, 100/m, 1000/h.")
+    @Option(help: "Maximum rate, e.g. 50/s, 100/m or 1000/h.")
     var rate: String?
 
     func validate() throws {
         if let rate, RateLimit(rate) == nil {
-            throw ValidationError("--rate must be like 50/s, 100/m or 1000/h, not \(rate)")
+            throw ValidationError("--rate must be a rate such as 50/s, 100/m or 1000/h, not \(rate)")
         }
     }
 

@@ -6,19 +6,19 @@ import CeleryWorker
 struct DeadShow: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "show",
-        abstract: "Show a dead letter: its arguments, why it died, and where."
+        abstract: "Show a dead letter's arguments, and why and where it failed."
     )
 
     @OptionGroup var options: DeadOptions
 
-    @Argument(help: "The id of its task, or the beginning of it.")
+    @Argument(help: "The task id, or a prefix of it.")
     var id: String
 
     func run() async throws {
         let filter = try options.filter(ids: [id])
         var found: [DeadMessage] = []
         for queue in try await options.deadQueues() { found += try await queue.letters(filter, count: .max).letters }
-        guard !found.isEmpty else { throw CeleryError.notRunning("there is no dead letter of a task \(id)") }
+        guard !found.isEmpty else { throw CeleryError.notRunning("no dead letter found for task \(id)") }
         if options.output.json { return CeleryValue.array(found.map(\.value)).printAsJSON() }
         for letter in found {
             guard case .map(let facts) = letter.value else { continue }

@@ -63,8 +63,8 @@ struct FlowList: AsyncParsableCommand {
             return print("There are no pauses, parked tasks or claims.")
         }
         let tables = [
-            ("Paused", FlowTables.pauses(pauses)), ("Held by a pause", held), ("Set while workers run", set),
-            ("Waiting for a turn", turns), ("Claims of unique tasks", claims),
+            ("Paused", FlowTables.pauses(pauses)), ("Held by a pause", held), ("Set at run time", set),
+            ("Waiting for a slot", turns), ("Claims of unique tasks", claims),
         ]
         for (title, table) in tables where !table.isEmpty {
             print("\(title):")
@@ -77,10 +77,11 @@ struct FlowList: AsyncParsableCommand {
 struct FlowSet: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "set",
-        abstract: "Set rules of a task on all workers, which know them within a second.",
+        abstract: "Set a task's flow control rules. All workers apply them within a second.",
         discussion: """
-            The rules are YAML, as below tasks: of queues.yaml: 'concurrency: {limit: 3, key: customer_id}', 'unique: true', \
-            'debounce: 5s'. none takes one away. They go before those of queues.yaml until `chard flow reset`.
+            The rules are YAML, in the same format as under tasks: in queues.yaml: 'concurrency: {limit: 3, key: \
+            customer_id}', 'unique: true', 'debounce: 5s'. Set a rule to none to disable it. These rules override \
+            queues.yaml until you run `chard flow reset`.
             """
     )
 
@@ -105,12 +106,12 @@ struct FlowSet: AsyncParsableCommand {
 struct FlowReset: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "reset",
-        abstract: "Let what queues.yaml says of a task hold again."
+        abstract: "Remove a task's run-time rules, so that queues.yaml applies again."
     )
 
     @OptionGroup var settings: SettingsOptions
 
-    @Argument(help: "The task's name or pattern, as it was set.")
+    @Argument(help: "The task name or pattern that was passed to `chard flow set`.")
     var task: String
 
     func run() async throws {
@@ -119,7 +120,7 @@ struct FlowReset: AsyncParsableCommand {
         let flow = try FlowControl(celery)
         try await celery.audited("flow-reset", task) {
             guard try await flow.reset(task) else {
-                throw CeleryError.notRunning("nothing was set for \"\(task)\"; `chard flow` shows what was")
+                throw CeleryError.notRunning("no run-time rules are set for \"\(task)\"; `chard flow` lists the rules")
             }
         }
     }

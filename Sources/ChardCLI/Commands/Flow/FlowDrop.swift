@@ -5,8 +5,8 @@ import CeleryWorker
 struct FlowDrop: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "drop",
-        abstract: "Delete the tasks that a pause holds. There is no undo.",
-        discussion: "The pause stays. Matching tasks that no worker has received yet stay in their queue."
+        abstract: "Delete the tasks that a pause holds. This cannot be undone.",
+        discussion: "The pause remains active. Matching tasks that no worker has received yet stay in their queue."
     )
 
     @OptionGroup var settings: SettingsOptions
@@ -14,7 +14,7 @@ struct FlowDrop: AsyncParsableCommand {
     @Argument(help: "The id of the pause.")
     var pause: String
 
-    @Flag(name: [.customShort("f"), .long], help: "Confirm that the tasks are deleted.")
+    @Flag(name: [.customShort("f"), .long], help: "Confirm the deletion.")
     var force = false
 
     func run() async throws {

@@ -6,36 +6,37 @@ import CeleryWorker
 struct PauseCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "pause",
-        abstract: "Let a queue, a kind of task, or tasks with an argument's value wait until they are resumed.",
+        abstract: "Pause a queue, a task type, or tasks with a given argument value.",
         discussion: """
-            All of Chard's workers obey within a second, those too that begin later. What runs goes on; what is paused waits in the \
-            broker, in its order, and holds up nothing else. Prints the id for `chard resume`.
+            All Chard workers apply the pause within a second, including workers that start later. Running tasks \
+            continue. Paused tasks wait in the broker, in order, and do not block other tasks. Prints an id to pass \
+            to `chard resume`.
             """
     )
 
     @OptionGroup var settings: SettingsOptions
 
-    @Option(name: [.customShort("Q"), .long], help: "Only of this queue.")
+    @Option(name: [.customShort("Q"), .long], help: "Pause only this queue.")
     var queue: String?
 
-    @Option(help: "Only tasks of this name, or of all that match: mail.*.")
+    @Option(help: "Pause only tasks with this name or pattern, such as mail.*.")
     var task: String?
 
-    @Option(name: .customLong("where"), help: "Only tasks with this argument: customer_id=42. May be repeated.")
+    @Option(name: .customLong("where"), help: "Pause only tasks with this argument, e.g. customer_id=42. Repeatable.")
     var arguments: [String] = []
 
-    @Option(name: .customLong("for"), help: "For this long: 30m, 2h, 7d. Default: until somebody resumes it.")
+    @Option(name: .customLong("for"), help: "How long to pause, e.g. 30m, 2h or 7d. Default: until resumed.")
     var time: Seconds?
 
-    @Option(help: "Why, for whoever finds it paused.")
+    @Option(help: "A reason to show with the pause.")
     var reason = ""
 
     func validate() throws {
         guard queue != nil || task != nil || !arguments.isEmpty else {
-            throw ValidationError("say what is to pause: --queue, --task or --where")
+            throw ValidationError("specify what to pause with --queue, --task or --where")
         }
         if let odd = arguments.first(where: { !$0.dropFirst().contains("=") }) {
-            throw ValidationError("--where must be like customer_id=42, not \"\(odd)\"")
+            throw ValidationError("--where must have the form customer_id=42, not \"\(odd)\"")
         }
     }
 
@@ -59,7 +60,7 @@ struct PauseCommand: AsyncParsableCommand {
             try await celery.audited("queue-pause", queue ?? "", details: details) {
                 let (_, silent) = try await QueuePauser(celery).pause(pause)
                 print(pause.id)
-                if !silent.isEmpty { StandardError.write("note: \(silent.joined(separator: ", ")) did not answer") }
+                if !silent.isEmpty { StandardError.write("note: \(silent.joined(separator: ", ")) did not reply") }
             }
         } else {
             try await celery.audited("tasks-pause", pause.subject, details: details) {
@@ -76,7 +77,7 @@ struct PauseCommand: AsyncParsableCommand {
 struct ResumeCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "resume",
-        abstract: "Let what is paused go on; without an argument, show what that is."
+        abstract: "Resume paused tasks. Without an argument, list the pauses."
     )
 
     @OptionGroup var settings: SettingsOptions
@@ -99,9 +100,9 @@ struct ResumeCommand: AsyncParsableCommand {
         let queue = pause?.queue ?? paused
         try await celery.audited("queue-resume", queue) {
             guard let (_, silent) = try await QueuePauser(celery).resume(queue) else {
-                throw CeleryError.notRunning("\"\(paused)\" is not paused; `chard resume` shows what is")
+                throw CeleryError.notRunning("\"\(paused)\" is not paused; `chard resume` lists the pauses")
             }
-            if !silent.isEmpty { StandardError.write("note: \(silent.joined(separator: ", ")) did not answer") }
+            if !silent.isEmpty { StandardError.write("note: \(silent.joined(separator: ", ")) did not reply") }
         }
     }
 }
