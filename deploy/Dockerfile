@@ -8,7 +8,11 @@ RUN apt-get update && apt-get install -y --no-install-recommends librabbitmq-dev
  && rm -rf /var/lib/apt/lists/*
 WORKDIR /source
 COPY . .
-RUN swift build -c release --static-swift-stdlib --product chard \
+# The commit that `chard --version` prints: --build-arg SOURCE_COMMIT=$(git rev-parse HEAD)
+ARG SOURCE_COMMIT
+ENV CHARD_COMMIT_HEADER=/commit.h
+RUN printf '#define CHARD_COMMIT "%.7s"\n' "$SOURCE_COMMIT" >/commit.h \
+ && swift build -c release --static-swift-stdlib --product chard \
  && install -D -s "$(swift build -c release --show-bin-path)/chard" /program/chard
 
 FROM scratch AS built

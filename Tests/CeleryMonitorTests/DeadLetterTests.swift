@@ -54,7 +54,7 @@ import Testing
         ]
         let letter = try Self.message(["task": "t", "id": "i", "x-death": [death]], queue: "dlq")
         #expect(letter.source == "orders" && letter.reason == "delivery_limit")
-        #expect(letter.error == "It was delivered too often without being acknowledged.")
+        #expect(letter.error == "It exceeded the queue's delivery limit.")
     }
 
     @Test func whatCanNotBeReadIsShownAllTheSame() {
@@ -166,7 +166,7 @@ import Testing
                 Issue.record("\(error)")
                 return
             }
-            #expect(text.contains(why) && text.contains("nothing was done"))
+            #expect(text.contains(why) && text.contains("cannot requeue"))
         }
     }
 

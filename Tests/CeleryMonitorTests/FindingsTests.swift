@@ -64,13 +64,13 @@ import Testing
             name: "workers claim a queue that has no consumer",
             change: { $0.broker.queues[0].consumers = 0 },
             severity: .critical,
-            text: "The broker knows no consumer of queue orders, which w@a claims to consume."
+            text: "The broker reports no consumer for queue orders, but w@a reports consuming it."
         ),
         Case(
             name: "remote control is refused",
             change: { $0.refusal = "the broker said 403" },
             severity: .note,
-            text: "Workers can't be asked or steered: the broker's user may not use remote control."
+            text: "Cannot inspect or control workers: the broker user has no permission for remote control."
         ),
         Case(
             name: "messages wait and nobody consumes",
@@ -80,7 +80,7 @@ import Testing
                 $0.reports = ["w@a": report([])]
             },
             severity: .critical,
-            text: "3 messages wait in queue orders, and nobody consumes it."
+            text: "Queue orders has 3 messages but no consumer."
         ),
         Case(
             name: "unacknowledged messages of nobody",
@@ -90,19 +90,19 @@ import Testing
                 $0.reports = ["w@a": report([])]
             },
             severity: .warning,
-            text: "1 message of queue orders are with somebody who consumes it no longer."
+            text: "Queue orders has 1 unacknowledged message but no consumer."
         ),
         Case(
             name: "a worker is alive and does not answer",
             change: { $0.workers.append(worker("mute@b")) },
             severity: .warning,
-            text: "mute@b sends heartbeats, but did not answer when it was asked."
+            text: "mute@b sends heartbeats but does not reply to inspect commands."
         ),
         Case(
             name: "a worker answers and sends no heartbeats",
             change: { $0.reports["dark@b"] = report([]) },
             severity: .warning,
-            text: "dark@b answers, but no heartbeat of it is heard."
+            text: "dark@b replies to inspect commands, but no heartbeats arrive from it."
         ),
         Case(
             name: "tasks are processed and no events heard",
@@ -111,7 +111,7 @@ import Testing
                 $0.before = ["w@a": .init(processed: 4, events: 0)]
             },
             severity: .warning,
-            text: "w@a runs tasks without telling of them."
+            text: "w@a runs tasks without sending task events."
         ),
         Case(
             name: "a clock is ahead",
@@ -132,7 +132,7 @@ import Testing
                 $0.broker.queues[0].synchronized = ["r@1", "r@3"]
             },
             severity: .warning,
-            text: "Queue orders is not in step on r@2."
+            text: "Queue orders is not in sync on r@2."
         ),
         Case(
             name: "a quorum is gone",
@@ -142,7 +142,7 @@ import Testing
                 $0.broker.queues[0].synchronized = ["r@1"]
             },
             severity: .critical,
-            text: "Queue orders is not in step on r@2 and r@3."
+            text: "Queue orders is not in sync on r@2 and r@3."
         ),
         Case(
             name: "dead letters grow",
@@ -151,13 +151,13 @@ import Testing
                 $0.deadBefore = ["orders.dead": 3]
             },
             severity: .warning,
-            text: "2 messages of queue orders could not be run in the last ten minutes."
+            text: "2 messages from queue orders were dead-lettered in the last ten minutes."
         ),
         Case(
             name: "a result is stored and no event told of it",
             change: { $0.endedSilently = [.init(id: "x", state: "STARTED", stored: "SUCCESS")] },
             severity: .note,
-            text: "Task x is SUCCESS in the result store, and STARTED by its events."
+            text: "Task x is SUCCESS in the result backend, but STARTED in its events."
         ),
         Case(
             name: "the broker does not answer",
@@ -185,8 +185,8 @@ import Testing
         #expect(found.map(\.severity) == [.critical, .critical, .critical])
         #expect(
             found.map(\.text) == [
-                "The broker's node r@1 is down.", "The broker takes no messages: r@2 is short of memory.",
-                "The broker's cluster is split: r@3 has lost sight of r@2.",
+                "Broker node r@1 is down.", "The broker is blocking publishers: r@2 is low on memory.",
+                "The broker has a network partition: r@3 cannot reach r@2.",
             ]
         )
     }
@@ -199,11 +199,11 @@ import Testing
             situation.paused = ["orders": PausedQueue(queue: "orders", since: 0, who: "ada", consumers: [])]
             situation.reports = ["w@a": Self.report([])]
         }
-        #expect(FindingRules.findings(situation).map(\.text) == ["Queue orders is paused by ada."])
+        #expect(FindingRules.findings(situation).map(\.text) == ["Queue orders was paused by ada."])
         situation.reports = ["w@a": Self.report(["orders"])]
         #expect(
             FindingRules.findings(situation).map(\.text) == [
-                "Queue orders is paused, but w@a consumes it.", "Queue orders is paused by ada.",
+                "Queue orders is paused, but w@a still consumes it.", "Queue orders was paused by ada.",
             ]
         )
         // What a worker said before it died is not so any more.

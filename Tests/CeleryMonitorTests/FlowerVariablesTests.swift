@@ -57,9 +57,9 @@ import Testing
         ])
         #expect(
             found.warnings == [
-                "environment variable FLOWER_PORT is no setting; use monitor.port",
-                "environment variable FLOWER_URL_PREFIX is no setting; use monitor.url_prefix",
-                "environment variable FLOWER_ADDRESS is no setting; use monitor.address",
+                "environment variable FLOWER_PORT is ignored; use monitor.port",
+                "environment variable FLOWER_URL_PREFIX is ignored; use monitor.url_prefix",
+                "environment variable FLOWER_ADDRESS is ignored; use monitor.address",
             ]
         )
         #expect(try settings(["FLOWER_PORT": "tcp://10.0.0.1:5555"]).warnings.isEmpty, "Kubernetes makes it")

@@ -50,7 +50,7 @@ import Testing
                 encoding: .utf8
             )
             let error = #expect(throws: MonitorError.self) { try Fixture.history(path) }
-            #expect(error?.description.contains("move it away") == true)
+            #expect(error?.description.contains("move it and its -wal") == true)
             #expect(error?.description.contains(path) == true)
         }
     }
@@ -68,7 +68,7 @@ import Testing
 
     @Test func aFolderThatCannotBeMadeIsAnError() {
         let error = #expect(throws: MonitorError.self) { try Fixture.history("/proc/nowhere/monitor.sqlite") }
-        #expect(error?.description.hasPrefix("opening the history /proc/nowhere/monitor.sqlite") == true)
+        #expect(error?.description.hasPrefix("cannot open the history /proc/nowhere/monitor.sqlite") == true)
     }
 
     @Test func aFullDiskIsAProblemThatPasses() async throws {

@@ -11,7 +11,7 @@ import Testing
             ["mail.send"],
         ])
         #expect(rows.map(\.taskName) == ["mail.send", "shop.pay"])
-        #expect(rows[0].rate == "9/m" && rows[0].doubt == "so at 2 of 3 workers")
-        #expect(rows[1].rate == nil && rows[1].doubt == "so at 1 of 2 workers")
+        #expect(rows[0].rate == "9/m" && rows[0].doubt == "on 2 of 3 workers")
+        #expect(rows[1].rate == nil && rows[1].doubt == "on 1 of 2 workers")
     }
 }

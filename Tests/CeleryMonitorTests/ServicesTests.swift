@@ -78,7 +78,7 @@ import Testing
 
     @Test func whereTheyDisagreeItIsSaid() {
         let refused = Self.situation([Self.worker("w@a", "critical"), Self.worker("w@b", "passing")])
-        #expect(texts(refused) == ["w@a works, but its check in Consul is critical."])
+        #expect(texts(refused) == ["w@a is running, but its Consul health check is critical."])
         #expect(FindingRules.services(refused)[0].advice.contains("said critical"))
         var missing = Self.situation([Self.worker("w@a", "passing")])
         #expect(texts(missing) == ["w@b works and is not registered in Consul."])
@@ -92,14 +92,14 @@ import Testing
     @Test func consulItselfIsLookedAt() {
         let server = ServicesPicture.Instance(consul: Self.instance("consul", service: "consul"))
         let away = Self.situation([]) { $0.problem = "refused" }
-        #expect(texts(away) == ["Consul does not answer."])
-        #expect(texts(Self.situation([]) { $0.hasLeader = false }) == ["Consul's servers have elected no leader."])
+        #expect(texts(away) == ["Consul is unavailable."])
+        #expect(texts(Self.situation([]) { $0.hasLeader = false }) == ["Consul has no leader."])
         let parted = Self.situation([]) {
             $0.servers = [
                 .init(address: "a:1", instance: server, isLeader: true), .init(address: "b:1", isLeader: false),
             ]
         }
-        #expect(texts(parted) == ["Consul's server b:1 does not answer the others."])
+        #expect(texts(parted) == ["Consul server b:1 is unreachable."])
     }
 
     @Test func oneFindingTellsOfAllQueuesThatLackTheSameCopies() {
@@ -114,7 +114,7 @@ import Testing
         }
         let found = FindingRules.copies(situation)
         #expect(found.map(\.severity) == [.warning, .critical])
-        #expect(found[0].text == "4 queues are not in step on r@2: q1, q2, q3 and 1 more.")
-        #expect(found[1].text == "Queue q5 is not in step on r@2 and r@3." && found[1].link == "/queues/q5")
+        #expect(found[0].text == "4 queues are not in sync on r@2: q1, q2, q3 and 1 more.")
+        #expect(found[1].text == "Queue q5 is not in sync on r@2 and r@3." && found[1].link == "/queues/q5")
     }
 }

@@ -31,7 +31,7 @@ import Testing
         let token = "eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJ4In0.RyvEz7LjmyRcC3bbNER1Em58lQzF6iJb1VY9m6PDN_I"
         let verifier = TokenVerifier(secrets: ["another that is long enough, too: 32", secret], keys: nil)
         #expect(try await verifier.claims(token).text("sub") == "x")
-        await #expect(throws: TokenProblem("nobody known has signed it")) {
+        await #expect(throws: TokenProblem("it is not signed with a trusted key")) {
             try await TokenVerifier(secrets: [secret + "."], keys: nil).claims(token)
         }
         // Nobody has signed it, whatever it says.

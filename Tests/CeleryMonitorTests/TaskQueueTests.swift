@@ -35,8 +35,8 @@ import Testing
     }
 
     @Test func whatTheRoutesSayIsMarked() {
-        #expect(queue { $0.queue = "orders" }?.text == "orders (by the monitor's routes; no event tells it)")
-        #expect(queue(route: "orders")?.doubt?.contains("by the monitor's routes") == true)
+        #expect(queue { $0.queue = "orders" }?.text == "orders (inferred from the monitor's routes; no event names it)")
+        #expect(queue(route: "orders")?.doubt?.contains("inferred from the monitor's routes") == true)
         #expect(queue() == nil)
     }
 
@@ -44,10 +44,10 @@ import Testing
         func at(_ worker: String, _ consumed: [String: [String]]) -> TaskQueue? {
             queue({ $0.worker = worker }, route: "orders", consumed: consumed)
         }
-        #expect(at("w", ["w": ["orders", "b"]])?.doubt == "by the monitor's routes, and w consumes it")
-        #expect(at("w", ["w": ["b"]])?.text == "b (as the only one that w consumes)")
-        #expect(at("w", ["w": ["b", "a"]])?.text == "orders (by the monitor's routes, but w consumes a, b)")
-        #expect(at("w", ["v": ["b"]])?.doubt == "by the monitor's routes, but no worker that answers consumes it")
-        #expect(at("w", ["v": ["orders"]])?.doubt == "by the monitor's routes; no event tells it")
+        #expect(at("w", ["w": ["orders", "b"]])?.doubt == "inferred from the monitor's routes, and w consumes it")
+        #expect(at("w", ["w": ["b"]])?.text == "b (inferred as the only queue that w consumes)")
+        #expect(at("w", ["w": ["b", "a"]])?.text == "orders (inferred from the monitor's routes, but w consumes a, b)")
+        #expect(at("w", ["v": ["b"]])?.doubt == "inferred from the monitor's routes, but no responding worker consumes it")
+        #expect(at("w", ["v": ["orders"]])?.doubt == "inferred from the monitor's routes; no event names it")
     }
 }

@@ -55,7 +55,7 @@ struct TroublesTests {
         )
         let only = try #require(found.open.first)
         #expect(found.open.count == 1 && only.since == Self.now - 600 && only.link == "/queues")
-        #expect(only.text == "shop, mail and crm have no consumer; 303 messages wait.")
+        #expect(only.text == "shop, mail and crm have 303 messages but no consumer.")
     }
 
     @Test func oneSubjectKeepsItsOwnWords() {

@@ -40,7 +40,7 @@ import Testing
     }
 
     @Test(arguments: [
-        ("0.0.0.0/0", "believe everybody"), ("'::/0'", "believe everybody"), ("10.0.0.256", "host names"),
+        ("0.0.0.0/0", "trust every client"), ("'::/0'", "trust every client"), ("10.0.0.256", "host names"),
         ("10.0.0.0/40", "host names"), ("'http://proxy'", "host names"), ("'a b'", "host names"),
     ])
     func whatIsNoneIsRefused(text: String, reason: String) {

@@ -27,19 +27,19 @@ import Testing
     }
 
     static let cases: [Case] = [
-        Case(name: "nobody knows it", change: { $0.record = nil }, verdict: "Nobody knows it"),
-        Case(name: "it has ended", change: { $0.stored = "SUCCESS" }, verdict: "It has ended: SUCCESS."),
-        Case(name: "it runs", change: { $0.holders = ["w@a": "active"] }, verdict: "It is running at w@a."),
+        Case(name: "nobody knows it", change: { $0.record = nil }, verdict: "No record of it"),
+        Case(name: "it has ended", change: { $0.stored = "SUCCESS" }, verdict: "It has finished: SUCCESS."),
+        Case(name: "it runs", change: { $0.holders = ["w@a": "active"] }, verdict: "It is running on w@a."),
         Case(
             name: "it runs here and waits there",
             change: { $0.holders = ["w@a": "reserved", "w@b": "active"] },
-            verdict: "It is running at w@b."
+            verdict: "It is running on w@b."
         ),
-        Case(name: "it is fetched", change: { $0.holders = ["w@a": "reserved"] }, verdict: "w@a has fetched it"),
+        Case(name: "it is fetched", change: { $0.holders = ["w@a": "reserved"] }, verdict: "It is reserved by w@a"),
         Case(
             name: "a worker holds it for its time",
             change: { $0.holders = ["w@a": "scheduled"] },
-            verdict: "w@a has it and waits for its time"
+            verdict: "It is scheduled on w@a and waiting for its ETA"
         ),
         Case(
             name: "it waits for others",
@@ -47,7 +47,7 @@ import Testing
                 $0.queue = queue()
                 $0.parked = 3
             },
-            verdict: "It probably waits for its turn or for the end of a pause, as 3 messages of queue orders do"
+            verdict: "It is probably parked by a pause or a concurrency limit. Queue orders has 3 parked tasks."
         ),
         Case(name: "it is revoked", change: { $0.isRevoked = true }, verdict: "It is revoked"),
         Case(
@@ -56,12 +56,12 @@ import Testing
                 $0.holders = ["w@a": "scheduled"]
                 $0.isPutOff = true
             },
-            verdict: "It waits in the broker for its time"
+            verdict: "It is waiting in the broker for its ETA"
         ),
         Case(
             name: "its time has not come",
             change: { $0.record?.eta = "2099-01-01T00:00:00+00:00" },
-            verdict: "It waits in the broker for its time, 2099-01-01"
+            verdict: "It is waiting in the broker for its ETA, 2099-01-01"
         ),
         Case(
             name: "nobody is there when its time comes",
@@ -69,35 +69,35 @@ import Testing
                 $0.record?.eta = "2027-01-15T09:00:00+00:00"
                 $0.queue = queue(consumers: 0)
             },
-            verdict: "It waits in the broker for its time, 09:00:00 UTC, in 1 h; but nobody consumes queue orders."
+            verdict: "It is waiting in the broker for its ETA, 09:00:00 UTC, in 1 h, but queue orders has no consumer."
         ),
-        Case(name: "it failed before", change: { $0.record?.state = "RETRY" }, verdict: "It failed and waits"),
+        Case(name: "it failed before", change: { $0.record?.state = "RETRY" }, verdict: "It failed and is waiting"),
         Case(
             name: "it could not be run",
             change: { $0.deadReason = "unknown-task: no such task" },
-            verdict: "It could not be run and lies with the dead letters of queue orders: unknown-task"
+            verdict: "It was dead-lettered from queue orders: unknown-task"
         ),
-        Case(name: "it waits", change: { _ in }, verdict: "It probably waits in queue orders."),
+        Case(name: "it waits", change: { _ in }, verdict: "It is probably waiting in queue orders."),
         Case(
             name: "its queue is paused",
             change: { $0.queue = queue(ready: 2, consumers: 0, paused: true) },
-            verdict: "It probably waits in queue orders, which is paused."
+            verdict: "It is probably in queue orders, which is paused."
         ),
         Case(
             name: "nobody consumes its queue",
             change: { $0.queue = queue(ready: 2, consumers: 0) },
-            verdict: "It probably waits in queue orders, which nobody consumes."
+            verdict: "It is probably in queue orders, which has no consumer."
         ),
-        Case(name: "it is nowhere", change: { $0.queue = queue() }, verdict: "Nobody has it: queue orders is empty."),
+        Case(name: "it is nowhere", change: { $0.queue = queue() }, verdict: "It is not on any worker, and queue orders is empty."),
         Case(
             name: "a worker is silent",
             change: { $0.queue = queue(held: 3) },
-            verdict: "It is probably at a worker that did not answer"
+            verdict: "It is probably on a worker that did not reply"
         ),
         Case(
             name: "its queue is not there",
             change: { $0.queue = nil },
-            verdict: "It is probably in queue orders, which the broker does not show."
+            verdict: "It is probably in queue orders, which the broker does not list."
         ),
     ]
 
@@ -121,13 +121,13 @@ import Testing
         #expect(
             evidence == [
                 .init(source: "events", text: "PENDING, 5 s ago"),
-                .init(source: "result store", text: "has nothing of it"),
-                .init(source: "workers", text: "none of 3 has it"),
+                .init(source: "result store", text: "has no result"),
+                .init(source: "workers", text: "not found on 3 workers"),
                 .init(
                     source: "queue orders",
-                    text: "12 messages wait there, ahead of it or behind it; workers hold 4; 2 consumers"
+                    text: "12 messages ready, ahead of or behind this task; 4 unacknowledged; 2 consumers"
                 ),
-                .init(source: "dead letters", text: "there are none"),
+                .init(source: "dead letters", text: "none"),
             ]
         )
     }
@@ -137,6 +137,6 @@ import Testing
         traces.resultProblem = "refused"
         traces.workersProblem = "timed out"
         let texts = WhereaboutsRules.judge(traces).evidence.map(\.text)
-        #expect(texts.contains("could not be asked: refused") && texts.contains("could not be asked: timed out"))
+        #expect(texts.contains("query failed: refused") && texts.contains("query failed: timed out"))
     }
 }

@@ -162,6 +162,6 @@ struct TestWorkerTests {
         }
         worker.celery.register(Other.self)
         let error = await #expect(throws: CeleryError.self) { try await worker.run(Add(x: 1)) }
-        #expect(error?.description.contains("are both called math.add") == true)
+        #expect(error?.description.contains("are both named math.add") == true)
     }
 }

@@ -110,7 +110,7 @@ def autoscaler(request, tmp_path):
     def start(site, *options):
         command = [CHARD, "autoscale", "--config", str(site.config), "-l", "debug", *options]
         started.append(WorkerProcess(command, tmp_path / f"autoscaler-{len(started)}.log", clean_environment()))
-        started[-1].wait_for_log("autoscaler: Following")
+        started[-1].wait_for_log("autoscaler: Watching")
         return started[-1]
     yield start
     for process in started:
@@ -193,7 +193,7 @@ def test_a_dry_run_changes_nothing_and_a_full_swarm_is_not_asked_for_more(site, 
         over.set()
         disturber.join()
     eventually(lambda: site.replicas > 2, 60, 0.2, what="more than there is place for")
-    process.wait_for_log("no place for all", 60)
+    process.wait_for_log("cannot place all", 60)
     wanted = site.replicas
     after = settings_of(site)
     after["Labels"].pop("now")
@@ -208,13 +208,13 @@ def test_a_leader_that_was_frozen_changes_nothing(site, autoscaler, listener, ma
     first = autoscaler(site)
     first.wait_for_log("autoscaler: Leading")
     second = autoscaler(site)
-    second.wait_for_log("autoscaler: Another autoscaler scales")
+    second.wait_for_log("autoscaler: Another autoscaler is the leader")
     first.signal(signal.SIGSTOP)
     second.wait_for_log("autoscaler: Leading", 60)
     app = make_app(queue)
     results = [app.send_task("ai.training.countdown", (1, 0.5)) for _ in range(60)]
     first.signal(signal.SIGCONT)
-    first.wait_for_log("The lock is lost")
+    first.wait_for_log("Lost the leader lock")
     eventually(lambda: site.replicas > 1, 60, 0.2, what="a larger service")
     assert all(result.get(timeout=100) == {"steps": 1} for result in results)
     assert {event["pid"] for event in listener.all("autoscaler-decision")} == {second.pid}
@@ -232,7 +232,7 @@ def test_one_that_cannot_reach_its_engine_lets_another_lead(site, autoscaler, tm
     first.wait_for_log("autoscaler: Leading")
     second = autoscaler(site)
     second.wait_for_log("autoscaler: Leading", 60)
-    assert "The lock is given up" in first.log()
+    assert "Released the leader lock" in first.log()
     second.stop()
     time.sleep(3)
     assert first.log().count("autoscaler: Leading") == 1, "it asked for the lock again"

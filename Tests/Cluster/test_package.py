@@ -44,7 +44,7 @@ def test_a_life_from_installation_to_removal(clean: Container, package: Path, br
     queue = f"package-{uuid.uuid4().hex[:10]}"
     secrets = f"CELERY_BROKER_URL={broker_url} CELERY_RESULT_BACKEND={backend_url}"
     assert "permission" in clean.run("cat /etc/chard/queues.yaml", user="nobody", status=1).lower()
-    assert "queues.yaml is not read" in clean.run("cd / && chard check", user="nobody", status=1)
+    assert "queues.yaml is ignored" in clean.run("cd / && chard check", user="nobody", status=1)
     clean.run(f"cd / && {secrets} chard topology show", user="chard")               # reads it without being told
     start = f"chard worker -Q {queue} -n {queue}@clean"
     clean.run(f"cd /tmp && ({secrets} setsid {start} >worker.log 2>&1 & echo $! >pid)", user="chard")

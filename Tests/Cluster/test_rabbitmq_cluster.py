@@ -113,7 +113,7 @@ def test_a_queue_that_went_with_its_node_holds_up_no_other(cluster, new_load, tm
     home.close()
     cluster.services("kill", "rabbit3")
     process = workers({lost: {}, kept: {"replication": "quorum"}})
-    process.wait_for_log(f"queue {lost} is consumed again when it can be reached")
+    process.wait_for_log(f"will resume consuming queue {lost} when it is available")
     bare = Bare(cluster.url())
     served = bare.send_task(kept, "examples.add", (3, 4))
     eventually(lambda: redis.exists(key(served)), 30, what="the task of the other queue")

@@ -75,7 +75,7 @@ def test_all_slots_of_a_node_move_away_and_back(worker, queue, broker_url, clust
         cluster.move_slots(source, target, count - 1)
         cluster.move_slots(target, source, count - 1)
     load.all_succeed(cluster, WAIT)
-    assert "result backend is away" not in process.log()
+    assert "result backend is unavailable" not in process.log()
     tell(f"{count - 1} slots there and back; {len(load.ids)} tasks, all SUCCESS")
 
 

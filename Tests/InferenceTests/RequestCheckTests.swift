@@ -35,8 +35,8 @@ import Testing
             ("seed", .bool(true), "option \"seed\" must be an integer"),
             ("temperature", .string("hot"), "option \"temperature\" must be a number"),
             ("temperature", .number(.nan), "option \"temperature\" must be a number"),
-            ("stop", .string("x"), "option \"stop\" must be a list of texts"),
-            ("stop", .array([.integer(1)]), "option \"stop\" must be a list of texts"),
+            ("stop", .string("x"), "option \"stop\" must be a list of strings"),
+            ("stop", .array([.integer(1)]), "option \"stop\" must be a list of strings"),
         ] as [(String, JSONValue, String)]
     )
     func options(name: String, value: JSONValue, expected: String) async {
@@ -59,14 +59,14 @@ import Testing
         #expect(await problem(prompt("x", format: .integer(1))) == "format must be \"json\" or a JSON schema")
         #expect(
             await problem(prompt("x", format: .object(["a": .number(.infinity)])))
-                == "format must hold finite numbers only"
+                == "format must contain only finite numbers"
         )
     }
 
     @Test func models() async {
         var request = prompt("x")
         request.model = "llama3"
-        #expect(await problem(request) == "unknown model \"llama3\"; known are all-minilm, llama3:8b")
+        #expect(await problem(request) == "unknown model \"llama3\"; available: all-minilm, llama3:8b")
         #expect(service.isAllowed("all-minilm:latest"))
         #expect(service.isAllowed("llama3:8b"))
     }

@@ -17,7 +17,7 @@ from support.process import WorkerProcess
 from support.waiting import eventually
 
 pytestmark = pytest.mark.chard
-ANSWERING = re.compile(r"answering health checks at (http://\S+)/health")
+ANSWERING = re.compile(r"serving health checks at (http://\S+)/health")
 
 
 @pytest.fixture

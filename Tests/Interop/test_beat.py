@@ -48,7 +48,7 @@ def test_two_beats_send_each_run_once(fast):
     first, second = beats.start(), beats.start()
     beats.wait_for_runs("tick", base, EVERY, 25)
     leads, waits = (first, second) if leader([first, second]) is first else (second, first)
-    waits.wait_for_log("beat: Another beat sends; waiting for its lock")
+    waits.wait_for_log("beat: Another beat is the leader; waiting for its lock")
     assert not SENDING.search(waits.log())
     beats.stop()
     assert beats.each_run_once("tick", base, EVERY) == 0
@@ -60,7 +60,7 @@ def test_an_orderly_end_hands_over_at_once(fast):
     first = beats.start()
     first.wait_for_log(LEADING)
     second = beats.start()
-    second.wait_for_log("beat: Another beat sends")
+    second.wait_for_log("beat: Another beat is the leader")
     first.stop()
     second.wait_for_log(LEADING, timeout=5)
     beats.wait_for_runs("tick", base, EVERY, 15)
@@ -124,7 +124,7 @@ def test_a_leader_that_was_asleep_sends_nothing_more(fast):
     first = beats.start()
     first.wait_for_log(SENDING, count=3)
     second = beats.start()
-    second.wait_for_log("beat: Another beat sends")
+    second.wait_for_log("beat: Another beat is the leader")
     first.signal(signal.SIGSTOP)
     try:
         second.wait_for_log(LEADING, timeout=10)
@@ -133,7 +133,7 @@ def test_a_leader_that_was_asleep_sends_nothing_more(fast):
     finally:
         first.signal(signal.SIGCONT)
     first.wait_for_log(LOST)
-    first.wait_for_log("beat: Another beat sends")
+    first.wait_for_log("beat: Another beat is the leader")
     second.wait_for_log(SENDING, count=second.counted(SENDING) + 5)
     assert first.counted(SENDING) == sent
     beats.stop()
@@ -249,7 +249,7 @@ def test_a_last_run_far_in_the_future(beats):
     beats.configure({"soon": {"schedule": "200ms"}})
     beats.ran_at("soon", -1e8, "every 200ms")
     process = beats.start()
-    process.wait_for_log("which is still to come; counting from now on")
+    process.wait_for_log("restarting its schedule from now")
     process.wait_for_log(" sent. id->", count=2)
     beats.stop()
 
@@ -267,7 +267,7 @@ def test_a_server_away_for_a_while(fast, proxy, broker_url, backend_url, server,
     process.wait_for_log(SENDING, count=5)
     front.change(mode=how, reset=how == "refuse")
     trouble = {"broker": "could not be sent and will be sent again",
-               "redis": re.compile("Cannot go on|Cannot renew|The lock is lost|Cannot get the lock")}[server]
+               "redis": re.compile("The scheduler failed|Cannot renew|Lost the leader lock|Cannot acquire")}[server]
     process.wait_for_log(trouble, timeout=40)
     front.cut()
     target = int((time.time() * 1e6 - base) / EVERY)
@@ -361,7 +361,7 @@ def test_help(chard, words):
 
 
 def test_list_is_empty(chard):
-    assert "no periodic tasks" in chard("beat", "list")[0]
+    assert "No periodic tasks" in chard("beat", "list")[0]
 
 
 def test_bad_settings(beats, chard):
@@ -377,5 +377,6 @@ def test_no_redis(beats, chard, words):
     beats.configure(FAST)
     _, err = chard(*words, "--config", beats.config(), "--result-backend", "none", status=1)
     assert [line for line in err.splitlines() if line.startswith("error:")] == [
-        "error: starting beat: no Redis is configured for its lock and the last runs; set result_backend.url or "
-        "CELERY_RESULT_BACKEND, or use --no-lock if this is the only beat and may forget"]
+        "error: starting beat: Redis is required for the leader lock and the times of the last runs; "
+        "set result_backend.url or CELERY_RESULT_BACKEND. If this is the only beat and it need not remember its "
+        "last runs, use --no-lock"]

@@ -46,11 +46,11 @@ def test_a_task_is_made_changed_and_deleted(beats: Beats, beat: Say) -> None:
     assert rows["tick"]["live"] and rows["tick"]["schedule"] == "every 300ms" and rows["extra"]["live"]
     beat("set", "extra", "enabled: false")
     process.wait_for_log("The periodic tasks were changed", count=3)
-    assert "as in queues.yaml" in beat("delete", "tick")
+    assert "uses its definition in queues.yaml" in beat("delete", "tick")
     assert beat("delete", "extra") == "" and set(listed(beat)) == {"tick"}
     process.wait_for_log("The periodic tasks were changed", count=4)
     process.wait_for_log("Sending due task tick (examples.echo)", count=3)
-    assert "stands in queues.yaml" in beat("delete", "tick", status=1)
+    assert "is defined in queues.yaml" in beat("delete", "tick", status=1)
     assert 'no periodic task "extra"' in beat("delete", "extra", status=1)
     beat("set", "extra", "{task: examples.other, schedule: 1h}")
     assert "has not run yet" in beat("runs", "extra"), "that was another one"
@@ -119,18 +119,18 @@ def test_redbeats_schedules_are_taken_over(beats: Beats, beat: Say, backend_url:
         said = beat("import", "redbeat", "--prefix", prefix)
     finally:
         redis.delete(*redis.keys(prefix + "*"))
-    assert "routing_key has no counterpart" in said
+    assert "routing_key is not supported" in said
     rows = listed(beat)
     assert rows["nightly"]["schedule"] == "crontab */15 4 * * mon,fri" and rows["nightly"]["args"] == [1, "x"]
     assert rows["nightly"]["kwargs"] == {"deep": {"a": [1]}}
     assert rows["often"]["schedule"] == "every 90s" and not rows["often"]["enabled"]
-    assert "no schedule of RedBeat" in beat("import", "redbeat", "--prefix", "none:", status=64)
+    assert "no RedBeat schedule" in beat("import", "redbeat", "--prefix", "none:", status=64)
 
 
 def test_djangos_schedules_are_taken_over(beats: Beats, beat: Say, tmp_path: Path) -> None:
     beats.configure({})
     said = beat("import", "django", str(DJANGO), status=1)
-    assert "once: can't be taken over: it runs once" in said
+    assert "once: cannot be imported: it is a one-off task" in said
     rows = listed(beat)
     assert set(rows) == {"weekly", "poll", "lamps", "celery.backend_cleanup"}
     assert rows["weekly"]["schedule"] == "crontab 30 4 * * 1" and rows["weekly"]["timezone"] == "Europe/Berlin"

@@ -30,12 +30,12 @@ def test_a_paused_entry_is_left_out_until_it_is_resumed(beats: Beats, chard: Com
     first = beats.start()
     eventually(lambda: sent("tick") > 0, 20, what="runs")
     chard("beat", "pause", "tick", "--reason", "the ledger moves", *words)
-    first.wait_for_log("tick is left out, for it is paused: the ledger moves", count=2)
+    first.wait_for_log("tick is skipped because it is paused: the ledger moves", count=2)
     assert listed()["tick"]["paused"] and not listed()["tock"]["paused"]
     assert "paused: the ledger moves" in chard("beat", "list", *words)[0]
     first.stop()
     second = beats.start()                                      # it knows, too
-    second.wait_for_log("tick is left out", count=2)
+    second.wait_for_log("tick is skipped", count=2)
     list(bodies())
     second.wait_for_log("Sending due task tock", count=3)
     assert sent("tick") == 0
@@ -51,7 +51,7 @@ def test_a_pause_ends_by_itself(beats: Beats, chard: Command) -> None:
     words = ("--config", beats.config())
     chard("beat", "pause", "tick", "--for", "2s", *words)
     process = beats.start()
-    process.wait_for_log("tick is left out, for it is paused")
+    process.wait_for_log("tick is skipped because it is paused")
     process.wait_for_log("Sending due task tick", timeout=15)
     assert "paused" not in chard("beat", "list", *words)[0]
     assert 'did you mean "tick"?' in chard("beat", "pause", "tik", *words, status=1)[1]

@@ -181,7 +181,7 @@ def test_output_that_cannot_be_written(chard, tmp_path):
     with open("/dev/full", "w") as full:
         done = subprocess.run([CHARD, "topology", "show"], stdout=full, stderr=subprocess.PIPE, text=True, timeout=20,
                               env=clean_environment(), cwd=tmp_path)
-    assert done.returncode == 1 and done.stderr == "error: writing the output: No space left on device\n"
+    assert done.returncode == 1 and done.stderr == "error: cannot write the output: No space left on device\n"
 
 
 def test_a_task_that_no_route_matches(chard, queue, tmp_path, bare):
@@ -189,7 +189,7 @@ def test_a_task_that_no_route_matches(chard, queue, tmp_path, bare):
     config = catalogue.write(tmp_path / "queues.yaml", {f"{queue}-other": {}}, defaults={"queue": queue})
     out, err = chard("call", "other.thing", "--config", config)
     assert "note: no route" in err and queue in err and bare.ready(queue) == 1 and len(out.split()) == 1
-    assert "no route matches" in chard("check", "--config", config, status=1)[0]
+    assert "match no route" in chard("check", "--config", config, status=1)[0]
 
 
 def test_worker_purge_option(worker, queue, bare):

@@ -24,7 +24,7 @@ pytestmark = [
     pytest.mark.chard,
     pytest.mark.skipif(consuls.program() is None, reason="no consul: not on the PATH, and scripts/install found no mirror"),
 ]
-ANSWERING = re.compile(r"answering health checks at (http://\S+)/health")
+ANSWERING = re.compile(r"serving health checks at (http://\S+)/health")
 #: Nobody listens there.
 NOWHERE = "127.0.0.1:9"
 
@@ -119,7 +119,7 @@ def test_a_taken_port_is_one_clear_line(worker, queue):
     port = int(first.wait_for_log(ANSWERING)[0][1].rpartition(":")[2])
     second = worker(queue, top={"health": {"port": port}}, wait=False)
     assert second.wait() == 1
-    assert f"error: answering health checks at 127.0.0.1:{port}: the port is in use" in second.log()
+    assert f"error: serving health checks at 127.0.0.1:{port}: the port is in use" in second.log()
 
 
 def test_without_settings_nothing_listens(shared):
@@ -184,7 +184,7 @@ def test_agents_that_take_turns_are_not_asked_in_a_loop(member):
     agents.answers = collections.defaultdict(lambda: [(404, b"")])
     agents.on(register, (200, b""))
     process = member(url=agents.url, consul={"watch_settings": False})
-    process.wait_for_log("does not know it right after")
+    process.wait_for_log("does not list the service after registration")
     time.sleep(3)
     assert 2 <= len(agents.asked(register)) <= 6
     process.stop()
@@ -238,7 +238,7 @@ def test_the_settings_hold_where_consul_knows_nothing(member, consul, proxy, bro
     """No healthy instance: the static URL is used. It also is when the one that was found does not answer."""
     name, static = f"rabbit-{uuid.uuid4().hex[:8]}", proxy(broker_url)
     process = member(broker=static.url, consul={"discover": {"broker": name}})
-    process.wait_for_log("at no place; the settings hold")
+    process.wait_for_log("at no address; using the configured one")
     run_one(make_app, queue)
     consul.register(name, "127.0.0.1", 9)
     process.wait_for_log("is at 127.0.0.1:9\n")
@@ -313,7 +313,7 @@ def test_a_worker_follows_the_settings_in_the_store(member, consul, make_app, qu
     second = app.send_task("examples.add", (1, 2))
     stays(lambda: second.state == "PENDING", 1, what="the limit of the store")
     consul.delete(limit)
-    process.wait_for_log("setting tasks/examples.add/rate_limit is again as configured")
+    process.wait_for_log("setting tasks/examples.add/rate_limit was reset to its configured value")
     for _ in range(5):
         run_one(make_app, queue)
     consul.put(f"{prefix}/worker/log_level", "error")
@@ -325,9 +325,9 @@ def test_a_worker_follows_the_settings_in_the_store(member, consul, make_app, qu
     process.wait_for_log("setting worker/concurrency is now 2")
     eventually(lambda: "chard_worker_slots 2" in ask(process, "/metrics")[1], what="two slots")
     consul.put(f"{prefix}/worker/hostname", "x")
-    process.wait_for_log("setting worker/hostname is not followed")
+    process.wait_for_log("setting worker/hostname was not applied")
     consul.delete(prefix + "/", recurse=True)
-    process.wait_for_log("setting worker/concurrency is again as configured")
+    process.wait_for_log("setting worker/concurrency was reset to its configured value")
     eventually(lambda: "chard_worker_slots 4" in ask(process, "/metrics")[1], what="four slots")
 
 
@@ -385,7 +385,7 @@ def test_token_and_tls(member, guarded, make_app, queue, chard, tmp_path):
                        "--json", status=None)
         return next(one for one in json.loads(out) if one["what"].startswith("consul"))
     assert check(service)["state"] == "ok"
-    assert "lacks rights: write service someone; see docs/rights.md" in check("someone")["finding"]
+    assert "lacks permissions: write service someone; see docs/permissions.md" in check("someone")["finding"]
 
     stranger = member(url=client.url, service=service, consul={"token": str(uuid.UUID(int=7)), "tls": {"ca": ca}})
     stranger.wait_for_log("check consul.token")

@@ -23,8 +23,8 @@ pytestmark = [
 ]
 EVERY = 500_000
 FAST = {"tick": {"schedule": "500ms", "catch_up": "all", "catch_up_limit": 10_000}}
-WAITING = "beat: Another beat sends"
-ANSWERING = re.compile(r"answering health checks at (http://\S+)/health")
+WAITING = "beat: Another beat is the leader"
+ANSWERING = re.compile(r"serving health checks at (http://\S+)/health")
 
 
 @contextmanager

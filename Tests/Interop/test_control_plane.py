@@ -236,7 +236,7 @@ def test_a_name_that_is_taken(worker, queue, new_queue, make_app):
     node, app = node_of(first), make_app()
     second = worker(queue, options=["-n", node], wait=False)
     assert second.wait(WAIT) == 1
-    assert second.log().count("already using this process mailbox; shut the other one down") == 1
+    assert second.log().count("already using this process mailbox; shut down the other node") == 1
     assert "consuming from" not in second.log()
     assert app.control.ping([node], timeout=10, limit=1)
 

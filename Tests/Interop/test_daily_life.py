@@ -171,7 +171,7 @@ def test_what_plain_clients_declare_is_replicated(vhost: str, queue: str, make_a
     version = tuple(map(int, management.call("GET", "/overview")["rabbitmq_version"].split(".")[:2]))
     if version < (3, 12):
         out, _ = chard("topology", "apply", "--config", file, broker=vhost, status=1)
-        assert "3.12 and newer" in out and queue in out, "the rest is there"
+        assert "3.12 or later" in out and queue in out, "the rest is there"
         return
     chard("topology", "apply", "--config", file, broker=vhost)
     make_app(f"{queue}-plain", broker=vhost).send_task("examples.add", (1, 2))

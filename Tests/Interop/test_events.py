@@ -331,7 +331,7 @@ def test_dropped_events_are_counted(services, worker, queue, bare, management, m
         process = worker(queue, options=["-E"])
         eventually(lambda: process.log().count("succeeded in") == count, 90, every=0.5, what="the end of all tasks")
         assert "dropped" not in process.log()
-    (line,) = process.wait_for_log(re.compile(r"(\d+) task events were dropped"))
+    (line,) = process.wait_for_log(re.compile(r"dropped (\d+) task events"))
     # What was sent before the broker said so, as much as sockets hold, is not among them.
     assert 3000 < int(line.group(1)) <= 3 * count - 20_000
     watch, app = monitor(), make_app(queue)

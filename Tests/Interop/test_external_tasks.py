@@ -176,7 +176,7 @@ def test_too_much_output(start):
     _, app = start({"ext.endless": python("while True: print('y' * 100)", max_output="64KiB"),
                     "ext.line": python("while True: print('y' * 100, end='')", max_output="64KiB")})
     for name in ("ext.endless", "ext.line"):
-        with pytest.raises(Exception, match="more than the 65536 bytes of output"):
+        with pytest.raises(Exception, match="the output exceeds max_output .65536 bytes"):
             app.send_task(name).get(timeout=WAIT)
 
 
@@ -259,9 +259,9 @@ def test_failures_of_requests(start, endpoint):
     })
     with pytest.raises(ValueError, match="no such user"):
         app.send_task("ext.bad").get(timeout=WAIT)
-    for name, text in {"ext.gone": "/gone answered 404 Not Found: nothing here$", "ext.moved": "redirects are not",
-                       "ext.text": "/text answered 200 with a body that is neither JSON nor text", "ext.large": "10240 bytes",
-                       "ext.broken": "/broken answered 500 .*: oops", "ext.nobody": "can't be reached"}.items():
+    for name, text in {"ext.gone": "/gone returned 404 Not Found: nothing here$", "ext.moved": "redirects are not",
+                       "ext.text": "/text returned 200 with a body that is neither JSON nor text", "ext.large": "10240 bytes",
+                       "ext.broken": "/broken returned 500 .*: oops", "ext.nobody": "can't be reached"}.items():
         with pytest.raises(Exception, match=text) as caught:
             app.send_task(name).get(timeout=WAIT)
         assert kind(caught) == "RequestFailed"
@@ -312,8 +312,8 @@ def test_settings_that_cannot_work(worker, queue):
     }})
     assert process.wait() == 1
     log = process.log()
-    for text in ("tasks.ext.both.http: a task is either a command or an http endpoint", "tasks.ext.*.command: needs",
-                 "tasks.ext.scheme.http: must be an http:// or https:// URL", "tasks.ext.lost.env: belongs to",
-                 "NO_SUCH_VARIABLE", "tasks.ext.pool.command: is never run in the process pool"):
+    for text in ("tasks.ext.both.http: a task cannot have both command and http", "tasks.ext.*.command: needs",
+                 "tasks.ext.scheme.http: must be an http:// or https:// URL", "tasks.ext.lost.env: applies only to",
+                 "NO_SUCH_VARIABLE", "tasks.ext.pool.command: cannot run in the process pool"):
         assert text in log, f"{text!r} is not in\n{log}"
     assert "pa55word" not in log

@@ -208,7 +208,7 @@ def test_results_that_wait_for_redis_do_not_fill_the_memory(services, worker, qu
     services("freeze", "redis")
     try:
         ids += [bare.send_task(queue, "examples.echo", (text,)) for _ in range(160)]
-        process.wait_for_log(re.compile("results wait for Redis"))
+        process.wait_for_log(re.compile("results are waiting for Redis"))
         eventually(lambda: bare.consumers(queue) == 0, WAIT, what="a worker that no longer consumes")
         assert bare.ready(queue) > 60
     finally:
@@ -452,7 +452,7 @@ def test_tasks_end_with_the_connection_when_told_so(worker, queue, proxy, broker
     result = make_app(queue).send_task("examples.sleep", (3,))
     process.wait_for_log(loglines.received(result.id))
     front.cut()
-    process.wait_for_log(f"examples.sleep[{result.id}] was cancelled with the connection")
+    process.wait_for_log(f"examples.sleep[{result.id}] was cancelled because the connection was lost")
     assert result.get(timeout=WAIT) == 3
     assert process.log().count(f"examples.sleep[{result.id}] succeeded") == 1
 

@@ -192,7 +192,7 @@ def test_a_limit_is_changed_while_tasks_wait(
     assert most_at_once(file) == {"a": 6}
     chard("flow", "reset", "agents.*", *words)
     eventually(lambda: ended(file) == 200, WAIT, what="all of them")
-    assert "nothing was set" in chard("flow", "reset", "agents.*", *words, status=1)[1]
+    assert "no run-time rules are set" in chard("flow", "reset", "agents.*", *words, status=1)[1]
     assert "concurency" in chard("flow", "set", "agents.*", "concurency: 1", *words, status=1)[1]
 
 

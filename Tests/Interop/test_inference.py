@@ -107,19 +107,19 @@ def test_an_instance_may_speak_openai(start, send, models):
 
 
 WRONG = [
-    ("generate", {"model": "nope", "prompt": "x"}, r'unknown model "nope"; known are all-minilm, chard-test$'),
-    ("embed", {"model": "nope", "texts": ["x"]}, r'unknown model "nope"; known are all-minilm, chard-test$'),
+    ("generate", {"model": "nope", "prompt": "x"}, r'unknown model "nope"; available: all-minilm, chard-test$'),
+    ("embed", {"model": "nope", "texts": ["x"]}, r'unknown model "nope"; available: all-minilm, chard-test$'),
     ("generate", {"model": "", "prompt": "x"}, "model must not be empty"),
     ("generate", {"model": "chard-test", "prompt": ""}, "prompt must not be empty"),
     ("generate", {"model": "chard-test", "prompt": "x" * 2001}, "2001 bytes, more than the 2000 that max_prompt allows"),
     ("generate", {"model": "chard-test", "prompt": "x", "options": {"seed": "1"}}, 'option "seed" must be an integer'),
-    ("generate", {"model": "chard-test", "prompt": "x", "options": {"sead": 1}}, 'unknown option "sead"; known are .*seed'),
+    ("generate", {"model": "chard-test", "prompt": "x", "options": {"sead": 1}}, 'unknown option "sead"; known options: .*seed'),
     ("generate", {"model": "chard-test", "prompt": "x", "options": "hot"}, "options must be a map"),
     ("generate", {"model": "all-minilm", "prompt": "x"}, "does not support generate"),
     ("chat", {"model": "chard-test", "messages": []}, "messages must not be empty"),
     ("chat", {"model": "chard-test", "messages": "hello"}, "messages must be a list"),
     ("chat", {"model": "chard-test", "messages": [{"role": "boss", "content": "x"}]}, r"messages\[0\].role must be"),
-    ("chat", {"model": "chard-test", "messages": [{"role": "user"}]}, r"messages\[0\].content must be a text"),
+    ("chat", {"model": "chard-test", "messages": [{"role": "user"}]}, r"messages\[0\].content must be a string"),
     ("embed", {"model": "all-minilm", "texts": []}, "texts must not be empty"),
     ("embed", {"model": "all-minilm", "texts": ["x", ""]}, r"texts\[1\] must not be empty"),
     ("embed", {"model": "all-minilm", "texts": ["x"] * 6}, "6 texts are more than the 5 that max_texts allows"),
@@ -138,11 +138,11 @@ def test_what_the_sender_did_wrong_is_told_at_once(start, send, models):
 
 def test_models_can_be_limited_and_there_may_be_no_instance(start, send, new_queue):
     worker = start(models=["all-minilm"])
-    with pytest.raises(ValueError, match='unknown model "chard-test"; known are all-minilm$'):
+    with pytest.raises(ValueError, match='unknown model "chard-test"; available: all-minilm$'):
         send(worker, "generate", model="chard-test", prompt="x").get(timeout=WAIT)
     send(worker, "embed", model="all-minilm:latest", texts=["x"]).get(timeout=WAIT)
     none = start(queue=new_queue(), instances=[])
-    with pytest.raises(Exception, match=r"no model server is configured; name one in queues.yaml") as caught:
+    with pytest.raises(Exception, match=r"no model server is configured; add one to queues.yaml") as caught:
         send(none, "embed", model="all-minilm", texts=["x"]).get(timeout=WAIT)
     assert type(caught.value).__name__ == "InferenceNotConfigured"
 
@@ -409,7 +409,7 @@ def test_the_breaker_opens_for_all_workers_and_closes_after_one_probe(start, sen
 
 
 def re_open(server):
-    return f"breaker of {server.url} opened"
+    return f"circuit breaker for {server.url} opened"
 
 
 def answers(send, worker):

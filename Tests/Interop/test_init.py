@@ -83,7 +83,7 @@ def test_an_app_is_taken_over(tmp_path: Path) -> None:
         "often": {"task": "shop.mail.send", "schedule": {"every": 30}, "kwargs": {"to": "yes: #1"}}}}
     assert "note: " not in run(tmp_path, "topology", "show").stderr
     again = run(tmp_path, "init")
-    assert again.returncode == 1 and "queues.yaml is there already" in again.stderr
+    assert again.returncode == 1 and "queues.yaml already exists" in again.stderr
 
 
 def test_no_setting_is_dropped_without_a_note(tmp_path: Path) -> None:

@@ -115,17 +115,17 @@ def test_who_has_no_token_of_the_page_does_nothing(closed):
 
 @pytest.mark.parametrize("problem, token", [
     ("expired", lambda: oidc.hs256(SECRET, claims(exp=time.time() - 100))),
-    ("never expires", lambda: oidc.hs256(SECRET, {"iss": "tests", "aud": "chard"})),
-    ("somebody else", lambda: oidc.hs256(SECRET, claims(aud="other"))),
-    ("another issuer", lambda: oidc.hs256(SECRET, claims(iss="other"))),
-    ("does not count yet", lambda: oidc.hs256(SECRET, claims(nbf=time.time() + 600))),
-    ("does not count here", lambda: oidc.unsigned(claims())),
-    ("nobody known", lambda: oidc.hs256("z" * 64, claims())),
-    ("nobody known", lambda: oidc.hs256("y" * 64, claims(), alg="HS512")),
-    ("does not know", lambda: oidc.hs256(SECRET, claims(), crit=["b64"])),
-    ("no token", lambda: "x.y"),
-    ("no token", lambda: "x" * 10000),
-    ("no token", lambda: "..."),
+    ("no expiry time", lambda: oidc.hs256(SECRET, {"iss": "tests", "aud": "chard"})),
+    ("its audience", lambda: oidc.hs256(SECRET, claims(aud="other"))),
+    ("its issuer", lambda: oidc.hs256(SECRET, claims(iss="other"))),
+    ("not valid yet", lambda: oidc.hs256(SECRET, claims(nbf=time.time() + 600))),
+    ("is not allowed", lambda: oidc.unsigned(claims())),
+    ("not signed with a trusted key", lambda: oidc.hs256("z" * 64, claims())),
+    ("not signed with a trusted key", lambda: oidc.hs256("y" * 64, claims(), alg="HS512")),
+    ("unsupported crit header", lambda: oidc.hs256(SECRET, claims(), crit=["b64"])),
+    ("not a JWT", lambda: "x.y"),
+    ("not a JWT", lambda: "x" * 10000),
+    ("not a JWT", lambda: "..."),
 ])
 def test_a_token_that_does_not_count_is_refused_with_its_reason(closed, problem, token):
     answer = closed.client(bearer=token()).get("/api/workers", 401)
@@ -154,7 +154,7 @@ def test_keys_are_fetched_and_new_ones_found(new_monitor, provider):
     for key in provider.keys:
         monitor.client(bearer=key.sign(claims())).get("/api/workers")
     public = oidc.hs256(provider.keys[0].pem, claims(), kid="first")
-    assert "nobody known" in monitor.client(bearer=public).get("/api/workers", 401).text
+    assert "not signed with a trusted key" in monitor.client(bearer=public).get("/api/workers", 401).text
     assert monitor.client(bearer=oidc.Key("first").sign(claims())).get("/api/workers", None).status == 401
     before = provider.key_requests
     for number in range(20):
@@ -215,7 +215,7 @@ def test_sessions_count_at_every_monitor_with_the_same_key(new_monitor):
 def test_logins_are_limited_and_others_come_in_meanwhile(new_monitor, proxy):
     monitor = new_monitor({"access": {"users": USERS, "login_rate": 5, "proxies": [proxy]}})
     if proxy == "localhost":
-        monitor.process.wait_for_log(re.compile("localhost: .* are believed"))
+        monitor.process.wait_for_log(re.compile("localhost: trusting [0-9]+ address"))
     statuses = [monitor.client(basic=("eve", f"guess-{n}")).get("/audit", None, {"X-Forwarded-For": "203.0.113.7"}).status
                 for n in range(8)]
     assert statuses == [401] * 5 + [429] * 3
@@ -273,7 +273,7 @@ def test_a_provider_vouches_for_people(new_monitor, provider):
 def test_only_those_are_let_in_who_are_named(closed_oidc, provider_of_module, who):
     provider_of_module.claims = who
     browser, answer = oidc_login(closed_oidc, provider_of_module)
-    assert answer.status == 403 and "may not log in" in answer.text, answer
+    assert answer.status == 403 and "not allowed to log in" in answer.text, answer
     assert "chard_session" not in browser.cookies
 
 
@@ -462,7 +462,7 @@ def test_it_is_not_open_by_accident(services, tmp_path):
 
 def test_it_warns_when_it_is_open(new_monitor):
     monitor = new_monitor({"access": {"open": True}}, options=["--address", "0.0.0.0"])
-    assert "it is open" in monitor.log()
+    assert "authentication is off" in monitor.log()
 
 
 def test_a_port_in_use_is_said_in_one_line(services, tmp_path, monitor):
@@ -472,10 +472,10 @@ def test_a_port_in_use_is_said_in_one_line(services, tmp_path, monitor):
 
 
 @pytest.mark.parametrize("access, said", [
-    ({"jwt": {"secrets": [SECRET]}}, "anybody's tokens would do"),
+    ({"jwt": {"secrets": [SECRET]}}, "tokens issued for other services"),
     ({"jwt": {"secrets": ["short"], "issuer": "x", "audience": "y"}}, "at least 32 characters"),
     ({"jwt": {"jwks_url": "http://example.org/keys", "issuer": "x", "audience": "y"}}, "https://"),
-    ({"oidc": {"issuer": "https://x", "client_id": "y"}}, "say who may log in"),
+    ({"oidc": {"issuer": "https://x", "client_id": "y"}}, "limit who can log in"),
     ({"users": {"x": {}}}, "is missing"), ({"users": {"x": {"password": "scrypt:1:2"}}}, "hash-password"),
     ({"tokens": {"x": {"token": "short"}}}, "20 characters"), ({"session_key": "short"}, "32 characters"),
     ({"tls_key": "x"}, "tls_certificate"),
@@ -632,7 +632,7 @@ def test_a_new_certificate_needs_no_restart(new_monitor, tmp_path):
     open_connection.request("GET", "/healthcheck")
     open_connection.getresponse().read()
     os.replace(following[0], used[0])
-    eventually(lambda: old.get("/healthcheck") and "belong together" in monitor.log(), 60, 0.2, what="the mismatch")
+    eventually(lambda: old.get("/healthcheck") and "matching certificate and key" in monitor.log(), 60, 0.2, what="the mismatch")
     os.replace(following[1], used[1])
 
     def is_new():

@@ -101,7 +101,7 @@ def test_messages_without_consumer(place, told, make_app):
     over = eventually(lambda: told.resolved("no-consumer", "orders"), what="its end")[0]
     assert over["resolved"] >= over["fired"]
     assert len(told.fired("no-consumer")) == 1
-    page = monitor.eventually("/alerts", lambda answer: "Nothing fires" in answer.text)
+    page = monitor.eventually("/alerts", lambda answer: "No alerts firing" in answer.text)
     assert "orders" in page.text, "among those that are over"
     assert "very-secret" not in page.text and SECRET not in page.text
     assert "very-secret" not in monitor.log() and SECRET not in monitor.log()
@@ -331,7 +331,7 @@ def test_what_cannot_be_delivered_is_tried_again(place, told, make_app):
     monitor = place.start(settings(told, no_consumer={"for": 0}))
     make_app("orders", broker=place.url).send_task("examples.add", (1, 2))
     eventually(lambda: len(told.endpoint.asked("/hook")) == 3, what="the third attempt")
-    monitor.eventually("/alerts", lambda answer: "delivers" in answer.text)
+    monitor.eventually("/alerts", lambda answer: ">working<" in answer.text)
     assert told.notices()[0] == told.notices()[2]
 
 
@@ -339,7 +339,7 @@ def test_failures_are_shown(place, told):
     told.endpoint.on("/hook", (404, "gone"))
     monitor = place.start(settings(told))
     monitor.act("alert-test", "/alerts")
-    monitor.eventually("/alerts", lambda answer: "it answered 404" in answer.text)
+    monitor.eventually("/alerts", lambda answer: "returned HTTP 404" in answer.text)
 
 
 def mail_settings(server, **more):
@@ -366,7 +366,7 @@ def test_mail_with_starttls_and_login(place, make_app, tmp_path, auth):
             "Auto-Submitted"}
         place.worker(queue)
         eventually(lambda: len(server.mails) == 2, what="the mail of its end")
-        assert "over" in server.mails[1][2]["subject"]
+        assert "resolved" in server.mails[1][2]["subject"]
         assert "pass word" not in monitor.log() and "pass word" not in monitor.get("/alerts").text
     finally:
         server.close()
@@ -386,7 +386,7 @@ def test_mail_over_tls(place, tmp_path):
         assert "test" in mail["subject"] and recipients == ["ops@example.org"]
         assert "EHLO chard.example.org" in server.lines
         assert provider.asked("/token")[0][2] == b"grant_type=client_credentials&client_id=id&client_secret=very%2Bsecret"
-        page = monitor.eventually("/alerts", lambda answer: "refused boss@example.org (550 no)" in answer.text)
+        page = monitor.eventually("/alerts", lambda answer: "rejected boss@example.org (550 no)" in answer.text)
         assert "very+secret" not in page.text + monitor.log()
     finally:
         server.close()
@@ -400,7 +400,7 @@ def test_mail_that_is_taken_later(place, tmp_path):
     try:
         monitor = place.start(mail_settings(server, security="none"))
         monitor.act("alert-test", "/alerts")
-        monitor.eventually("/alerts", lambda answer: "does not take yet: boss@example.org (451 no)" in answer.text)
+        monitor.eventually("/alerts", lambda answer: "temporarily rejected boss@example.org (451 no)" in answer.text)
         server.refuse = None
         eventually(lambda: len(server.mails) == 2, what="the second mail")
         assert [recipients for _, recipients, _ in server.mails] == [["ops@example.org"], ["boss@example.org"]]
@@ -409,8 +409,8 @@ def test_mail_that_is_taken_later(place, tmp_path):
 
 
 @pytest.mark.parametrize("case, text", [
-    ("no STARTTLS", "STARTTLS"), ("untrusted", "its certificate can"), ("wrong password", "refused AUTH with 535"),
-    ("refused", "refused ops@example.org (550 no), boss@example.org (550 no)"),
+    ("no STARTTLS", "STARTTLS"), ("untrusted", "the certificate is not trusted"), ("wrong password", "rejected AUTH with 535"),
+    ("refused", "rejected ops@example.org (550 no), boss@example.org (550 no)"),
 ])
 def test_mail_that_is_not_sent(place, tmp_path, case, text):
     tls = certificate(tmp_path)

@@ -386,7 +386,7 @@ def test_many_tasks_are_sent_at_once(chard, node):
     assert status == 200 and answer["ids"] == [task["task_id"] for task in tasks]
     for task in (tasks[0], tasks[-1]):
         eventually(lambda: chard.json(f"/api/task/result/{task['task_id']}").get("result") == task["args"][0] + 1, 30, what="a result")
-    for body, said in (({"tasks": [tasks[0], {"args": []}]}, "tasks[1]: the field name is missing"), ([], "tasks must be an array"),
+    for body, said in (({"tasks": [tasks[0], {"args": []}]}, "tasks[1]: the name field is required"), ([], "tasks must be an array"),
                        ({"tasks": [{"name": "x", "priority": 999}]}, "tasks[0]: Invalid option: priority"),
                        ({"tasks": [{"name": "x"}] * 10_001}, "at most 10000")):
         status, answer = ask(chard, "POST", "/api/v1/tasks", body)

@@ -91,11 +91,11 @@ def test_an_alarm_is_the_gravest_finding(watch, services, bare, queue, alone):
     monitor = watch()
     with services.alarm("disk"):
         found = eventually(
-            lambda: [one for one in monitor.json("/api/v1/findings")["findings"] if "short of disk space" in one["text"]],
+            lambda: [one for one in monitor.json("/api/v1/findings")["findings"] if "low on disk space" in one["text"]],
             20, what="the alarm")
         assert found[0]["severity"] == "critical"
-        assert "short of disk space" in monitor.eventually(
-            "/broker", lambda answer: "short of disk space" in answer.text).text
+        assert "low on disk space" in monitor.eventually(
+            "/broker", lambda answer: "low on disk space" in answer.text).text
     eventually(lambda: not any("disk" in one["text"] for one in monitor.json("/api/v1/findings")["findings"]), 60, what="its end")
 
 
@@ -106,7 +106,7 @@ def test_without_management_api_depths_come_over_amqp(watch, bare, new_queue):
     monitor = watch(queue, management="http://guest:guest@127.0.0.1:9")
     assert row(monitor, queue, Ready="1", Unacked="–", In="–")["Consumers"] == "0"
     page = monitor.get("/queues").text
-    assert "management API does not answer" in page and "depths that AMQP tells" in page
+    assert "management API is unavailable" in page and "queue depths from AMQP" in page
     assert "guest:guest" not in page
 
 
@@ -133,12 +133,12 @@ def test_a_broker_that_goes_and_comes_is_told(watch, services, bare, queue, alon
     row(monitor, queue, Ready="1")
     services("stop", "rabbit")
     try:
-        answer = monitor.eventually("/queues", lambda answer: "broker does not answer" in answer.text, 30)
+        answer = monitor.eventually("/queues", lambda answer: "broker is unavailable" in answer.text, 30)
         assert queue in answer.text, "the last figures stay"
         assert any(one["severity"] == "critical" for one in monitor.json("/api/v1/findings")["findings"])
     finally:
         services("start", "rabbit")
-    monitor.eventually("/queues", lambda answer: "does not answer" not in answer.text, 30)
+    monitor.eventually("/queues", lambda answer: "is unavailable" not in answer.text, 30)
     row(monitor, queue, Ready="1")
 
 
@@ -149,7 +149,7 @@ def test_messages_without_consumer_are_a_finding(watch, bare, queue):
     bare.declare(queue)
     bare.publish(queue, b"{}")
     found = eventually(lambda: [one for one in monitor.json("/api/v1/findings")["findings"] if queue in one["text"]], 60)
-    assert found[0]["severity"] == "critical" and "nobody consumes it" in found[0]["text"]
+    assert found[0]["severity"] == "critical" and "but no consumer" in found[0]["text"]
     assert found[0]["link"] == f"/queues/{queue}" and f"-Q {queue}" in found[0]["advice"]
 
 
@@ -164,7 +164,7 @@ def test_pause_and_resume_change_exactly_the_consumers(watch, worker, new_queue,
     monitor = watch()
     row(monitor, queue, Consumers="2")
     said = act(monitor, "queue-pause", queue=queue)
-    assert "paused at 2 workers" in said["message"]
+    assert "paused on 2 workers" in said["message"]
     row(monitor, queue, Consumers="0", State="paused")
     row(monitor, other, Consumers="2")
     result = app.send_task("examples.add", (1, 2), queue=queue)
@@ -175,10 +175,10 @@ def test_pause_and_resume_change_exactly_the_consumers(watch, worker, new_queue,
     row(again, queue, State="paused")
     late = worker(queue)                                        # it knows, too
     late.wait_for_log(f"queue {queue} is paused")
-    assert "2 workers will be given it again" in again.get(f"/queues/{queue}").text
+    assert "2 workers will consume it when resumed" in again.get(f"/queues/{queue}").text
     assert not result.ready()
     said = act(again, "queue-resume", queue=queue)
-    assert "resumed at 2 workers" in said["message"]
+    assert "resumed on 2 workers" in said["message"]
     assert result.get(timeout=20) == 3
     row(again, queue, Consumers="3", State="consumed")
     row(again, other, Consumers="2")
@@ -193,9 +193,9 @@ def test_purge_wants_the_name_and_tells_how_many(watch, bare, queue):
         bare.publish(queue, b"{}")
     row(monitor, queue)
     refused = act(monitor, "queue-purge", status=400, queue=queue, confirm="other")
-    assert "nothing was done" in refused["error"]
+    assert "was not purged" in refused["error"]
     assert bare.ready(queue) == 7
-    assert act(monitor, "queue-purge", queue=queue, confirm=queue)["message"] == f"7 messages of queue {queue} dropped."
+    assert act(monitor, "queue-purge", queue=queue, confirm=queue)["message"] == f"Purged 7 messages from queue {queue}."
     assert bare.ready(queue) == 0
     row(monitor, queue, Ready="0")
 
@@ -223,7 +223,7 @@ def test_real_dead_letters_are_grouped_and_shown(watch, worker, bare, queue, mak
     assert json.loads(raw)[1]["password"] == "hush"
     broken = [key for key, found in rows.items() if "Size" in found and found["Task"] == "a.b"]
     shown = monitor.get(f"/dead-letters/{queue}.dead/{broken[0]}").text
-    assert "00 ff 6e 6f 74" in shown and "be decoded" in shown
+    assert "00 ff 6e 6f 74" in shown and "Cannot decode" in shown
 
 
 def test_looking_changes_neither_number_nor_order(watch, bare, graveyard):
@@ -267,7 +267,7 @@ def test_requeue_one_a_group_and_all(watch, bare, graveyard):
     assert "3 messages requeued" in act(monitor, "dead-requeue", queue=dead, group=group)["message"]
     assert ids_in(bare, graveyard) == second
     gone = monitor.get(f"/dead-letters/{dead}?group={group}").text
-    assert "None of this group" in gone and "dead-drop" not in gone, "the group's page never acts on all"
+    assert "No messages in this group" in gone and "dead-drop" not in gone, "the group's page never acts on all"
     assert "3 messages requeued" in act(monitor, "dead-requeue", queue=dead)["message"]
     assert ids_in(bare, graveyard) == [first[0], first[2], first[3]]
     assert bare.ready(dead) == 0
@@ -297,7 +297,7 @@ def test_drop_wants_the_name(watch, bare, graveyard):
     sent = [dead_letter(bare, graveyard, number) for number in range(4)]
     dead = f"{graveyard}.dead"
     row(monitor, dead, Ready="4")
-    assert "nothing was done" in act(monitor, "dead-drop", status=400, queue=dead)["error"]
+    assert "no messages were dropped" in act(monitor, "dead-drop", status=400, queue=dead)["error"]
     key = next(key for key, found in letters(monitor, graveyard).items() if found["name"] == sent[2])
     assert act(monitor, "dead-drop", queue=dead, key=key, confirm=dead)["message"] == "1 message dropped."
     assert ids_in(bare, dead) == [sent[0], sent[1], sent[3]]
@@ -328,7 +328,7 @@ def test_a_missing_queue_leaves_the_message_where_it_is(watch, bare, graveyard, 
     dead = f"{graveyard}.dead"
     row(monitor, dead, Ready="1")
     refused = act(monitor, "dead-requeue", status=503, queue=dead)
-    assert "their queue is not there" in refused["error"]
+    assert "target queue does not exist" in refused["error"]
     row(monitor, dead, Ready="1", Unacked="0")
 
 
@@ -337,9 +337,9 @@ def test_live_queues_are_neither_read_nor_touched(watch, bare, queue):
     bare.declare(queue)
     bare.publish(queue, b"{}")
     row(monitor, queue, Ready="1")
-    assert "no queue of dead letters" in monitor.get(f"/dead-letters/{queue}", 400).text
+    assert "not a dead-letter queue" in monitor.get(f"/dead-letters/{queue}", 400).text
     for action in ("dead-requeue", "dead-drop"):
-        assert "no queue of dead letters" in act(monitor, action, status=400, queue=queue, confirm=queue)["error"]
+        assert "not a dead-letter queue" in act(monitor, action, status=400, queue=queue, confirm=queue)["error"]
     assert bare.ready(queue) == 1
 
 
@@ -350,7 +350,7 @@ def test_a_rate_holds_and_a_job_can_be_cancelled(watch, bare, graveyard):
     dead = f"{graveyard}.dead"
     row(monitor, dead, Ready="200")
     said = act(monitor, "dead-requeue", queue=dead, rate="20")["message"]
-    assert said.startswith("Under way")
+    assert said.startswith("In progress")
     page = monitor.eventually(f"/dead-letters/{dead}", lambda answer: "<progress" in answer.text).text
     assert bare.ready(graveyard) < 100
     assert "another job" in act(monitor, "dead-requeue", status=400, queue=dead)["error"]
@@ -371,7 +371,7 @@ def test_sigkill_in_the_middle_of_a_requeue_loses_nothing(watch, bare, new_queue
     monitor = watch()
     row(monitor, dead, Ready=f"{count:,}")
     said = act(monitor, "dead-requeue", queue=dead, rate=str(count * 0.3))["message"]
-    assert said.startswith("Under way")
+    assert said.startswith("In progress")
     eventually(lambda: bare.ready(queue) >= count * 0.4, 60, 0.01, what="the middle")
     monitor.process.kill()
     again = watch(history=monitor.settings["history"])
@@ -423,31 +423,31 @@ def test_where_is_a_task(watch, worker, new_queue, make_app, bare, redis):
 
     done = app.send_task("examples.add", (1, 1))
     done.get(timeout=20)
-    where(done.id, "has ended: SUCCESS")
+    where(done.id, "has finished: SUCCESS")
     running = app.send_task("examples.sleep", (600,))
-    where(running.id, f"running at {process.name}")
+    where(running.id, f"running on {process.name}")
     held = app.send_task("examples.add", (1, 2))
-    where(held.id, f"{process.name} has fetched it")
+    where(held.id, f"reserved by {process.name}")
     later = app.send_task("examples.add", (1, 2), countdown=300)
     where(later.id, "waits")
     waiting = app.send_task("examples.add", (1, 2), queue=idle)
-    found = where(waiting.id, f"queue {idle}, which nobody consumes")
-    assert any(one["source"] == f"queue {idle}" and "1 message waits there" in one["text"] for one in found["evidence"])
+    found = where(waiting.id, f"queue {idle}, which has no consumer")
+    assert any(one["source"] == f"queue {idle}" and "1 message ready" in one["text"] for one in found["evidence"])
     act(monitor, "queue-pause", queue=idle)
     where(waiting.id, "which is paused")
     assert "monitor's routes" not in json.dumps(where(waiting.id, "paused")), "its sender has told it"
     untold = make_app(idle).send_task("examples.add", (1, 2), queue=idle, countdown=None)
-    assert "Nobody knows it" in where(untold.id, "Nobody knows it")["verdict"]
+    assert "No record of it" in where(untold.id, "No record of it")["verdict"]
     silent = make_app(queue).send_task("examples.add", (1, 3))
     found = monitor.eventually(f"/api/v1/whereabouts/{silent.id}",
-                               lambda answer: "fetched" in answer.text and "RECEIVED" in answer.text).json
-    assert "is known" not in json.dumps(found), "its worker has told the queue"
+                               lambda answer: "reserved by" in answer.text and "RECEIVED" in answer.text).json
+    assert "inferred" not in json.dumps(found), "its worker has told the queue"
     lost = app.send_task("never.registered", (1,))
-    where(str(uuid.uuid4()), "Nobody knows it")
+    where(str(uuid.uuid4()), "No record of it")
     app.control.revoke(waiting.id)
     where(waiting.id, "REVOKED")
     app.control.revoke(running.id, terminate=True)
-    where(lost.id, "dead letters")
+    where(lost.id, "dead-lettered")
 
 
 # --- schedules --------------------------------------------------------------------------------------------------------
@@ -459,9 +459,9 @@ def test_schedules_tell_last_next_and_who_sends(new_monitor, chard, services, re
     monitor = new_monitor(QUICK, top={"beat": beat})
     page = read(monitor.get("/schedules"))
     assert page.rows["weekly"]["When"] == "every Monday at 04:00" and page.rows["tick"]["When"] == "every hour"
-    assert page.rows["tick"]["Last run"] == "never" and "no beat sends" in page.text
-    assert page.rows["tick"]["State"] == "nobody sends it"
+    assert page.rows["tick"]["Last run"] == "never" and "no beat is running" in page.text
+    assert page.rows["tick"]["State"] == "no active beat"
     redis.set(f"{beat['key_prefix']}lock", "token beat-1, pid 7", ex=60)
     page = read(monitor.get("/schedules"))
-    assert "beat-1, pid 7 sends" in page.text and page.rows["tick"]["State"] == "on time"
+    assert "beat-1, pid 7 is the active beat" in page.text and page.rows["tick"]["State"] == "on time"
     redis.delete(f"{beat['key_prefix']}lock")

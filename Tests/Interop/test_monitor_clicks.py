@@ -56,7 +56,7 @@ def test_a_task_is_opened_by_its_id(house: House, browser: Browser) -> None:
             hand.type(".find input", text)
             browser.press("Enter")
             browser.wait_url(f"**/tasks/{task_id}")
-            browser.wait_text("section:has(h2:text-is('Where is it?'))", "for its time")
+            browser.wait_text("section:has(h2:text-is('Where is it?'))", "for its ETA")
             browser.wait_text("section:has(h2:text-is('Where is it?'))", "in 59 min")
 
 
@@ -97,19 +97,19 @@ def test_failures_are_sent_again(house: House, browser: Browser) -> None:
     with job(house, browser, 3) as hand:
         hand.click(".figure a[href$='state=FAILURE']")
         browser.wait_url("**state=FAILURE")
-        again = browser.wait_text("tr:has([data-again])", "sent again")
+        again = browser.wait_text("tr:has([data-again])", "retried")
         assert "examples.fail" in again and word in browser.text("tbody")
         hand.click("#all-matching > summary")
         browser.wait_text("#all-matching", "× examples.fail")
         hand.type("#all-matching [name=confirm]", "retry")
         hand.click("#all-matching button.primary")
-        said = browser.wait_text(".notice", "sent again")
-        assert re.search(r"\d\d tasks were sent again\. 1 could not be: It was sent again before", said), said
+        said = browser.wait_text(".notice", "retried")
+        assert re.search(r"\d\d tasks were retried\. 1 skipped: Already retried", said), said
     with job(house, browser, 2) as hand:
         browser.wait_text(row, "ValueError")
         hand.click(f"{row} summary")
         hand.click(f"{row} button.primary")
-        browser.wait_text(".notice", "sent again")
+        browser.wait_text(".notice", "retried")
 
 
 def test_who_is_slow_and_at_what(house: House, browser: Browser) -> None:
@@ -144,11 +144,11 @@ def test_limits_are_set(house: House, browser: Browser) -> None:
     assert "examples.nothing [rate_limit=7/m]" in limits(other) and "7/m" not in limits(house.node)
     with job(house, browser, 3) as hand:
         hand.click(".menu a:text-is('Workers')")
-        hand.click("a:text-is('Limits of all')")
-        browser.wait_text("tr[data-key='examples.nothing']", "at 1 of 2 workers")
+        hand.click("a:text-is('All limits')")
+        browser.wait_text("tr[data-key='examples.nothing']", "on 1 of 2 workers")
         hand.type(field, "9/m")
         browser.press("Enter")
-        browser.wait_text(".notice", "Done by 2 workers")
+        browser.wait_text(".notice", "Applied on 2 workers")
     assert all("examples.nothing [rate_limit=9/m]" in limits(name) for name in (house.node, other))
     house.processes[other].stop()
     # What changed before something broke stands on the start page, and is a mark on each of its charts.

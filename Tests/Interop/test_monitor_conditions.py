@@ -71,7 +71,7 @@ def test_a_management_api_that_does_not_answer(place, told, proxy, services):
     assert not told.fired("broker-silent")
     management.refuse()
     alert = eventually(lambda: told.fired("broker-silent"), what="the alert")[0]
-    assert "management API does not answer" in alert["text"] and "guest:guest" not in json.dumps(told.notices())
+    assert "management API is unavailable" in alert["text"] and "guest:guest" not in json.dumps(told.notices())
     management.up()
     eventually(lambda: told.resolved("broker-silent"), what="its end")
 
@@ -102,7 +102,7 @@ def test_a_node_of_the_broker_that_dies(place, told, services, tmp_path, managem
         eventually(lambda: not nodes()[cluster.NAME]["is_running"], 30, what="its end on the page")
         look_at_a_broken_cluster(_browser, monitor.url.rstrip("/"), copied)
         alert = eventually(lambda: told.fired("broker-node"), 30, what="the alert")[0]
-        assert (alert["subject"], alert["severity"]) == (cluster.NAME, "critical") and "does not run" in alert["text"]
+        assert (alert["subject"], alert["severity"]) == (cluster.NAME, "critical") and "is down" in alert["text"]
         node.start()
         eventually(lambda: told.resolved("broker-node", cluster.NAME), 30, what="its end")
     finally:
@@ -116,10 +116,10 @@ def look_at_a_broken_cluster(browser, url, queue):
         assert not found, json.dumps(found, indent=1)
     browser.look()
     browser.open(f"{url}/broker")
-    browser.wait_text(".findings", f"The broker's node {cluster.NAME} is down.")
-    assert "Without a majority" in browser.wait_text(".findings", f"Queue {queue} is not in step on {cluster.NAME}.")
+    browser.wait_text(".findings", f"Broker node {cluster.NAME} is down.")
+    assert "without a majority" in browser.wait_text(".findings", f"Queue {queue} is not in sync on {cluster.NAME}.")
     row = cells(browser)[queue]
-    assert (row["In step"], row["Missing"]) == ("no majority", cluster.NAME)
+    assert (row["In sync"], row["Missing"]) == ("no majority", cluster.NAME)
     assert cells(browser)[cluster.NAME]["State"] == "down"
 
 
@@ -193,11 +193,11 @@ def test_workers_that_run_tasks_without_telling_are_a_finding(place, make_app):
     name = worker.command[worker.command.index("-n") + 1]
     # What it answers at first has no counts yet: those are in its regular heartbeats, as its load is.
     monitor.eventually("/workers", lambda answer: re.search(r"15 minutes: \d", answer.text), what="a heartbeat")
-    assert not findings(monitor, "without telling")
+    assert not findings(monitor, "without sending task events")
     app = make_app("q", broker=place.url)
     for number in range(5):
         app.send_task("examples.add", (1, number)).get(timeout=20)
-    found = eventually(lambda: findings(monitor, "without telling of them"), 60, 0.2, what="the finding")[0]
+    found = eventually(lambda: findings(monitor, "without sending task events"), 60, 0.2, what="the finding")[0]
     assert name in found["text"] and found["link"] == "/workers/" + urllib.parse.quote(name)
     def switch():
         return re.search(r'value="(\w+)" role="switch" aria-checked="(\w+)"[^>]*>Task events: <b>([^<]+)', monitor.get(f"/workers/{name}").text).groups()
@@ -247,8 +247,8 @@ def test_who_may_only_listen_hears_the_workers(place: Any, new_monitor: Callable
         management.call("PUT", f"/permissions/{vhost}/{name}", {"configure": rights, "write": rights, "read": rights})
         monitor = new_monitor({"read_only": True}, broker=re.sub("//.*?@", f"//{name}:secret@", place.url), env=OPEN)
         monitor.eventually("/workers", lambda answer: process.name in answer.text, 30, "the worker")
-        monitor.eventually("/workers", lambda answer: "be asked or steered" in answer.text, 30, "a word of what is refused")
-        assert findings(monitor, "may not use remote control")
+        monitor.eventually("/workers", lambda answer: "inspect or control workers" in answer.text, 30, "a word of what is refused")
+        assert findings(monitor, "no permission for remote control")
     finally:
         management.call("DELETE", f"/users/{name}")
 
@@ -270,7 +270,7 @@ def test_the_stores_are_told_by_the_api(place, services, chard, tmp_path):
     assert other["name"] == "b" and other["problem"]
     assert "Partitions" in one["facts"] and other["facts"] == {}
     tables = {table["title"]: table for table in found["tables"]}
-    assert tables["Partitions of tenants' rows"]["columns"][0] == "Partition"
+    assert tables["Tenant table partitions"]["columns"][0] == "Partition"
     assert "hidden-word" not in json.dumps(found) + monitor.log()
 
 

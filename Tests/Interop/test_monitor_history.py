@@ -216,7 +216,7 @@ def test_of_two_monitors_one_writes_and_the_other_takes_over(remembering, tell_e
     send(100)
     eventually(lambda: history.counted()["received"] == 300, 60)
     assert set(history.tasks()) == set(sent)
-    second.wait_for_log("this monitor writes the history from now on")
+    second.wait_for_log("this monitor now writes the history")
 
 
 def test_a_lost_connection_is_noted(remembering, proxy, vhost, backend_url, tmp_path, tell_events):
@@ -230,7 +230,7 @@ def test_a_lost_connection_is_noted(remembering, proxy, vhost, backend_url, tmp_
         tell_events([task_event("started", "runs", time.time())])
         eventually(lambda: history.task("runs"), 60)
         between.cut()
-        process.wait_for_log("no events are heard")
+        process.wait_for_log("not receiving events")
         wait_for_events(process)
         tell_events([task_event("succeeded", "runs", time.time(), result="1", runtime=1.0)])
         eventually(lambda: history.task("runs")["state"] == "SUCCESS", 60)
@@ -244,7 +244,7 @@ def test_what_is_no_history_is_said_in_one_line(remembering):
     history.path.write_bytes(b"this is no database " * 500)
     process = WorkerProcess(history.command, history.folder / "refused.log", clean_environment())
     assert process.process.wait(30) != 0
-    assert re.search(r"opening the history .*monitor\.sqlite: .*move it away", process.log())
+    assert re.search(r"cannot open the history .*monitor\.sqlite: .*move it and its -wal", process.log())
 
 
 def test_started_by_its_name_from_anywhere(tmp_path: Path, broker_url: str) -> None:

@@ -33,14 +33,14 @@ def test_an_incident_is_a_few_lines(house: House, browser: Browser, services: Se
     house.eventually(lambda: house.result(house.send("add", 1, 1)).get(timeout=WAIT) == 2, "a worker that works")
     gone = [house.start(QUEUE) for _ in range(2)]
     browser.open(house.url)
-    browser.wait_text(".verdict.good h1", "All is well")
+    browser.wait_text(".verdict.good h1", "No problems")
 
     queues = [f"{name}-{uuid.uuid4().hex[:6]}" for name in ("crm", "mail", "shop")]
     for queue in queues:
         house.bare.declare(queue)
         for _ in range(2):
             house.bare.publish(queue, b"{}")
-    waiting = browser.wait_text(".verdict.critical h1", "have no consumer; 6 messages wait")
+    waiting = browser.wait_text(".verdict.critical h1", "have 6 messages but no consumer")
     assert all(queue in waiting for queue in queues)
     # What is newest goes by the alerts. That of a queue may come after the page's line, and that of a worker whose
     # heartbeat was late once stays for half a minute.
@@ -52,7 +52,7 @@ def test_an_incident_is_a_few_lines(house: House, browser: Browser, services: Se
         house.processes[name].kill()
     for name in gone:                                     # each is missed at its own time
         browser.wait_text(".verdict h1", name)
-    lost = browser.wait_text(".verdict h1", "not heard of any more")
+    lost = browser.wait_text(".verdict h1", "stopped sending heartbeats")
     assert all(name in lost for name in gone)
 
     # A new version cannot do one kind of task.
@@ -69,12 +69,12 @@ def test_an_incident_is_a_few_lines(house: House, browser: Browser, services: Se
 
     lines = browser.evaluate(FINDINGS)
     assert len(lines) <= 4 and all("critical" in line for line in lines[:2]), lines
-    assert "not heard of any more" in lines[0] and "have no consumer" in lines[1]
+    assert "stopped sending heartbeats" in lines[0] and "no consumer" in lines[1]
     # Figures and charts are in the first 900 pixels all the same.
     assert browser.evaluate("document.querySelector('.chart canvas').getBoundingClientRect().top") < 900
 
     # What happened just before is a mark on each chart.
-    fell = browser.wait_text(".changes li", "fell silent")
+    fell = browser.wait_text(".changes li", "stopped responding")
     assert any(name in fell for name in gone)
     marks = "Object.values(Chart.instances).map(chart => chart.options.plugins.marks.lines.length)"
     assert all(browser.evaluate(marks))
@@ -85,4 +85,4 @@ def test_an_incident_is_a_few_lines(house: House, browser: Browser, services: Se
     browser.wait_text("#silenced-findings summary", "3 silenced")
     assert not any("no consumer" in line for line in browser.evaluate(FINDINGS))
     browser.click("#silenced-findings summary")
-    browser.wait_text("#silenced-findings li", "Silent until")
+    browser.wait_text("#silenced-findings li", "Silenced until")

@@ -72,7 +72,7 @@ def test_pages_are_useful_without_scripts(house, tasks, pages, browser):
     task_id = house.seen(house.send("add", 5, 6), "SUCCESS")
     browser.open(f"{house.url}/tasks/{task_id}")
     browser.click("#retry > summary")
-    said = submit(browser, "#retry button", "was sent again as")
+    said = submit(browser, "#retry button", "was retried as")
     assert house.result(said.rstrip(".").split()[-1]).get(timeout=20) == 11
 
 
@@ -143,7 +143,7 @@ def test_the_overview_says_what_is_wrong_and_where(house, tasks, browser):
     browser.open(house.url + "/")
     browser.wait_text(".verdict.critical", "nobody-reads")
     figures = browser.pairs(".figure")
-    assert figures["Workers alive"] == "1"
+    assert figures["Workers online"] == "1"
     assert float(figures["Failures"].split()[0]) > 0
     failing = {row[0]: row for row in browser.rows("section:has(h2:text-is('Failing and slow tasks')) table")}
     assert failing["examples.fail"][2] != "0"
@@ -154,10 +154,10 @@ def test_the_overview_says_what_is_wrong_and_where(house, tasks, browser):
 def test_the_overview_says_when_all_is_well(vhost, new_monitor, worker, browser):
     one = new_monitor({"broker_interval": "500ms"}, broker=vhost)
     browser.open(one.url)
-    browser.wait_text(".verdict.warning h1", "No worker has been heard of")
+    browser.wait_text(".verdict.warning h1", "No workers seen")
     worker("quiet", broker=vhost, options=["-E"])
-    browser.wait_text(".verdict.good h1", "All is well")
-    browser.wait_text(".verdict", "1 worker at work")
+    browser.wait_text(".verdict.good h1", "No problems")
+    browser.wait_text(".verdict", "1 worker online")
 
 
 def test_workers_are_what_they_say_themselves(house, tasks, browser):
@@ -182,11 +182,11 @@ def test_a_tasks_page_is_what_redis_has(house, tasks, browser, redis):
     assert "ValueError" in browser.text("section:has(h2:text-is('Traceback')) pre")
     names = browser.evaluate("[...document.querySelectorAll('.timeline b')].map(one => one.textContent)")
     assert names == ["sent", "received", "started", "failed"]
-    facts = browser.pairs("section:has(h2:text-is('Facts')) dl > div")
-    assert (facts["Worker"], facts["Queue"], facts["Result store"]) == (house.node, QUEUE, "has the same")
+    facts = browser.pairs("section:has(h2:text-is('Details')) dl > div")
+    assert (facts["Worker"], facts["Queue"], facts["Result backend"]) == (house.node, QUEUE, "matches the events")
     redis.set(f"celery-task-meta-{tasks['failed']}", json.dumps({**stored, "status": "SUCCESS", "result": 1}))
     browser.open(f"{house.url}/tasks/{tasks['failed']}")
-    browser.wait_text(".note.warning", "Events say FAILURE, the result store says SUCCESS")
+    browser.wait_text(".note.warning", "Events report FAILURE, but the result backend has SUCCESS")
     assert browser.text("section:has(h2:text-is('Stored result')) .state") == "SUCCESS"
     redis.set(f"celery-task-meta-{tasks['failed']}", json.dumps(stored))
 

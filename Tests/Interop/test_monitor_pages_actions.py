@@ -18,15 +18,15 @@ def test_retry_shows_what_it_sends_and_sends_it(house, browser):
     browser.click("#retry > summary")
     preview = browser.pairs("#retry dl > div")
     assert preview["Task"] == "examples.echo" and preview["Queue"] == QUEUE and "it\\'s" in preview["Arguments"]
-    new = submit(browser, "#retry button", "was sent again as").rstrip(".").split()[-1]
+    new = submit(browser, "#retry button", "was retried as").rstrip(".").split()[-1]
     assert new != task_id and house.result(new).get(timeout=20) == {"it's": ["a", 1, None, True, 2.5]}
 
 
-@pytest.mark.parametrize("argument, reason", [("x" * 3000, "cut"), ("a\\b", "backslash")])
+@pytest.mark.parametrize("argument, reason", [("x" * 3000, "truncated"), ("a\\b", "backslash")])
 def test_retry_never_guesses(house, browser, argument, reason):
     task_id = house.seen(house.send("echo", argument), "SUCCESS")
     browser.open(f"{house.url}/tasks/{task_id}")
-    assert reason in browser.wait_text(".note", "It can't be sent again")
+    assert reason in browser.wait_text(".note", "Cannot retry the task")
     assert browser.evaluate("document.querySelector('#retry')") is None
 
 
@@ -34,7 +34,7 @@ def test_secrets_are_not_shown_nor_sent_again(house, browser):
     task_id = house.seen(house.send("echo", {"password": "hunter2"}), "SUCCESS")
     browser.open(f"{house.url}/tasks/{task_id}")
     assert "hunter2" not in browser.text("body")
-    browser.wait_text(".note", "hidden")
+    browser.wait_text(".note", "redacted")
 
 
 def test_stopping_tasks(house, browser):
@@ -47,13 +47,13 @@ def test_stopping_tasks(house, browser):
     abortable = house.seen(house.send("abortable", 60), "STARTED")
     browser.open(f"{house.url}/tasks/{abortable}")
     browser.click("#stop > summary")
-    submit(browser, "#stop button:text-is('Abort')", "was asked to stop")
+    submit(browser, "#stop button:text-is('Abort')", "Requested an abort")
     house.eventually(lambda: house.result(abortable).ready() or house.result(abortable).state == "ABORTED", "the wish")
     later = house.send("add", 1, 1, countdown=3600)
     house.seen(later, "PENDING", "RECEIVED")
     browser.open(f"{house.url}/tasks/{later}")
     browser.click("#stop > summary")
-    submit(browser, "#stop button:text-is('Revoke')", "asked not to run")
+    submit(browser, "#stop button:text-is('Revoke')", "Revoked")
     house.eventually(lambda: later in house.inspect().revoked()[house.node], "the id among those revoked")
 
 
@@ -64,7 +64,7 @@ def test_many_at_once(house, browser):
     browser.click("[data-all]")
     browser.click("#retry-marked > summary")
     browser.wait_text("#retry-marked", "3 × examples.echo")
-    submit(browser, "#retry-marked button", "3 tasks were sent again")
+    submit(browser, "#retry-marked button", "3 tasks were retried")
     assert all(task_id[:8] in house.monitor.get("/audit").text for task_id in ids), "which they were"
     def states():
         return re.findall(r'<td class="" data-label="State"><span class="state (\w+)"', house.monitor.get(f"/tasks?q={word}").text)
@@ -74,13 +74,13 @@ def test_many_at_once(house, browser):
     browser.click("#all-matching > summary")
     browser.fill("#all-matching form[action$='tasks-retry'] input[name=confirm]", "retry")
     # Three of the six were sent again above, and are so only when somebody wants it.
-    submit(browser, "#all-matching form[action$='tasks-retry'] button", "3 tasks were sent again. 3 could not be")
+    submit(browser, "#all-matching form[action$='tasks-retry'] button", "3 tasks were retried. 3 skipped")
     house.eventually(lambda: states() == ["success"] * 9, "nine tasks")
     browser.open(f"{house.url}/tasks?q={word}")
     browser.click("#all-matching > summary")
     browser.fill("#all-matching form[action$='tasks-retry'] input[name=confirm]", "retry")
     browser.click("#all-matching input[name=repeated]")
-    submit(browser, "#all-matching form[action$='tasks-retry'] button", "9 tasks were sent again")
+    submit(browser, "#all-matching form[action$='tasks-retry'] button", "9 tasks were retried")
     house.eventually(lambda: states() == ["success"] * 18, "eighteen tasks")
     newest = house.monitor.get("/audit").text.partition("</table>")[0].split("<tr data-key")[1]
     told = re.findall(r"[0-9a-f]{8}-[0-9a-f-]{27}", newest.rpartition("</summary>")[2])
@@ -127,7 +127,7 @@ def test_a_workers_limits(house, browser):
     browser.wait_for(f"{now('soft')} == 5 && {now('hard')} == 9")
     browser.fill(f"{row} input[name=rate]", "often")
     browser.click(f"{row} form[action$=rate-limit] button")
-    browser.wait_text(".notice.critical", "refused")
+    browser.wait_text(".notice.critical", "rejected the command")
 
 
 def test_tasks_are_stopped_from_their_workers_page(house, browser):
@@ -148,10 +148,10 @@ def test_a_worker_is_shut_down_and_forgotten(house, browser):
     assert house.processes[name].running
     browser.click("#shutdown > summary")
     browser.fill("#shutdown input[name=confirm]", name)
-    submit(browser, "#shutdown button", "told to shut down")
+    submit(browser, "#shutdown button", "Sent a shutdown command")
     assert house.processes[name].wait(30) == 0
     browser.wait_text("h1", "offline")
-    submit(browser, "button:text-is('Forget this worker')", "forgotten")
+    submit(browser, "button:text-is('Remove this worker')", "Removed")
     browser.open(f"{house.url}/workers")
     assert name not in browser.text("table.data")
 
@@ -166,7 +166,7 @@ def test_a_worker_that_scales_itself_gets_a_new_range(house, browser):
     assert (scaler["min"], scaler["max"]) == (2, 5)
     browser.fill("#minimum", "9")
     browser.fill("#maximum", "2")
-    submit(browser, "button:text-is('Autoscale')", "least size is above the greatest")
+    submit(browser, "button:text-is('Autoscale')", "minimum must not be greater than the maximum")
     browser.open(f"{house.url}/workers/{house.node}?tab=pool")
     browser.fill("#minimum", "1")
     browser.fill("#maximum", "2")
@@ -202,7 +202,7 @@ def test_many_are_revoked_at_once(house, browser):
     browser.open(f"{house.url}/tasks?q={word}")
     browser.click(f"tbody tr:has(a[href$='{ids[0]}']) input[type=checkbox]")
     browser.click("#revoke-marked > summary")
-    submit(browser, "#revoke-marked button", "not to run 1 task")
+    submit(browser, "#revoke-marked button", "Revoked 1 task")
 
     def revoked():
         return {one for one in house.inspect().revoked().get(house.node, []) if one in ids}
@@ -210,7 +210,7 @@ def test_many_are_revoked_at_once(house, browser):
     browser.click("#all-matching > summary")
     form = "#all-matching form[action$='tasks-revoke']"
     browser.fill(f"{form} input[name=confirm]", "revoke")
-    submit(browser, f"{form} button", "not to run 4 tasks")
+    submit(browser, f"{form} button", "Revoked 4 tasks")
     house.eventually(lambda: revoked() == set(ids), "all of them")
 
 
@@ -259,6 +259,6 @@ def test_workers_that_are_gone_are_forgotten_together(house, browser):
     browser.open(f"{house.url}/workers")
     browser.wait_text(f"tr[data-key='{names[0]}']", "offline")
     browser.wait_text(f"tr[data-key='{names[1]}']", "offline")
-    submit(browser, "button:has-text('that are gone')", "forgotten")
+    submit(browser, "button:has-text('inactive worker')", "Removed")
     assert {row[0] for row in browser.rows("table.data")} >= {house.node}
     assert not {row[0] for row in browser.rows("table.data")} & set(names)

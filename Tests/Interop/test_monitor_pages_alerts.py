@@ -94,10 +94,10 @@ def test_what_fires_is_shown_and_told(house, firing, told, operator):
     assert operator.text(".menu .badge").endswith("2")
     operator.click("#rules > summary")
     line = operator.text("tr[data-key='no-consumer']")
-    assert "fires" in line and IDLE in line
+    assert "firing" in line and IDLE in line
     house.eventually(lambda: fired(told, IDLE), "what the webhook is told")
-    operator.wait_text("tr[data-key=webhook] .state.good", "delivers")
-    operator.wait_text("tr[data-key=slack] .state.critical", "fails")
+    operator.wait_text("tr[data-key=webhook] .state.good", "working")
+    operator.wait_text("tr[data-key=slack] .state.critical", "failing")
     assert "very-secret" not in operator.text("body")
 
 
@@ -110,14 +110,14 @@ def test_an_alert_is_acknowledged_and_silenced(house, firing, operator):
     operator.click(f"{menu} summary")
     operator.choose(f"{menu} select", "1440")
     operator.fill(f"{menu} input[name=reason]", "<b>the move</b>")
-    submit(operator, f"{menu} button", "silent for 1 d")
+    submit(operator, f"{menu} button", "silenced for 1 d")
     assert [row[:2] + row[3:5] for row in operator.rows(SILENCES)] == [["no-consumer", QUIET, "oscar", "<b>the move</b>"]]
     operator.click("#rules > summary")
     operator.click("[aria-label='Silence error-rate ']")
-    submit(operator, "details:has([aria-label='Silence error-rate ']) button", "silent for 1 h")
+    submit(operator, "details:has([aria-label='Silence error-rate ']) button", "silenced for 1 h")
     assert len(operator.rows(SILENCES)) == 2
     for rule, subject in (("no-consumer", QUIET), ("error-rate", "")):
-        submit(operator, f"[aria-label='End the silence of {rule} {subject}']", "told of again")
+        submit(operator, f"[aria-label='End the silence of {rule} {subject}']", "no longer silenced")
     assert "End the silence" not in operator.evaluate("document.body.innerHTML")
 
 
@@ -145,9 +145,9 @@ def test_an_alert_is_over_when_its_cause_is(house, firing, told, operator):
     operator.open(f"{house.url}/alerts")
     operator.wait_text(FIRING, IDLE)
     house.bare.delete(IDLE, QUIET)
-    operator.wait_text(".verdict.good h2", "Nothing fires")
-    assert IDLE in operator.wait_text("section:has(h2:text-is('Over'))", QUIET)
-    submit(operator, "button:text-is('Send a test')", "a test is on its way by webhook")
+    operator.wait_text(".verdict.good h2", "No alerts firing")
+    assert IDLE in operator.wait_text("section:has(h2:text-is('Resolved'))", QUIET)
+    submit(operator, "button:text-is('Send a test')", "sending a test notification by webhook")
 
 
 # --- audit ------------------------------------------------------------------------------------------------------------
@@ -167,7 +167,7 @@ def test_the_audit_has_who_did_what(house, operator):
     operator.click("button:text-is('Show')")
     operator.wait_url("**failed=1**")
     rows = operator.rows("table.data")
-    assert rows and all("refused or failed" in row[5] for row in rows)
+    assert rows and all("denied or failed" in row[5] for row in rows)
     assert any(row[3] == "queue-purge" and "the broker has no such queue" in row[5] for row in rows)
     operator.click("a:text-is('Clear')")
     operator.wait_text("table.data", "task-revoke")

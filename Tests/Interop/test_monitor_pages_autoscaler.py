@@ -33,7 +33,7 @@ def sender(house):
                              reason="12 messages wait, fewer than 50, but it was changed 3 min ago"))
         events.send(status(hostname="autoscaler@two", leader=False))
         events.send(last())
-        house.monitor.eventually("/autoscaler", lambda answer: "full" in answer.text and REFUSED in answer.text)
+        house.monitor.eventually("/autoscaler", lambda answer: "at max" in answer.text and REFUSED in answer.text)
         yield events
 
 
@@ -57,17 +57,17 @@ def test_it_says_what_the_autoscaler_said(house, sender, browser):
         sender.send(event)
     browser.open(f"{house.url}/")
     browser.click(".menu a:text-is('Autoscaler')")
-    assert NAME in browser.wait_text(".lead", "decides")
+    assert NAME in browser.wait_text(".lead", "The leader is")
     figures = browser.pairs(".figure")
-    assert figures["Replicas"] == "7" and figures["At their maximum"] == "1" and figures["Failed"] == "1"
+    assert figures["Replicas"] == "7" and figures["At maximum"] == "1" and figures["Failed"] == "1"
     rows = cells(browser)
-    assert (rows[NAME]["State"], rows["autoscaler@two"]["State"]) == ("leads", "stands by")
-    assert rows[INFERENCE]["Replicas"] == "6 5 running" and rows[TRAINING]["Replicas"] == "1 2 wanted"
-    assert "full" in rows[INFERENCE]["Range"] and rows[INFERENCE]["Cooldown"] == "42 s left"
+    assert (rows[NAME]["State"], rows["autoscaler@two"]["State"]) == ("leader", "standby")
+    assert rows[INFERENCE]["Replicas"] == "6 5 running" and rows[TRAINING]["Replicas"] == "1 2 desired"
+    assert "at max" in rows[INFERENCE]["Range"] and rows[INFERENCE]["Cooldown"] == "42 s left"
     assert rows[INFERENCE]["Now"] == "waiting 240 oldest 3.2 s arriving 18.2/s CPU 71 % memory 64 %"
     rule = rows[f"rules of {INFERENCE}"]
-    assert rule["More replicas when"] == "waiting > 200 or oldest > 100 ms or CPU > 80 % or memory > 80 %"
-    assert (rule["Fewer replicas when"], rule["Cooldown"]) == ("waiting < 50 and CPU < 30 %", "1 min up, 5 min down")
+    assert rule["Scale up when"] == "waiting > 200 or oldest > 100 ms or CPU > 80 % or memory > 80 %"
+    assert (rule["Scale down when"], rule["Cooldown"]) == ("waiting < 50 and CPU < 30 %", "1 min up, 5 min down")
     decisions = browser.rows(f"{DECISIONS} table")
     assert [(row[0], row[2], row[3]) for row in decisions] == [
         (INFERENCE, "6 → 5", "refused"), (TRAINING, "1 → 2", "failed"), (INFERENCE, "3 → 6", "done")]

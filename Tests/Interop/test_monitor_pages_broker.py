@@ -120,9 +120,9 @@ def test_queues_are_what_the_broker_says(house, filled, browser, truth):
                 "Unacked": str(said["messages_unacknowledged"]), "Consumers": str(said["consumers"])}
         house.eventually(agrees, f"{queue} as the broker says")
     assert truth(IDLE)["messages_ready"] == 3 and truth(QUEUE)["messages_unacknowledged"] >= 1
-    assert row(browser, IDLE, "Oldest waits")["Oldest waits"].endswith(("s", "min")), "as what was taken since tells"
+    assert row(browser, IDLE, "Oldest message")["Oldest message"].endswith(("s", "min")), "as what was taken since tells"
     figures = browser.pairs(".figure")
-    assert figures["Not consumed"] == "1" and figures["Dead letters"] == "2"
+    assert figures["No consumer"] == "1" and figures["Dead letters"] == "2"
     names = {cells[0] for cells in browser.rows("table.data")}
     assert names == {IDLE, QUEUE}
     browser.click("a:has-text('internal queue')")
@@ -138,14 +138,14 @@ def test_a_queues_page_is_what_broker_and_workers_say(house, filled, browser, tr
             str(said[name]) for name in ("messages_ready", "messages_unacknowledged", "consumers")]
     house.eventually(agrees, "the broker's figures")
     said = truth(QUEUE)
-    assert house.node in browser.wait_text("section:has(h2:text-is('Consumers'))", "the workers say the same")
+    assert house.node in browser.wait_text("section:has(h2:text-is('Consumers'))", "the workers report the same")
     assert house.inspect().active_queues()[house.node][0]["name"] == QUEUE
-    facts = browser.pairs("section:has(h2:text-is('What it is')) dl > div")
+    facts = browser.pairs("section:has(h2:text-is('Details')) dl > div")
     assert facts["Type"] == said["type"] and facts["Durable"] == ("yes" if said["durable"] else "no")
     arguments = browser.pairs("section:has(h2:text-is('Arguments')) dl > div")
     assert arguments == {name: str(value) for name, value in said["arguments"].items()}
     assert browser.text(f".tools a[href$='/dead-letters/{DEAD}']") == "2 dead letters"
-    browser.click("a:text-is('Its tasks')")
+    browser.click("a:text-is('View tasks')")
     browser.wait_url(f"**queue={QUEUE}**")
     browser.wait_text("tbody", "examples.add")
 
@@ -171,7 +171,7 @@ def test_a_queues_charts_have_what_happened(house, filled, browser, truth):
 def test_the_broker_is_what_its_api_says(house, browser, management):
     browser.open(f"{house.url}/broker")
     overview, nodes = management.call("GET", "/overview"), management.call("GET", "/nodes")
-    facts = browser.pairs("section:has(h2:text-is('What it is')) dl > div")
+    facts = browser.pairs("section:has(h2:text-is('Details')) dl > div")
     assert (facts["RabbitMQ"], facts["Cluster"]) == (overview["rabbitmq_version"], overview["cluster_name"])
     assert facts["Erlang"] == overview["erlang_version"]
     assert "guest:guest" not in browser.text("body")
@@ -185,7 +185,7 @@ def test_the_broker_is_what_its_api_says(house, browser, management):
 
 def test_schedules_are_what_redis_remembers(house, beat, browser):
     browser.open(f"{house.url}/schedules")
-    browser.wait_text(".lead .state.good", "sends")
+    browser.wait_text(".lead .state.good", "is the active beat")
     assert house.redis.get(f"{BEAT}lock").split(" ", 1)[1].split(",")[0] in browser.text(".lead .state")
     # Each second it is being sent for a moment, for a longer one where the machine is busy.
     browser.wait_text("tr[data-key=tick]", "on time")
@@ -213,7 +213,7 @@ def test_a_schedule_is_paused_resumed_and_run_now(house, beat, browser):
     submit(browser, "button[aria-label='Pause weekly-report']", "weekly-report is paused")
     browser.wait_text("tr[data-key=weekly-report]", "paused: by")
     assert house.redis.hget(f"{BEAT}paused", "weekly-report").startswith("- ")
-    submit(browser, "button[aria-label='Resume weekly-report']", "goes on with its next time")
+    submit(browser, "button[aria-label='Resume weekly-report']", "will run at its next scheduled time")
     assert not house.redis.hexists(f"{BEAT}paused", "weekly-report")
     said = submit(browser, "button[aria-label='Run tick now']", "tick was sent as")
     house.seen(said.rstrip(".").split()[-1], "SUCCESS")
@@ -236,7 +236,7 @@ def test_a_schedule_is_made_changed_and_deleted(house, beat, browser):
     browser.click("#new-schedule > summary")
     browser.fill("#new-schedule input[name=entry]", "report/daily")
     browser.fill("#new-schedule textarea", f"{{task: examples.add, schedule: 1s, queue: {QUEUE}, kwargs: {{x: 1, y: 2, password: hunter2}}}}")
-    submit(browser, "#new-schedule button.primary", "report/daily is set: every second")
+    submit(browser, "#new-schedule button.primary", "Saved report/daily: every second")
     browser.click("tr[data-key='report/daily'] td.name a")
     browser.wait_url("**/schedules/report%2Fdaily")
     browser.wait_text("table.data", "FAILURE")                                    # the task takes no password
@@ -254,7 +254,7 @@ def test_a_schedule_is_made_changed_and_deleted(house, beat, browser):
 
 def test_a_queue_that_is_not_there_is_told_with_the_navigation(house, browser):
     browser.open(f"{house.url}/queues/no-such-queue")
-    assert "The first worker or sender that names it makes it" in browser.wait_text("main", "no queue no-such-queue")
+    assert "The first worker or producer that uses it will create it" in browser.wait_text("main", "no queue no-such-queue")
     assert "404" in browser.problems()[0]
     assert "read-only" not in browser.text("header.side")
     browser.click(".menu a:text-is('Queues')")
@@ -272,18 +272,18 @@ def test_a_queue_is_paused_and_resumed(house, browser, truth):
     assert consumed()
     house.monitor.eventually(f"/queues/{queue}", lambda answer: answer.status == 200 and ">consumed<" in answer.text)
     browser.open(f"{house.url}/queues/{queue}")
-    submit(browser, "main button:text-is('Pause queue')", "paused at 1 worker")
+    submit(browser, "main button:text-is('Pause queue')", "paused on 1 worker")
     browser.wait_text(".lead .state", "paused")
     assert not consumed()
     held = house.send("add", 20, 22, queue=queue)
     house.eventually(lambda: house.bare.ready(queue) == 1, "the message")
     browser.wait_for("document.querySelector('.figure dd').innerText === '1'")
     house.eventually(lambda: (truth(queue)["consumers"], truth(queue)["messages_ready"]) == (0, 1), "the broker's word")
-    assert "will be given it again" in browser.text(".note.warning")
+    assert "will consume it when resumed" in browser.text(".note.warning")
     browser.open(f"{house.url}/queues")
     assert row(browser, queue, "State") == {"State": "paused"}
     browser.open(f"{house.url}/queues/{queue}")
-    submit(browser, "main button:text-is('Resume queue')", "resumed at 1 worker")
+    submit(browser, "main button:text-is('Resume queue')", "resumed on 1 worker")
     assert house.result(held).get(timeout=20) == 42 and consumed()
     browser.wait_text(".lead .state.good", "consumed")
 
@@ -291,13 +291,13 @@ def test_a_queue_is_paused_and_resumed(house, browser, truth):
 def test_purging_wants_the_name(house, filled, browser, truth):
     browser.open(f"{house.url}/queues/{IDLE}")
     browser.click("#purge > summary")
-    assert "3 messages" in browser.text("#purge form")
+    assert "currently 3" in browser.text("#purge form")
     browser.fill("#purge input[name=confirm]", "something else")
     submit(browser, "#purge form button", "type the queue's name")
     assert house.bare.ready(IDLE) == 3
     browser.click("#purge > summary")
     browser.fill("#purge input[name=confirm]", IDLE)
-    submit(browser, "#purge form button", f"3 messages of queue {IDLE} dropped")
+    submit(browser, "#purge form button", f"Purged 3 messages from queue {IDLE}")
     assert house.bare.ready(IDLE) == 0
     browser.wait_for("document.querySelector('.figure dd').innerText === '0'")
     assert truth(IDLE)["messages_ready"] == 0

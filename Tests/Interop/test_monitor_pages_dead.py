@@ -83,7 +83,7 @@ def test_letters_are_grouped_by_their_cause(house, letters, browser):
     browser.click("a:text-is('never.heard')")
     browser.wait_url("**group=**")
     assert {cells[0] for cells in browser.rows(PARTS["letters"])} == {"unknown-0", "unknown-1", "unknown-2"}
-    assert "the 3 of this group" in browser.text(".tools")
+    assert "this group (3)" in browser.text(".tools")
     browser.click("a:text-is('Show all groups')")
     browser.wait_text(".tools", "Requeue all 5")
     assert len(browser.rows(PARTS["letters"])) == 5 and len(browser.rows(PARTS["groups"])) == 3
@@ -93,8 +93,8 @@ def test_a_letter_shows_its_real_bytes(house, letters, browser):
     browser.open(f"{house.url}/dead-letters/{DEAD}")
     browser.click("a:text-is('unknown-1')")
     browser.wait_text("h1", "never.heard")
-    facts = browser.pairs("section:has(h2:text-is('What it is')) dl > div")
-    assert facts["Task id"] == "unknown-1" and facts["Comes from"] == QUEUE and facts["Worker"] == house.node
+    facts = browser.pairs("section:has(h2:text-is('Details')) dl > div")
+    assert facts["Task ID"] == "unknown-1" and facts["Source queue"] == QUEUE and facts["Worker"] == house.node
     pairs = browser.pairs("section:has(h2:text-is('Arguments')) dl > div")
     assert pairs == {"0": "1", "password": "'***'", "plain": "'text 1'"}
     body = json.dumps([[1], {"password": "hush", "plain": "text 1"}, None])
@@ -103,10 +103,10 @@ def test_a_letter_shows_its_real_bytes(house, letters, browser):
     assert bytes(browser.evaluate(fetch)) == body.encode()
     browser.open(f"{house.url}/dead-letters/{DEAD}")
     browser.click("a:text-is('broken')")
-    browser.wait_text(".note.warning", "They can't be decoded")
+    browser.wait_text(".note.warning", "Cannot decode the arguments")
     assert "00 ff 6e 6f 74" in browser.text("section:has(h2:text-matches('^Body')) pre")
     assert bytes(browser.evaluate(fetch)) == BROKEN
-    assert "It can't be edited" in browser.text("main")
+    assert "You cannot edit this message" in browser.text("main")
     assert house.bare.ready(DEAD) == 5, "looking takes nothing away"
 
 
@@ -137,7 +137,7 @@ def test_one_is_mended_and_runs(house, browser):
     browser.fill("textarea[name=headers]", json.dumps({**headers, "task": "examples.add"}))
     browser.fill("textarea[name=body]", "[[20, 22], {}")
     browser.click("#edit button")
-    assert browser.evaluate("document.querySelector('textarea[name=body]').validationMessage").startswith("This is not JSON")
+    assert browser.evaluate("document.querySelector('textarea[name=body]').validationMessage").startswith("Invalid JSON")
     browser.fill("textarea[name=body]", '{"a": 1}')
     submit(browser, "#edit button", "the body must be [arguments")
     browser.click("#edit-form > summary")
@@ -151,14 +151,14 @@ def test_all_are_requeued_at_a_rate(house, graveyard, browser):
     queue, dead, ids = graveyard(60)
     browser.open(f"{house.url}/dead-letters/{dead}")
     browser.fill("input[name=rate]", "6")                  # slow enough to be seen under way on a busy machine
-    submit(browser, "button:text-is('Requeue all 60')", "Under way")
+    submit(browser, "button:text-is('Requeue all 60')", "In progress")
     browser.wait_text("#jobs", "running")
     browser.wait_for("document.querySelector('#jobs progress')?.value > 5")
     assert 0 < house.bare.ready(queue) < 60
     browser.wait_text("#jobs", f"60 messages requeued to {queue}")
     browser.wait_text("#jobs .state.good", "done")
     assert ids_in(house.bare, queue) == ids and house.bare.ready(dead) == 0
-    browser.wait_text("main", "None here now")
+    browser.wait_text("main", "No dead letters")
 
 
 def test_dropping_wants_the_name(house, graveyard, browser):
@@ -166,7 +166,7 @@ def test_dropping_wants_the_name(house, graveyard, browser):
     browser.open(f"{house.url}/dead-letters/{dead}")
     browser.click("#drop > summary")
     browser.fill("#drop input[name=confirm]", queue)
-    submit(browser, "#drop form button", "nothing was done")
+    submit(browser, "#drop form button", "no messages were dropped")
     assert house.bare.ready(dead) == 4
     browser.click(f"a:text-is('{ids[0]}')")
     browser.click("#drop > summary")

@@ -15,8 +15,8 @@ ADVICE = {
     "/": "chard worker -E", "/queues": "chard topology apply", "/workers": "Start one with chard worker -E",
     "/tasks": "Start workers with -E", "/workflows": "chain",
     "/processes": "processes.url",
-    "/dead-letters": "Messages come here when no worker can run them",
-    "/schedules": "beat.entries", "/flow": "Nothing is paused", "/alerts": "Name a webhook, slack or email", "/audit": "will stand here",
+    "/dead-letters": "A message is dead-lettered if",
+    "/schedules": "beat.entries", "/flow": "No tasks are paused", "/alerts": "Set webhook, slack or email", "/audit": "will appear here",
     "/shards": "shards.servers", "/services": "consul.url", "/autoscaler": "run chard autoscale",
 }
 
@@ -49,7 +49,7 @@ def test_empty_pages_say_what_to_do(house, browser):
 def test_what_is_not_there_is_told(house, browser):
     for path, words in (("/tasks/no-such-task", "no-such-task"), ("/workers/nobody@nowhere", "nobody@nowhere"),
                         ("/workflows/no-such-root", "no-such-root"), ("/queues/none", "none"),
-                        ("/dead-letters/none.dead", "none.dead"), ("/no/such/page", "nothing at this address")):
+                        ("/dead-letters/none.dead", "none.dead"), ("/no/such/page", "page does not exist")):
         browser.open(house.url + path)
         assert words in browser.text("main"), f"{path}: {browser.text('main')}"
         assert len(browser.evaluate("[...document.querySelectorAll('.menu a')]")) >= 10, path
@@ -59,10 +59,10 @@ def test_what_is_not_there_is_told(house, browser):
 
 def test_without_the_management_api_pages_say_so(house, new_monitor, browser):
     one = new_monitor({"broker_interval": "300ms"}, broker=house.broker, management="http://guest:guest@127.0.0.1:9")
-    one.eventually("/queues", lambda answer: "does not answer" in answer.text, what="the reason")
+    one.eventually("/queues", lambda answer: "is unavailable" in answer.text, what="the reason")
     for path in ("/", "/queues", "/broker", "/dead-letters"):
         browser.open(one.url.rstrip("/") + path)
-        said = browser.wait_text("main", "management API does not answer")
+        said = browser.wait_text("main", "management API is unavailable")
         assert "Connection refused" in said and "management.url (CHARD_MANAGEMENT_URL)" in said, f"{path}: {said}"
         shoot(browser, f"no-management{path.replace('/', '-')}")
 

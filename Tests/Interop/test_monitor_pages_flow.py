@@ -22,11 +22,11 @@ def command(house: Thing, services: Thing, tmp_path_factory: pytest.TempPathFact
 
 def test_tasks_are_paused_and_limited_there(house: Thing, browser: Thing, command: Thing, tmp_path: Thing) -> None:
     browser.open(f"{house.url}/flow")
-    assert "Nothing is paused" in browser.text("main")
+    assert "No tasks are paused" in browser.text("main")
     browser.click("#new-rule > summary")
     browser.fill("#new-rule [name=task]", "examples.sleep")
     browser.fill("#new-rule [name=definition]", "concurrency: {limit: 1, key: seconds}")
-    submit(browser, "#new-rule button.primary", "The rules of examples.sleep are set")
+    submit(browser, "#new-rule button.primary", "Saved the rules for examples.sleep")
     browser.click("#new-pause > summary")
     browser.fill("#new-pause [name=task]", "examples.echo")
     browser.fill("#new-pause [name=reason]", "<b>the provider</b> is down")
@@ -40,7 +40,7 @@ def test_tasks_are_paused_and_limited_there(house: Thing, browser: Thing, comman
         row = cells(browser)[f"{QUEUE} examples.sleep seconds=300"]
         return (row["Running"], row["Waiting"]) == ("1", "3")
     house.eventually(waits, "who waits")
-    house.eventually(lambda: any((row.get("Waiting"), row.get("Why")) == ("2", "<b>the provider</b> is down")
+    house.eventually(lambda: any((row.get("Waiting"), row.get("Reason")) == ("2", "<b>the provider</b> is down")
                                  for row in cells(browser).values()), "what is paused")
     for look in LOOKS:
         found = flaws(browser, house.url, {"flow": "/flow"}, look)
@@ -48,7 +48,7 @@ def test_tasks_are_paused_and_limited_there(house: Thing, browser: Thing, comman
     browser.open(f"{house.url}/flow")
     submit(browser, "button[aria-label='Resume tasks examples.echo']", "Resumed: tasks examples.echo")
     house.seen(waiting[-1], "SUCCESS")
-    submit(browser, "button[aria-label='Reset the rules of examples.sleep']", "as in queues.yaml again")
+    submit(browser, "button[aria-label='Reset the rules of examples.sleep']", "to those in queues.yaml")
     house.app.control.revoke(waiting[:4], terminate=True)
 
 

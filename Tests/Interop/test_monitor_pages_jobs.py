@@ -37,10 +37,10 @@ def test_what_was_sent_again_is_told(house: House, browser: Browser) -> None:
     browser.open(f"{house.url}/tasks/{task_id}")
     new = browser.text(".note a.mono")
     house.seen(new, "FAILURE")
-    browser.wait_text(".note", "Sent again as")
+    browser.wait_text(".note", "Retried as")
     browser.wait_text(".note .state", "FAILURE")
     browser.open(f"{house.url}/tasks?q={word}")
-    assert [("sent again" in cells[1]) for cells in browser.rows("table.data")] == [False, True]
+    assert [("retried" in cells[1]) for cells in browser.rows("table.data")] == [False, True]
 
 
 def test_times_are_the_readers(house: House, browser: Browser) -> None:
@@ -92,7 +92,7 @@ def test_columns_are_remembered(house: House, browser: Browser) -> None:
 
 def test_a_mistake_leaves_the_form_as_it_was(house: House, browser: Browser) -> None:
     browser.open(f"{house.url}/tasks?name=shop.*&runtime=long&from=yesterday")
-    assert "yesterday" in browser.wait_text(".empty", "from is a time")
+    assert "yesterday" in browser.wait_text(".empty", "from must be a time")
     assert browser.evaluate("document.querySelector('input[name=name]').value") == "shop.*"
 
 
@@ -156,7 +156,7 @@ def test_what_a_task_logs_is_on_its_page(house: House, browser: Browser) -> None
     browser.wait_url("**log=try**")
     assert f"/tasks/{task_id}" in browser.evaluate("document.querySelector('table.data td.name a').href")
     browser.open(f"{house.url}/tasks?log=hunter2")
-    browser.wait_text("main", "No task matches")
+    browser.wait_text("main", "No matching tasks")
 
 
 def test_what_is_logged_in_a_child_process_is_there_too(house: House, browser: Browser) -> None:

@@ -14,7 +14,7 @@ from support.process import WorkerProcess
 pytestmark = [*MARKS, pytest.mark.skipif(consuls.program() is None, reason="no consul: scripts/install found no mirror")]
 
 INSTANCES = "section:has(h2:text-is('Instances'))"
-LEADERS = "section:has(h2:text-is('Who leads'))"
+LEADERS = "section:has(h2:text-is('Leaders'))"
 BEAT = {"lock": "consul", "entries": {"tick": {"task": "examples.add", "args": [1, 1], "schedule": "1h"}}}
 
 
@@ -92,7 +92,7 @@ def test_instances_are_what_consul_says(house, agent, settled, browser):
             place = f"{service['Address'] or found['Node']['Address']}:{service['Port']}"
             assert rows[service["ID"]]["Address"] == f"{place} on {found['Node']['Node']}"
     mine = rows[f"chard-worker-{house.well}"]
-    assert "alive" in mine["Its events say"] and "blue" in mine["Tags"] and house.well in mine["name"]
+    assert "alive" in mine["Worker events"] and "blue" in mine["Tags"] and house.well in mine["name"]
     browser.click(f"tr[data-key$='{house.well}'] details.more > summary")
     check = agent.client.call("GET", "health/checks/chard-worker")
     output = next(one["Output"] for one in check if house.well in one["ServiceID"])
@@ -100,11 +100,11 @@ def test_instances_are_what_consul_says(house, agent, settled, browser):
 
 
 def test_where_consul_and_the_workers_disagree_it_says_so(house, settled, browser):
-    browser.wait_text(".findings", f"{house.lost} works, but its check in Consul is critical.")
+    browser.wait_text(".findings", f"{house.lost} is running, but its Consul health check is critical.")
     browser.wait_text(".findings", "refused")                   # before its first check Consul knows no reason
     browser.wait_text(".findings", f"{house.node} works and is not registered in Consul.")
     browser.open(f"{house.url}/")
-    browser.wait_text(".verdict", f"{house.lost} works, but its check in Consul is critical")
+    browser.wait_text(".verdict", f"{house.lost} is running, but its Consul health check is critical")
 
 
 def test_who_leads_is_who_holds_the_lock(house, agent, settled, browser):
@@ -115,7 +115,7 @@ def test_who_leads_is_who_holds_the_lock(house, agent, settled, browser):
     assert session and row["name"] == "beat" and row["Leader"].startswith(value.split(" ", 1)[1])
     assert re.search(r"since \d\d:\d\d:\d\d", row["Leader"]) and row["Lock"] == f"Consul {key}"
     server = cells(browser)[agent.client.leader]
-    assert (server["State"], server["Role"]) == ("answers", "leader")
+    assert (server["State"], server["Role"]) == ("reachable", "leader")
 
 
 def test_the_api_has_the_same_and_metrics_too(house, agent, settled):
@@ -137,9 +137,9 @@ def test_it_is_live_and_nothing_moves(house, agent, settled, browser):
 def test_while_consul_is_away_its_last_word_stays(house, agent, settled, browser):
     agent.end()
     try:
-        said = browser.wait_text(".note.warning", "Consul does not answer.")
-        assert "what it said last" in said and "can't be reached" in said
+        said = browser.wait_text(".note.warning", "Consul is unavailable.")
+        assert "its last response" in said and "can't be reached" in said
         assert f"chard-worker-{house.well}" in shown(browser)
     finally:
         agent.start()
-    house.eventually(lambda: "does not answer" not in browser.text("main"), "Consul again")
+    house.eventually(lambda: "Consul is unavailable" not in browser.text("main"), "Consul again")

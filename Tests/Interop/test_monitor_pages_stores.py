@@ -72,19 +72,19 @@ def test_rows_are_where_postgresql_has_them(house, sections, browser):
         first, last = line[2].split("–")
         assert int(first) <= tenant <= int(last)
         card = f"section[data-key='{server}']"
-        browser.wait_text(f"{card} .state.good", "answers")
+        browser.wait_text(f"{card} .state.good", "reachable")
         assert browser.pairs(f"{card} dl > div")["Partitions"] == str(len(partitions))
         assert "postgres://" in browser.text(card)
 
 
 def test_vectors_are_where_chroma_has_them(house, services, browser):
     browser.open(f"{house.url}/shards")
-    shown = [row for row in browser.rows("section:has(h2:text-is('Collections of vectors')) table")]
+    shown = [row for row in browser.rows("section:has(h2:text-is('Vector collections')) table")]
     for store, number in (("one", 1), ("two", 2)):
         truth = Chroma(services.url(f"chroma{number}"), main=True).everything()
         found = {row[0]: int(row[2].replace(",", "")) for row in shown if row[1] == store}
         assert found == {name: len(points) for name, points in truth.items()}
-        browser.wait_text(f"section[data-key='{store}'] .state.good", "answers")
+        browser.wait_text(f"section[data-key='{store}'] .state.good", "reachable")
     mine = [row for row in shown if house.collection in row[0]]
     assert sum(int(row[2]) for row in mine) == 2 * DOCUMENTS and all(row[3] == "384" for row in mine)
 
@@ -95,7 +95,7 @@ def test_a_server_that_is_away_is_told_with_its_reason(house, sections, new_moni
         **servers, "b": {**servers["b"], "url": "postgres://postgres:secret@127.0.0.1:9/chard"}}}}
     one = new_monitor(broker=house.broker, top=away)
     browser.open(one.url.rstrip("/") + "/shards")
-    browser.wait_text("section[data-key=b] .state.critical", "no answer")
+    browser.wait_text("section[data-key=b] .state.critical", "unreachable")
     assert "127.0.0.1:9" in browser.text("section[data-key=b]")
     assert "secret" not in browser.text("body")
-    browser.wait_text("section[data-key=a] .state.good", "answers")
+    browser.wait_text("section[data-key=a] .state.good", "reachable")

@@ -24,18 +24,18 @@ def state(monitor: Client, task_id: str, *words: str) -> str:
 def test_a_delayed_task_is_there_whoever_was_restarted(house: House, new_monitor: Callable[..., Monitor]) -> None:
     other = house.start("delayed")
     task_id = house.send("add", 1, 2, queue="delayed", countdown=3600)
-    page = state(house.monitor, task_id, "for its time", "in 59 min", "/actions/task-revoke")
-    assert "No event has told of it" not in page
+    page = state(house.monitor, task_id, "for its ETA", "in 59 min", "/actions/task-revoke")
+    assert "No events were received" not in page
 
     # A monitor that was not there knows it from the worker; and when that is another one, from the broker.
     late = new_monitor({"broker_interval": "300ms"}, broker=house.broker)
     late.eventually("/workers", lambda answer: other in answer.text, WAIT, "the worker")
-    page = state(late, task_id, "examples.add", f"known from {other}", "in 59 min", "/actions/task-revoke")
+    page = state(late, task_id, "examples.add", f"details are from {other}", "in 59 min", "/actions/task-revoke")
     house.processes[other].stop()
     again = house.start("delayed")
     late.eventually("/queues?all=1", lambda answer: "chard.delay.level" in answer.text, WAIT, "the queue of its delay")
-    page = state(late, task_id, "examples.add", "known from the broker", "in 59 min", "(1, 2)", "/actions/task-revoke")
-    assert "It waits in the broker for its time" in page
+    page = state(late, task_id, "examples.add", "details are from the broker", "in 59 min", "(1, 2)", "/actions/task-revoke")
+    assert "It is waiting in the broker for its ETA" in page
     late.act("task-revoke", id=task_id)
     assert task_id in house.app.control.inspect([again], timeout=5).revoked()[again]
     late.get("/tasks/11111111-2222-3333-4444-555555555555", 404)

@@ -105,7 +105,7 @@ def test_what_could_not_be_sent_is_refused_in_its_transaction(outbox: Outbox, ba
                        "eta": "2020-01-01T00:00Z"}
             connection.execute("SELECT chard.enqueue('t', options => %s)", [json.dumps(options)])
         relay = outbox.relay()
-        relay.wait_for_log("can't be sent and is set aside")
+        relay.wait_for_log("cannot be published and was moved")
         eventually(lambda: outbox.waiting() == 0, 10, what="an empty outbox")
         name, reason = connection.execute("SELECT queue, reason FROM chard.outbox_refused").fetchone()
         assert name == "amq.reserved" and reason

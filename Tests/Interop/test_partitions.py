@@ -16,7 +16,7 @@ from support.waiting import eventually, stays
 
 pytestmark = pytest.mark.chard
 AGENTS, STEPS = int(os.environ.get("CHARD_TEST_AGENTS", "60")), 30
-SERVING = "partitions of ai.tasks here: "
+SERVING = "partitions of ai.tasks on this worker: "
 
 
 @pytest.fixture
@@ -159,7 +159,7 @@ def test_nothing_moves_while_redis_is_away_nor_when_it_is_back_without_its_data(
     services("kill", "redis")
     try:
         for one in workers:
-            one.wait_for_log("everybody keeps what they have")
+            one.wait_for_log("workers keep their current partitions")
         # By then they pause for up to 5 s between attempts to connect: one comes back long before the other.
         stays(lambda: [one.log().count(SERVING) for one in workers] == [2, 1], 6, what="what each serves")
     finally:
@@ -167,7 +167,7 @@ def test_nothing_moves_while_redis_is_away_nor_when_it_is_back_without_its_data(
     for key in redis.keys(shared.settings["key_prefix"] + "*"):
         redis.delete(key)
     for one in workers:
-        one.wait_for_log("partitions of ai.tasks: Redis is back")
+        one.wait_for_log("partitions of ai.tasks: Redis is available again")
     assert moved(before, shared.owners(*workers)) == set()
     assert [one.log().count(SERVING) for one in workers] == [2, 1], "a worker has served others meanwhile"
     for number in range(3):
@@ -250,7 +250,7 @@ def test_partitions_are_left_and_joined_by_control_commands(partitions):
     assert "ok" in reply[one.name]
     shared.owners(other)
     reply, = control.cancel_consumer("ai.tasks.3", destination=[other.name], reply=True, timeout=10)
-    assert "one of the partitions" in str(reply[other.name])
+    assert "is a single partition" in str(reply[other.name])
     control.add_consumer("ai.tasks", destination=[one.name], reply=True, timeout=10)
     assert len(moved(before, shared.owners(one, other))) <= PARTITIONS
 

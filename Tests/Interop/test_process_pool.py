@@ -277,8 +277,8 @@ def test_children_that_cannot_start(start, tmp_path):
     text = settings.read_text()
     settings.write_text("nonsense: 1")
     results = [app.send_task("examples.add", (n, n)) for n in range(5)]
-    process.wait_for_log(re.compile(r"exited with 'exitcode 1' before it took tasks; they wait until one does"), count=2)
-    assert process.counted(re.compile("before it took tasks")) < 10, "it does not try without a pause"
+    process.wait_for_log(re.compile(r"exited with 'exitcode 1' while it was starting; tasks wait until"), count=2)
+    assert process.counted(re.compile("while it was starting")) < 10, "it does not try without a pause"
     settings.write_text(text)
     assert [result.get(timeout=WAIT) for result in results] == [0, 2, 4, 6, 8]
 
@@ -288,8 +288,8 @@ def test_a_stuck_body_is_reported(stuck):
     process, result = stuck
     with pytest.raises(TimeLimitExceeded):
         result.get(timeout=WAIT)
-    process.wait_for_log(re.compile(rf"Task examples.block\[{result.id}\] is stuck: it goes on 10 s after"))
-    process.wait_for_log(re.compile(rf"Task examples.block\[{result.id}\] ended 1\d s after it was given up"))
+    process.wait_for_log(re.compile(rf"Task examples.block\[{result.id}\] is stuck: it still occupies a thread 10 s after"))
+    process.wait_for_log(re.compile(rf"Task examples.block\[{result.id}\] finished 1\d s after it was abandoned"))
 
 
 def test_no_variable_reaches_other_programs(start, worker):
@@ -300,7 +300,7 @@ def test_no_variable_reaches_other_programs(start, worker):
     stranger = worker("stranger", wait=False, program=["env", f"CHARD_POOL_CHILD=3:{process.pid}:1",
                                                        process.command[0]])
     assert stranger.wait() == 1
-    assert "is no child of a worker" in stranger.log()
+    assert "is not a child of a worker" in stranger.log()
 
 
 def test_any_worker_has_the_pool(worker, queue, make_app):

@@ -52,7 +52,7 @@ def test_each_hears_of_what_he_has_subscribed_to(processes: Processes, new_monit
     eventually(lambda: receivers.told("acme"), 20, what="a failure of acme's")
     eventually(lambda: receivers.told("money"), 20, what="a payout")
     page = monitor.get("/alerts").text
-    assert "webhook of acme" in page and "webhook of money" in page and "Nothing fires" in page
+    assert "webhook of acme" in page and "webhook of money" in page and "No alerts firing" in page
     monitor.process.kill()
     monitor = new_monitor({**settings, "history": monitor.settings["history"]}, top=top)
     processes.start("payout", "--project", "acme")

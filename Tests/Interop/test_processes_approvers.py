@@ -41,7 +41,7 @@ def test_only_those_decide_who_are_named(processes: Processes, new_monitor: obje
     assert "ann, robot, the group leads" in oscar.get(f"/processes/{first}").text
     yes = {"process": first, "step": "allow", "decision": "approve"}
     refused = oscar.act("process-decide", status=403, **yes)["error"]
-    assert refused == "this needs a manager, and oscar is none; ann, robot, the group leads"
+    assert refused == "this requires the manager role, which oscar does not have; approvers: ann, robot, the group leads"
     eve.act("process-decide", status=403, **yes)
     assert "Approve allow of sale" in ann.get("/processes").text
     assert "Approve allow" in ann.get(f"/processes/{first}").text
@@ -85,4 +85,4 @@ def test_without_approvers_every_operator_decides(processes: Processes, new_moni
 def test_approvers_need_a_login(new_monitor: object) -> None:
     monitor = new_monitor({"access": {"approvers": APPROVERS}}, broken=True)
     assert monitor.process.wait(60) != 0
-    assert "monitor.access.approvers: needs users, tokens or a login" in monitor.process.log()
+    assert "monitor.access.approvers: requires users, tokens, jwt or oidc" in monitor.process.log()

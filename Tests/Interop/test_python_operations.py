@@ -40,7 +40,7 @@ def test_hup_reloads_the_code_without_losing_a_task(proj):
     proj.noted("waits")
     proj.write("this is not Python")
     worker.signal(signal.SIGHUP)
-    worker.wait_for_log("goes on with the old code")
+    worker.wait_for_log("keeps running the old code")
     assert "NameError" in worker.log() and proj.call("version") == "old"
     proj.write(VERSIONED.format("new"))
     worker.signal(signal.SIGHUP)
@@ -57,7 +57,7 @@ def test_hup_restarts_the_worker_for_a_new_task_but_not_for_a_wrong_option(proj)
     worker = proj.write().start("-c", "1")
     proj.write("@app.task(name='new', chard={'uniqe': True})\ndef new(): return 1")
     worker.signal(signal.SIGHUP)
-    worker.wait_for_log("goes on with the old code")
+    worker.wait_for_log("keeps running the old code")
     assert 'did you mean "unique"' in worker.log()
     proj.write("@app.task(name='new')\ndef new(): return 1")
     worker.signal(signal.SIGHUP)
@@ -96,7 +96,7 @@ def test_what_cannot_run_is_named_at_startup(proj, source, options, expected):
 
 def test_queues_yaml_may_not_name_another_broker(proj):
     done = proj.write().configure(broker={"url": proj.broker + "-other"}).run("worker")
-    assert done.returncode == 1 and "names another broker" in done.stderr
+    assert done.returncode == 1 and "points to a different broker" in done.stderr
 
 
 def test_a_url_from_a_secret_file_outranks_the_app_and_queues_yaml(proj):

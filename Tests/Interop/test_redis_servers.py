@@ -112,7 +112,7 @@ def test_beats_share_a_lock(services, tmp_path, queue, bare, cluster):
         first = beats.start()
         first.wait_for_log(LEADING)
         second = beats.start()
-        second.wait_for_log("beat: Another beat sends")
+        second.wait_for_log("beat: Another beat is the leader")
         first.kill()
         second.wait_for_log(LEADING)
         beats.wait_for_runs("tick", base, 200_000, 20)
@@ -125,7 +125,7 @@ def test_beats_share_a_lock(services, tmp_path, queue, bare, cluster):
 def test_check(chard, services, cluster, tmp_path):
     command = Command(services.broker, cluster.url, tmp_path)
     out, _ = command("check", status=None)
-    assert "set key_prefix (and its global_keyprefix) to a hash tag such as {chard}" in out
+    assert "set key_prefix and Celery's global_keyprefix to a hash tag such as {chard}" in out
     assert all(f"result backend, 127.0.0.1:{port}" in out for port in cluster.slots())
     _, error = Command(services.broker, cluster.url[:-1] + "1", tmp_path)("check", status=1)
     assert "a Redis Cluster has only database 0" in error
@@ -155,7 +155,7 @@ def test_slots_move(worker, queue, bare, broker_url, cluster, load, tell):
         cluster.move_slots(source, target, 200)
         cluster.move_slots(target, source, 200)
     load.all_succeed(cluster)
-    assert "result backend is away" not in process.log()
+    assert "result backend is unavailable" not in process.log()
     tell(f"200 slots there and back; {len(load.ids)} tasks, all SUCCESS")
 
 

@@ -69,8 +69,8 @@ def test_several_servers(
 
 
 @pytest.mark.parametrize("change, reason", [
-    ({"ssl_ca_certs": ""}, "name the authority that has signed it by ssl_ca_certs"),
-    ({"ssl_certfile": "", "ssl_keyfile": ""}, "check our own certificate, ssl_certfile and ssl_keyfile"),
+    ({"ssl_ca_certs": ""}, "set ssl_ca_certs to the CA that signed it"),
+    ({"ssl_certfile": "", "ssl_keyfile": ""}, "check the client certificate (ssl_certfile and ssl_keyfile)"),
 ])
 def test_a_check_says_what_is_wrong(
     services: Services, tmp_path: Path, files: Files, port: int, change: dict[str, str], reason: str,

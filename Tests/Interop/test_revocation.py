@@ -120,7 +120,7 @@ def test_after_redis_was_away(worker, queue, make_app, redis, proxy, backend_url
     app, task_id = make_app(queue), messages.new_id()
     assert app.send_task("examples.add", (1, 2)).get(timeout=WAIT) == 3
     front.refuse()
-    process.wait_for_log("the result backend is away")
+    process.wait_for_log("the result backend is unavailable")
     revoke(task_id, tell=False)
     front.up()
 

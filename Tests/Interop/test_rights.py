@@ -1,4 +1,4 @@
-"""Users with the rights of docs/rights.md, and no others; and what `chard check` says of less."""
+"""Users with the rights of docs/permissions.md, and no others; and what `chard check` says of less."""
 from __future__ import annotations
 
 import json
@@ -18,7 +18,7 @@ from support.management import Management
 from support.process import WorkerProcess
 
 WAIT = 60
-DOCS = (Path(__file__).parents[2] / "docs/rights.md").read_text()
+DOCS = (Path(__file__).parents[2] / "docs/permissions.md").read_text()
 pytestmark = pytest.mark.chard
 Start = Callable[..., WorkerProcess]
 
@@ -66,7 +66,7 @@ def test_check_names_what_is_missing_at_rabbitmq(queue: str, bare: Bare, chard: 
     config = catalogue.write(tmp_path / "queues.yaml", {queue: catalogue.queue(), f"{queue}-new": catalogue.queue()})
     said = findings(chard, config, "broker rights", broker=user(f"^{queue}", ".*", "^celery"))
     assert f"read exchange {queue}" in said and f"configure queue chard.delay.to.{queue}" in said
-    assert "docs/rights.md" in said and f"configure queue {queue}," not in said
+    assert "docs/permissions.md" in said and f"configure queue {queue}," not in said
     assert "write exchange amq.default" in findings(chard, config, "broker rights", broker=user(".*", "^$", ".*"))
     assert not findings(chard, config, "broker rights", broker=user(".*", ".*", ".*"))
     assert bare.ready(queue) == 1 and bare.ready(f"{queue}-new") is None

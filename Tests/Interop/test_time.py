@@ -95,7 +95,7 @@ def test_waiting_for_redis_is_not_running_time(services, worker, queue, bare, re
     try:
         process = worker(queue, soft_time_limit=1, time_limit=2, top={"result_backend": {"timeout": 4}})
         eventually(lambda: bare.ready(queue) == 0, WAIT, what="the message at the second worker")
-        process.wait_for_log(re.compile("result backend is away"))     # 4 s and more: both limits would have passed
+        process.wait_for_log(re.compile("result backend is unavailable"))     # 4 s and more: both limits would have passed
     finally:
         services("thaw", "redis")
     assert AsyncResult(task_id, app=app).get(timeout=WAIT) == 0.5

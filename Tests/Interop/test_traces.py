@@ -17,7 +17,7 @@ from support.waiting import eventually
 
 pytestmark = pytest.mark.chard
 WAIT = 30
-TROUBLE = re.compile(r"traces: spans for .* are late or lost: (.*)")
+TROUBLE = re.compile(r"traces: spans for .* are delayed or lost: (.*)")
 #: What OpenTelemetry's instrumentation tells of a run at a Python worker.
 RUN = {"celery.action", "celery.state", "celery.task_name", "celery.hostname", "celery.delivery_info",
        "celery.reply_to", "messaging.message.id", "messaging.conversation_id", "messaging.destination"}
@@ -148,7 +148,7 @@ def test_a_receiver_in_trouble_gets_the_spans_later(traced, collector, answers):
     began = time.monotonic()
     assert app.send_task("examples.add", (1, 2)).get(timeout=WAIT) == 3
     assert time.monotonic() - began < 10, "work does not wait for it"
-    worker.wait_for_log("traces: spans reach", WAIT)
+    worker.wait_for_log("traces: export to", WAIT)
     times = [request[3] for request in collector.asked(PATH)]
     assert len(times) == len(answers) + 1 and all(b - a > 0.95 for a, b in zip(times, times[1:]))
     assert len(TROUBLE.findall(worker.log())) == 1

@@ -97,8 +97,8 @@ def test_the_clear_failures(start, train, app):
         (("logistik",), ValueError, r"unknown recipe 'logistik'; did you mean \"logistic\"\?"),
         (("../../bin/sh",), ValueError, r"unknown recipe '../../bin/sh'; known: absent, logistic, strict"),
         (("logistic", 7), TypeError, r"parameters must be a dict"),
-        (("strict", {"epoch": 1}), TypeError, r"recipe strict takes no parameter 'epoch'; did you mean \"epochs\"\?"),
-        (("strict", {"rate": "x" * 2000}), ValueError, r"the parameters have 2\d+ bytes as JSON, and training.parameters"),
+        (("strict", {"epoch": 1}), TypeError, r"recipe strict has no parameter 'epoch'; did you mean \"epochs\"\?"),
+        (("strict", {"rate": "x" * 2000}), ValueError, r"the parameters are 2\d+ bytes as JSON, but training.parameters"),
         (("logistic", {"epochs": -1}), ValueError, r"epochs must be a number of at least 0, not -1"),
         ((), TypeError, r"missing 1 required positional argument: 'recipe'"),
         (("absent",), Exception, r"starting no-such-program-anywhere: No such file or directory"),
@@ -119,7 +119,7 @@ def test_the_limits_of_a_recipe(start, train, tmp_path):
                        f" open({str(note)!r}, 'w').write(str(inner.pid)); time.sleep(60)", time_limit="3s"),
     })
     hog, busy, narrow, slow = [train(name) for name in ("hog", "busy", "narrow", "slow")]
-    with pytest.raises(Exception, match=r"^exit status 1: MemoryError; a process may have 268435456 bytes of memory$"):
+    with pytest.raises(Exception, match=r"^exit status 1: MemoryError; the process's memory limit is 268435456 bytes$"):
         hog.get(timeout=WAIT)
     with pytest.raises(Exception, match=r"signal 24 \(SIGXCPU\): more than 1 s of CPU time"):
         busy.get(timeout=WAIT)
@@ -135,8 +135,8 @@ def test_settings_that_cannot_work(chard, tmp_path, queue):
                     "tasks:\n  x: {leased: true, pool: processes}\n  y: {leased: true, delivery: at_most_once}\n")
     output = "".join(chard("check", "--config", path, status=1))
     for text in ("training.recipes.a.command", "b.memory", 'did you mean "time_limit"',
-                 "tasks.x.leased: does not go with `pool: processes`",
-                 "tasks.y.leased: does not go with `delivery: at_most_once`"):
+                 "tasks.x.leased: cannot be combined with `pool: processes`",
+                 "tasks.y.leased: cannot be combined with `delivery: at_most_once`"):
         assert text in output, output
 
 
@@ -188,7 +188,7 @@ def test_a_frozen_worker_comes_back_too_late(start, train, redis):
         assert lease(redis, result.id)["starts"] == "2"
     finally:
         first.signal(signal.SIGCONT)
-    first.wait_for_log("has lost its lease")
+    first.wait_for_log("lost its lease")
     gone(begun)
     assert result.get(timeout=WAIT) == reference({**SLOW, "epochs": 80})
     logs = first.log() + second.log()
@@ -221,7 +221,7 @@ def test_a_training_that_kills_its_worker_is_dead_lettered(start, train, bare, q
     first.wait()
     start(recipes, max_deliveries=2).wait()
     start(recipes, max_deliveries=2)
-    with pytest.raises(WorkerLostError, match="the task was started 2 times and never ended"):
+    with pytest.raises(WorkerLostError, match="the task was started 2 times and never finished"):
         result.get(timeout=WAIT)
     properties, _ = bare.take(f"{queue}.dead", timeout=WAIT)
     assert properties.headers["x-chard-reason"] == "max-deliveries"
@@ -258,7 +258,7 @@ def test_checkpoints_in_a_shared_folder(start, train, redis, tmp_path):
 def test_a_checkpoint_that_is_too_large(start, train):
     start({"big": python("open(os.environ['CHARD_CHECKPOINT'], 'wb').write(b'x' * 2000); say(checkpoint=1); time.sleep(60)")},
           lease={"checkpoint_limit": "1KiB"})
-    with pytest.raises(Exception, match="the checkpoint has 2000 bytes, and checkpoint_limit allows 1024"):
+    with pytest.raises(Exception, match="the checkpoint has 2000 bytes, but checkpoint_limit is 1024"):
         train("big").get(timeout=WAIT)
 
 
@@ -274,7 +274,7 @@ def test_a_worker_that_cannot_reach_redis_loses_its_training(worker, queue, trai
     second = worker({queue: trainings.queue()}, **settings)
     started(second, result.id)
     between.up()
-    first.wait_for_log("has lost its lease")
+    first.wait_for_log("lost its lease")
     gone(begun)
     assert result.get(timeout=WAIT) == reference({**SLOW, "epochs": 100})
     assert f"[{result.id}] succeeded" not in first.log()
@@ -293,7 +293,7 @@ def test_a_server_is_killed_during_a_training(start, train, services, server, re
     epoch(result, 5)
     services("kill", server)
     if server == "redis":
-        process.wait_for_log(re.compile(r"(renewing leases|lapsed leases|pauses and parked tasks|slots and claims): "))
+        process.wait_for_log(re.compile(r"(renewing leases|expired leases|pauses and parked tasks|slots and claims): "))
         stays(lambda: len(starts(process, result.id)) == 1, 1.2, what="one start, for longer than the lease")
     services("start", server)
     assert eventually(lambda: answer(redis, result.id), WAIT + 20, what="the result") == reference(SLOW)
@@ -399,7 +399,7 @@ def test_a_swift_task_is_handed_over_at_a_shutdown(resumable, app, redis):
     result = app.send_task("examples.resumable", (20, 0.05))
     eventually(lambda: result.state == "PROGRESS" and result.info["step"] >= 5, WAIT, what="five steps")
     first.stop()
-    assert "goes back to queue" in first.log()
+    assert "was returned to queue" in first.log()
     resumable()
     assert result.get(timeout=WAIT) == [20, 2]
     assert lease(redis, result.id)["starts"] == "1"

@@ -31,7 +31,7 @@ MakeApp = Callable[..., Celery]
 
 def ready(process: WorkerProcess) -> tuple[int, str]:
     """Status and text of what the process says of itself at `/ready`."""
-    port = process.wait_for_log(re.compile(r"answering health checks at http://.*:(\d+)/health"))[0][1]
+    port = process.wait_for_log(re.compile(r"serving health checks at http://.*:(\d+)/health"))[0][1]
     try:
         with urllib.request.urlopen(f"http://127.0.0.1:{port}/ready", timeout=10) as answer:
             return answer.status, answer.read().decode()
@@ -63,9 +63,9 @@ def test_without_rights_on_queues_for_delays_tasks_wait_at_the_worker(worker: St
                      broker=user(f"^({queue}.*|celery.*|reply.celery.*)$"), top={"health": {"port": 0}})
     app = make_app(queue)
     later = [app.send_task("examples.add", (number, 1), countdown=5) for number in range(12)]
-    eventually(lambda: "putting tasks off" in process.log(), WAIT, what="a word about it")
+    eventually(lambda: "delaying tasks" in process.log(), WAIT, what="a word about it")
     assert app.send_task("examples.add", (1, 1)).get(timeout=WAIT) == 2 and later[0].state == "PENDING"
-    assert process.counted(re.compile("putting tasks off")) == 1
+    assert process.counted(re.compile("delaying tasks")) == 1
     status, text = ready(process)
     assert status == 503 and "impaired" in text and "grant" in text
     assert [result.get(timeout=WAIT) for result in later] == [number + 1 for number in range(12)]
@@ -103,7 +103,7 @@ def test_redis_that_takes_no_results(worker: Start, queue: str, make_app: MakeAp
         redis.config_set("maxmemory", before["maxmemory"])
         redis.config_set("maxmemory-policy", before["maxmemory-policy"])
     assert [result.get(timeout=WAIT) for result in results] == [number + 1 for number in range(50)]
-    process.wait_for_log("it works again")
+    process.wait_for_log("recovered after")
     assert ready(process)[0] == 200
 
 
@@ -220,7 +220,7 @@ def test_others_take_a_new_password_as_well(program: str, lost: str, ends: float
             management.call("DELETE", f"/connections/{quoted(connection)}")
         before = {one["name"] for one in management.connections()}
         file.write_text(url.replace(":secret@", ":new@"))
-        process.wait_for_log("starting anew", WAIT, every=0.002)
+        process.wait_for_log("restarting with the new value", WAIT, every=0.002)
         if ends is not None:                                        # early on TERM just kills it
             time.sleep(ends)
             process.signal(signal.SIGTERM)

@@ -77,7 +77,7 @@ def test_a_killed_rebalance_goes_on(stores, command):
     rebalance.communicate()
     status = json.loads(command.run(both, "status", "--json"))
     assert status["pending"]["stores"] == ["one", "two"], "the kill came too late to show anything"
-    assert "with the settings it began with" in command.run({"two": {}, "one": {}}, "rebalance", status=1)
+    assert "with its original settings" in command.run({"two": {}, "one": {}}, "rebalance", status=1)
 
     assert "done: " in command.run(both, "rebalance")
     check(stores, ["one", "two"])
@@ -88,7 +88,7 @@ def test_a_killed_rebalance_goes_on(stores, command):
     command.run(leaving, "rebalance")
     check(stores, ["two"])
     assert stores["one"].everything() == {}
-    assert "in force: two by md5_modulo" in command.run({"two": {}}, "status")
+    assert "active:   two by md5_modulo" in command.run({"two": {}}, "status")
 
 
 def test_what_is_wrong_is_said(stores, command, services):
@@ -98,6 +98,6 @@ def test_what_is_wrong_is_said(stores, command, services):
     assert "chroma://host" in command.run({"one": {"url": "http://127.0.0.1:1"}}, "status", status=1)
     command.run({"one": {}}, "status")
     gone = command.run({"one": {"url": "chroma://127.0.0.1:1"}}, "status", status=1)
-    assert "PROBLEM: vector store one" in gone and "does it run?" in gone
+    assert "PROBLEM: vector store one" in gone and "is the server running?" in gone
     missing = command.run({"two": {}}, "rebalance", status=1)
-    assert 'vector store "one" belongs to the layout in force' in missing
+    assert 'vector store "one" is in the active layout' in missing

@@ -38,7 +38,7 @@ import Testing
         }
         #expect(
             TenantMapError.overlap(first, of: "a", and: second, ofOther: "b").description
-                == "servers a and b both own tenants: 1..100 and 100..200"
+                == "servers a and b have overlapping tenant ranges: 1..100 and 100..200"
         )
     }
 

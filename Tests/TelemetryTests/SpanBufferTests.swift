@@ -37,9 +37,9 @@ struct SpanBufferTests {
 
     @Test func whatAReceiverAnswers() {
         #expect(OTLPReceiver.answer(200, retryAfter: nil, "") == .accepted)
-        #expect(OTLPReceiver.answer(503, retryAfter: 7, "") == .busy("it answers HTTP 503", after: .seconds(7)))
-        #expect(OTLPReceiver.answer(429, retryAfter: nil, "") == .busy("it answers HTTP 429", after: nil))
-        #expect(OTLPReceiver.answer(400, retryAfter: nil, "bad\nspan") == .refused("it answers HTTP 400: badspan"))
+        #expect(OTLPReceiver.answer(503, retryAfter: 7, "") == .busy("the receiver returned HTTP 503", after: .seconds(7)))
+        #expect(OTLPReceiver.answer(429, retryAfter: nil, "") == .busy("the receiver returned HTTP 429", after: nil))
+        #expect(OTLPReceiver.answer(400, retryAfter: nil, "bad\nspan") == .refused("the receiver returned HTTP 400: badspan"))
     }
 
     @Test func whatAReceiverRejects() throws {

@@ -15,7 +15,7 @@ struct ShardSetupTests {
                 return try await group.reduce(into: []) { $0 += $1 }
             }
             #expect(Set(steps).count == steps.count)
-            #expect(steps.filter { $0.text.hasPrefix("owns") }.count == 2)
+            #expect(steps.filter { $0.text.hasPrefix("now owns") }.count == 2)
             #expect(try await ShardSetup(shards.layout, logger: TestShards.logger).run().isEmpty)
         }
     }

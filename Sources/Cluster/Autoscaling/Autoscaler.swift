@@ -56,7 +56,7 @@ package final class Autoscaler: Sendable {
             ttl: settings.lockTTL,
             logger: logger,
             name: "autoscaler",
-            deed: "scales"
+            deed: "is the leader"
         )
     }
 

@@ -52,7 +52,7 @@ import Testing
         }
         let midnight = Date(timeIntervalSince1970: 1_767_312_000)
         #expect(try decoder.decode(Date.self, from: .date("2026-01-02")) == midnight)
-        #expect(message(Date.self, "tomorrow") == "expected datetime, found text that is not ISO 8601")
+        #expect(message(Date.self, "tomorrow") == "expected datetime, found a string that is not ISO 8601")
         #expect(message(Date.self, 5) == "expected datetime, found int")
     }
 
@@ -60,7 +60,7 @@ import Testing
         let uuid = try #require(UUID(uuidString: "12345678-1234-5678-1234-56781234567A"))
         #expect(try decoder.decode(UUID.self, from: .uuid("1234567812345678123456781234567a")) == uuid)
         #expect(try decoder.decode(UUID.self, from: "12345678-1234-5678-1234-56781234567A") == uuid)
-        #expect(message(UUID.self, "x") == "expected UUID, found text that is not a UUID")
+        #expect(message(UUID.self, "x") == "expected UUID, found a string that is not a UUID")
         #expect(try decoder.decode(Data.self, from: .bytes([1, 2])) == Data([1, 2]))
         #expect(message(Data.self, "x") == "expected bytes, found str")
         #expect(try decoder.decode([UInt8].self, from: .bytes([1, 2])) == [1, 2])

@@ -121,7 +121,7 @@ struct BeatSettingsTests {
             ),
             (
                 "{entries: {a: {task: t, schedule: 3, overlap: skip, ignore_result: true}}}",
-                "entries.a.overlap: needs the result of the last run, and ignore_result drops it"
+                "entries.a.overlap: needs the previous run's result; remove ignore_result"
             ),
             (
                 "{entries: {a: {task: t, schedule: {crontab: \"* * * * *\"}, relative: true}}}",
@@ -160,10 +160,10 @@ struct BeatSettingsTests {
         #expect(entry.kwargs == ["version": 1.1, "full": true, "many": 1000, "on": "off", "zip": "01067"])
         #expect(
             settings.warnings == [
-                "queues.yaml:6: beat.entries.a.args: NO is sent as text; write false if that is meant, or \"NO\"",
-                "queues.yaml:7: beat.entries.a.kwargs: 1.10 is sent as the number 1.1; write \"1.10\" for the text",
-                "queues.yaml:7: beat.entries.a.kwargs: yes is sent as true; write that, or \"yes\" for the text",
-                "queues.yaml:7: beat.entries.a.kwargs: 1_000 is sent as the number 1000; write \"1_000\" for the text",
+                "queues.yaml:6: beat.entries.a.args: NO is sent as a string; write false for a boolean, or \"NO\" for a string",
+                "queues.yaml:7: beat.entries.a.kwargs: 1.10 is sent as the number 1.1; write \"1.10\" for a string",
+                "queues.yaml:7: beat.entries.a.kwargs: yes is sent as true; write true for a boolean, or \"yes\" for a string",
+                "queues.yaml:7: beat.entries.a.kwargs: 1_000 is sent as the number 1000; write \"1_000\" for a string",
             ]
         )
     }

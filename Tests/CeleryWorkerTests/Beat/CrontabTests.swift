@@ -79,14 +79,14 @@ struct CrontabTests {
             ("61 * * * *", "minute: \"61\" is not within 0 to 59"),
             ("* * * * 7", "day_of_week: \"7\" is not within 0 to 6; Sunday is 0"),
             ("* * 0 * *", "day_of_month: \"0\" is not within 1 to 31"),
-            ("* * * 1,,2 *", "month_of_year: \"1,,2\" has nothing between, before or after its commas"),
-            ("* x * * *", "hour: \"x\" is no number"),
-            ("* * * * mon-jan", "day_of_week: \"jan\" is no number or a weekday's name"),
+            ("* * * 1,,2 *", "month_of_year: \"1,,2\" has an empty item; remove the extra comma"),
+            ("* x * * *", "hour: \"x\" is not a number"),
+            ("* * * * mon-jan", "day_of_week: \"jan\" is not a number or a weekday's name"),
             ("5/2 * * * *", "minute: \"5/2\" has a step but no range; write 5-59/2"),
-            ("*/0 * * * *", "minute: \"*/0\" needs a whole number from 1 after the /"),
-            ("1-2-3 * * * *", "minute: \"1-2-3\" is no number and no range such as 1-5"),
+            ("*/0 * * * *", "minute: \"*/0\" needs a step of at least 1 after the /"),
+            ("1-2-3 * * * *", "minute: \"1-2-3\" is not a number or a range such as 1-5"),
             ("* * 30,31 feb *", "day_of_month: \"30,31\" never occurs in month_of_year \"feb\""),
-            ("* * * *", "needs five fields, minute hour day_of_month month_of_year day_of_week, and has 4"),
+            ("* * * *", "needs five fields, minute hour day_of_month month_of_year day_of_week, but has 4"),
         ]
     )
     func refused(text: String, message: String) {

@@ -18,7 +18,7 @@ struct ConfigurationCheckTests {
         var queue = QueueSettings(name: "q")
         #expect(
             lines(SettingsCheck.queue(queue, status: nil, dead: nil))
-                == ["note queue q: not there yet; a worker or `chard topology apply` makes it"]
+                == ["note queue q: does not exist yet; start a worker or run `chard topology apply`"]
         )
         #expect(
             lines(
@@ -30,7 +30,7 @@ struct ConfigurationCheckTests {
             )
                 == [
                     "problem queue q: 3 waiting and no consumer; start `chard worker -Q q`",
-                    "problem queue q.dead: 2 dead letters; each tells its reason in the header x-chard-reason",
+                    "problem queue q.dead: 2 dead letters; see the x-chard-reason header of each for the cause",
                 ]
         )
         #expect(
@@ -74,9 +74,9 @@ struct ConfigurationCheckTests {
         #expect(
             lines(SettingsCheck.declarations(settings, found: found)) == [
                 "note queue c: Celery clients must set Queue('c', …, queue_arguments={'x-message-ttl': 1500, 'x-queue-type': "
-                    + "'quorum'}) in task_queues, or RabbitMQ refuses their declaration (406)",
+                    + "'quorum'}) in task_queues, or RabbitMQ rejects their declaration (406)",
                 "note queue d: Celery clients must set Queue('d', …, auto_delete=True, durable=False, queue_arguments="
-                    + "{'x-max-priority': 9, 'x-y': True}) in task_queues, or RabbitMQ refuses their declaration (406)",
+                    + "{'x-max-priority': 9, 'x-y': True}) in task_queues, or RabbitMQ rejects their declaration (406)",
             ]
         )
         found.defaultQueueType = "quorum"
@@ -132,10 +132,13 @@ struct ConfigurationCheckTests {
         #expect(SettingsCheck.replication(settings, found: found, nodes: [nodes[0]]).isEmpty)
         #expect(
             lines(SettingsCheck.replication(settings, found: found, nodes: nodes)) == [
-                "note queue plain: 1 of 3 nodes keeps it, and without that node it is gone; write replication: quorum and a "
-                    + "new name, or on RabbitMQ up to 3.13 replication: mirrored, then `chard topology apply`",
-                "note queue young: 1 of 3 nodes keeps it, and without that node it is gone; rabbitmq-queues grow NODE all",
-                "note queue growing: 2 of 3 nodes keep it, and without one of them it stands still; rabbitmq-queues grow NODE all",
+                "note queue plain: stored on 1 of 3 nodes, so losing that node loses the queue; "
+                    + "set replication: quorum and rename the queue "
+                    + "(or set replication: mirrored on RabbitMQ up to 3.13), then run `chard topology apply`",
+                "note queue young: stored on 1 of 3 nodes, so losing that node loses the queue; "
+                    + "run `rabbitmq-queues grow NODE all`",
+                "note queue growing: stored on 2 of 3 nodes, so it is unavailable if one of them fails; "
+                    + "run `rabbitmq-queues grow NODE all`",
             ]
         )
     }
@@ -163,16 +166,16 @@ struct ConfigurationCheckTests {
         arguments: [
             (
                 "redis_version:7.0.15\r\nrole:master\r\nmaxmemory:0\r\nmaxmemory_policy:allkeys-lru\r\n", ["ok"],
-                "7.0.15 answers"
+                "7.0.15 is available"
             ),
             (
                 "redis_version:7.0.15\r\nmaxmemory:100\r\nused_memory:10\r\nmaxmemory_policy:noeviction\r\n", ["ok"],
-                "answers"
+                "is available"
             ),
             ("redis_version:7.0.15\r\nmaxmemory:100\r\nmaxmemory_policy:volatile-lru\r\n", ["problem"], "volatile-lru"),
             ("redis_version:7.0.15\r\nmaxmemory:100\r\nused_memory:95\r\n", ["problem"], "raise maxmemory"),
             ("redis_version:3.2.1", ["problem"], "too old"),
-            ("redis_version:6.2.0\nrole:slave\nmaster_host:m\nmaster_port:6379", ["problem"], "its master m:6379"),
+            ("redis_version:6.2.0\nrole:slave\nmaster_host:m\nmaster_port:6379", ["problem"], "its primary m:6379"),
             ("redis_version:6.2.0\nrdb_last_bgsave_status:err\nloading:1", ["problem", "problem"], "loading"),
             ("nonsense", ["ok"], "unknown"),
         ]

@@ -153,7 +153,7 @@ struct ConfigurationLayerTests {
         overrides.excludeQueues = "training,health,nope"
         settings = try configuration(fourQueues, overrides: overrides)
         #expect(settings.consumedQueues.map(\.name) == ["inference", "processing"])
-        #expect(settings.warnings == ["excluded queue \"nope\" is not among those consumed"])
+        #expect(settings.warnings == ["excluded queue \"nope\" is not one of the consumed queues"])
 
         overrides.excludeQueues = "inference,training,health,processing"
         #expect(
@@ -165,7 +165,7 @@ struct ConfigurationLayerTests {
         overrides.queues = "infrence"
         #expect(
             try configuration(fourQueues, overrides: overrides).warnings
-                == ["queue \"infrence\" is not in the settings and is made; did you mean \"inference\"?"]
+                == ["queue \"infrence\" is not configured and will be created; did you mean \"inference\"?"]
         )
         #expect(
             problems("worker: {create_missing_queues: false}\n" + fourQueues, overrides: overrides)
@@ -188,9 +188,9 @@ struct ConfigurationLayerTests {
             settings.warnings == [
                 "amqp://guest:**@h:5672//: ignored parameters: frame_max",
                 "broker.tls is set, but no broker URL is amqps://",
-                "queue a: mirroring exists in RabbitMQ up to 3.13 only; later versions need quorum",
-                "no management.url is set, so policies must be set by hand for: a, b",
-                "environment variable CHARD_WORKR_CONCURRENCY is no setting; did you mean CHARD_WORKER_CONCURRENCY?",
+                "queue a: mirroring was removed after RabbitMQ 3.13; later versions need quorum",
+                "management.url is not set, so you must set policies manually for: a, b",
+                "environment variable CHARD_WORKR_CONCURRENCY is not a known setting; did you mean CHARD_WORKER_CONCURRENCY?",
             ]
         )
         #expect(settings.broker.tls.verifiesHostname == false)
@@ -221,7 +221,7 @@ struct ConfigurationLayerTests {
             )
         }
         #expect(
-            error?.description == "--config: \(directory)/missing.yaml can't be read: no such file, or no permission"
+            error?.description == "--config: cannot read \(directory)/missing.yaml: no such file, or permission denied"
         )
         overrides.file = directory
         #expect(throws: ConfigurationError.self) {

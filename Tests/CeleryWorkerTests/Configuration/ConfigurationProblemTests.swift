@@ -58,8 +58,8 @@ struct ConfigurationProblemTests {
             ),
             (
                 "worker: {accept_content: [pickle]}",
-                "queues.yaml:1: worker.accept_content: pickle is refused, because unpacking it can run any code; "
-                    + "let clients send json"
+                "queues.yaml:1: worker.accept_content: pickle is not allowed, because it can run arbitrary code; "
+                    + "configure clients to send json"
             ),
             (
                 "worker: {accept_content: [jsn]}",
@@ -83,12 +83,12 @@ struct ConfigurationProblemTests {
             ),
             (
                 "queues: {a: {type: quorum, max_priority: 5}}",
-                "queues.yaml:1: queues.a.max_priority: quorum queues have no max_priority; write type: classic, or "
+                "queues.yaml:1: queues.a.max_priority: quorum queues do not support max_priority; set type: classic, or "
                     + "max_priority: none"
             ),
             (
                 "defaults: {max_priority: 5}\nqueues:\n  a: {replication: quorum, max_priority: none}\n  b:\n    type: quorum",
-                "queues.yaml:5: queues.b.type: quorum queues have no max_priority; write type: classic, or max_priority: none"
+                "queues.yaml:5: queues.b.type: quorum queues do not support max_priority; set type: classic, or max_priority: none"
             ),
             (
                 "queues: {a: {type: quorum, replication: mirrored}}",
@@ -96,19 +96,19 @@ struct ConfigurationProblemTests {
             ),
             (
                 "queues: {a: {type: classic, replication: quorum}}",
-                "queues.yaml:1: queues.a.type: classic queues can't be replicated by quorum; write type: quorum or "
+                "queues.yaml:1: queues.a.type: classic queues do not support quorum replication; set type: quorum or "
                     + "replication: mirrored"
             ),
-            ("queues: {amq.x: {}}", "queues.yaml:1: queues.amq.x: names that start with amq. belong to RabbitMQ"),
+            ("queues: {amq.x: {}}", "queues.yaml:1: queues.amq.x: names that start with amq. are reserved by RabbitMQ"),
             (
                 "queues:\n  a: {}\n  a.dead: {}",
                 "queues.yaml:3: queues.a.dead: this is the dead-letter queue of a, which needs no entry; choose another name"
             ),
             (
                 "queues:\n  a: {routes: [x.*]}\n  b: {routes: [x.*]}",
-                "queues.yaml:3: queues.b.routes: route \"x.*\" belongs to queue a already; a task can go to one queue only"
+                "queues.yaml:3: queues.b.routes: route \"x.*\" already belongs to queue a; a task can go to only one queue"
             ),
-            ("queues: {a: {routes: [x, x]}}", "queues.yaml:1: queues.a.routes: route \"x\" stands here twice"),
+            ("queues: {a: {routes: [x, x]}}", "queues.yaml:1: queues.a.routes: route \"x\" is listed twice"),
             (
                 "queues:\n  a: {routes: [x.*]}\n  b: {routes: [x.y.*]}",
                 "queues.yaml:3: queues.b.routes: route \"x.y.*\" is never reached, because \"x.*\" of queue a matches first; "
@@ -136,10 +136,10 @@ struct ConfigurationProblemTests {
             ),
             (
                 "broker: {url: amqp://a, urls: [amqp://b]}",
-                "queues.yaml:1: broker.urls: give either url or urls, not both"
+                "queues.yaml:1: broker.urls: set either url or urls, not both"
             ),
             ("broker: {tls: {key: /dev/null}}", "queues.yaml:1: broker.tls.key: needs certificate as well"),
-            ("broker: {tls: {ca: /no/such.pem}}", "queues.yaml:1: broker.tls.ca: no readable file \"/no/such.pem\""),
+            ("broker: {tls: {ca: /no/such.pem}}", "queues.yaml:1: broker.tls.ca: cannot read the file \"/no/such.pem\"; check its path and permissions"),
             (
                 "broker:\n  urls:\n    - amqp://ok\n    - http://u:secret@h",
                 "queues.yaml:4: broker.urls: http://u:**@h: unknown scheme \"http\" for a broker; use amqp:// or amqps:// (RabbitMQ)"

@@ -91,7 +91,7 @@ struct ConfigurationTopologyTests {
         }
         let differences = TopologyDiff(plan: plan, found: found).differences.map(\.subject)
         #expect(!differences.contains("queue q") && !differences.contains("queue d"))
-        #expect(problems("queues: {q: {arguments: {x-queue-type: quorum}}}").first?.contains("a setting of its own, type") == true)
+        #expect(problems("queues: {q: {arguments: {x-queue-type: quorum}}}").first?.contains("use the setting type") == true)
         #expect(problems("queues: {q: {arguments: {x-a: [1]}}}").count == 1)
     }
 
@@ -112,7 +112,7 @@ struct ConfigurationTopologyTests {
         found.queues.append(delay)
         #expect(
             TopologyDiff(plan: try plan(yaml), found: found).differences.map(\.description) == [
-                "different queue chard.delay.1: policy ttl rules it instead of chard-chard.delay, and lacks ha-mode=all, "
+                "different queue chard.delay.1: policy ttl applies instead of chard-chard.delay, and lacks ha-mode=all, "
                     + "ha-sync-mode=automatic"
             ]
         )
@@ -125,7 +125,7 @@ struct ConfigurationTopologyTests {
         #expect(four.policies.first { $0.name == "chard-m" }?.definition["ha-mode"] == nil)
         #expect(
             four.notes
-                == ["queue m: RabbitMQ 4.0.0 has no mirrored queues; write replication: quorum, on a new queue"]
+                == ["queue m: RabbitMQ 4.0.0 has no mirrored queues; use a new queue with replication: quorum"]
         )
         #expect(four.policies.last?.definition["consumer-timeout"] == .integer(7_200_000))
         let old = try plan(yaml, version: RabbitMQVersion(3, 9, 3))
@@ -219,20 +219,23 @@ struct ConfigurationTopologyTests {
         found.policies.append(.init(name: "ha-all", pattern: ".*", definition: ["ha-mode": .string("all")]))
         #expect(
             TopologyDiff(plan: plan, found: found).differences.map(\.description) == [
-                "different exchange a: its type is topic, the settings say direct; clients must declare it as topic. Write "
-                    + "`exchange_type: topic`, or delete it and apply",
-                "different exchange b: it is not durable: it is gone when the broker restarts",
+                "different exchange a: its type is topic, but the settings have direct; "
+                    + "clients must declare it as topic. Set "
+                    + "`exchange_type: topic`, or delete the exchange and run `chard topology apply`",
+                "different exchange b: it is not durable, so it is lost when the broker restarts",
                 "missing queue a.dead: dead letters of a would be lost",
-                "different queue b: it is not durable: messages are gone when the broker restarts",
-                "different queue b: it is deleted with its last consumer",
-                "different queue b: it has the arguments x-max-priority=5, the settings say -. Clients must declare it as it is; "
-                    + "write that into the settings (type, max_priority, arguments), or delete it and apply",
+                "different queue b: it is not durable, so its messages are lost when the broker restarts",
+                "different queue b: it is auto-deleted when its last consumer disconnects",
+                "different queue b: it has the arguments x-max-priority=5, but the settings have -. "
+                    + "Clients must declare it with its existing arguments. Change the settings to match "
+                    + "(type, max_priority, arguments), or delete the queue and run `chard topology apply`",
                 "missing binding b → b: routing key b",
-                "different policy chard-a: it says dead-letter-exchange=\"\", dead-letter-routing-key=a.dead, message-ttl=1, not "
+                "different policy chard-a: its definition is dead-letter-exchange=\"\", "
+                    + "dead-letter-routing-key=a.dead, message-ttl=1, not "
                     + "dead-letter-exchange=\"\", dead-letter-routing-key=a.dead",
-                "different queue b: policy ha-all rules it instead of chard-b, and lacks dead-letter-exchange=\"\", "
+                "different queue b: policy ha-all applies instead of chard-b, and lacks dead-letter-exchange=\"\", "
                     + "dead-letter-routing-key=b.dead",
-                "leftover policy chard-gone: rabbitmqctl clear_policy chard-gone, if no other worker needs it",
+                "leftover policy chard-gone: run `rabbitmqctl clear_policy chard-gone` if no other worker needs it",
             ]
         )
     }

@@ -50,25 +50,25 @@ struct SavedFormsTests {
     @Test(
         "Or the cause",
         arguments: [
-            ("worker:\n\tconcurrency: 3", "queues.yaml:2: indented with a tab, which YAML does not take; write blanks"),
+            ("worker:\n\tconcurrency: 3", "queues.yaml:2: indented with a tab, which YAML does not allow; use spaces"),
             (
                 "worker: {hostname: \u{201c}w\u{201d}}",
-                "queues.yaml:1: worker.hostname: has typographic quotes; write plain ones (\") or none"
+                "queues.yaml:1: worker.hostname: has typographic quotes; use straight quotes (\") or none"
             ),
             (
                 "queues:\n  \u{201c}mail\u{201d}: {}",
-                "queues.yaml:2: queues.\u{201c}mail\u{201d}: has typographic quotes; write plain ones (\") or none"
+                "queues.yaml:2: queues.\u{201c}mail\u{201d}: has typographic quotes; use straight quotes (\") or none"
             ),
             (
                 "worker: {concurrency: \"1\u{a0}000\"}",
-                "queues.yaml:1: worker.concurrency: must be a whole number from 1 to 65535, not \"1\u{a0}000\", which has a "
-                    + "no-break space (U+00A0) in it"
+                "queues.yaml:1: worker.concurrency: must be a whole number from 1 to 65535, not \"1\u{a0}000\", which contains a "
+                    + "no-break space (U+00A0)"
             ),
             (
                 "{worker:\u{a0}1}",
-                "queues.yaml:1: worker:\u{a0}1: unknown key; it has a no-break space (U+00A0) in it; write plain blanks"
+                "queues.yaml:1: worker:\u{a0}1: unknown key; it contains a no-break space (U+00A0); use plain spaces"
             ),
-            ("```yaml\nworker: {}", "queues.yaml:1: ` can't begin a value; put the value in quotes"),
+            ("```yaml\nworker: {}", "queues.yaml:1: ` cannot start a value; put the value in quotes"),
         ]
     )
     func cause(yaml: String, problem: String) { #expect(problems(yaml).contains(problem)) }
@@ -154,7 +154,7 @@ struct SavedFormsTests {
             return directory
         }
         #expect(folders == [folder.path, nil, nil])
-        #expect(settings.warnings.count == 1 && settings.warnings[0].contains("there is no file gone.py"))
+        #expect(settings.warnings.count == 1 && settings.warnings[0].contains("cannot find gone.py"))
     }
 
     @Test("A file that is empty, and one with another ending")
@@ -165,10 +165,10 @@ struct SavedFormsTests {
         try Data("queues: {a: {}}".utf8).write(to: folder.appendingPathComponent("queues.yml"))
         let settings = try WorkerConfiguration.load(environment: [:], directory: folder.path)
         #expect(settings.consumedQueues.map(\.name) == ["celery"])
-        #expect(settings.warnings.first?.contains("queues.yml is not read: call it queues.yaml") == true)
+        #expect(settings.warnings.first?.contains("queues.yml is ignored: rename it to queues.yaml") == true)
         try Data().write(to: folder.appendingPathComponent("queues.yaml"))
         #expect {
             try WorkerConfiguration.load(environment: [:], directory: folder.path)
-        } throws: { "\($0)".hasSuffix("queues.yaml is empty; write the settings into it") }
+        } throws: { "\($0)".hasSuffix("queues.yaml is empty; add your settings to it") }
     }
 }

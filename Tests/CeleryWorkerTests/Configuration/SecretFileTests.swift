@@ -57,19 +57,19 @@ struct SecretFileTests {
         }
         #expect(
             problem("/no/such") == [
-                "CELERY_BROKER_URL_FILE: /no/such can't be read: no such file, or no permission"
+                "CELERY_BROKER_URL_FILE: cannot read /no/such: no such file, or permission denied"
             ]
         )
-        #expect(problem("/tmp") == ["CELERY_BROKER_URL_FILE: /tmp can't be read: not a readable file"])
+        #expect(problem("/tmp") == ["CELERY_BROKER_URL_FILE: cannot read /tmp: not a readable file"])
         #expect(
             problem(files["empty"]) == [
-                "CELERY_BROKER_URL_FILE: \(files["empty"]) is empty; write the value into it"
+                "CELERY_BROKER_URL_FILE: \(files["empty"]) is empty; it must contain the value"
             ]
         )
-        #expect(problem(files["void"]) == ["CELERY_BROKER_URL_FILE: \(files["void"]) is empty; write the value into it"])
+        #expect(problem(files["void"]) == ["CELERY_BROKER_URL_FILE: \(files["void"]) is empty; it must contain the value"])
         #expect(
             problem(files["good"], ["CELERY_BROKER_URL": "amqp://two"]) == [
-                "CELERY_BROKER_URL_FILE: give either CELERY_BROKER_URL or CELERY_BROKER_URL_FILE, not both"
+                "CELERY_BROKER_URL_FILE: set either CELERY_BROKER_URL or CELERY_BROKER_URL_FILE, not both"
             ]
         )
         #expect(problem(files["good"], ["CELERY_BROKER_URL": ""]).isEmpty)

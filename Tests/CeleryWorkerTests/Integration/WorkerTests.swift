@@ -210,7 +210,7 @@ struct WorkerTests {
             result = try await bench.celery.send(Step(number: 1))
             try await started.wait(for: 1)
             bench.worker.stop()
-            try await bench.logged("was stopped with the worker")
+            try await bench.logged("was stopped by the worker's shutdown")
             #expect(try await result?.meta() == nil)
         }
         #expect(report.finished == 0)

@@ -21,7 +21,7 @@ import Testing
         ])
         let found = LeaderRecord.all(try JSONDecoder().decode([ConsulEntry].self, from: data), below: "chard/")
         #expect(found.map(\.name) == ["beat", "scaler", "own/job"])
-        #expect(found.map(\.holder) == ["a, pid 7", nil, "a process that does not say its name"])
+        #expect(found.map(\.holder) == ["a, pid 7", nil, "an unnamed process"])
         #expect(found.map(\.since) == [1_800_000_000.123, nil, nil])
     }
 }

@@ -52,7 +52,7 @@ struct PartitionSettingsTests {
             ("partitions: {count: 0}", "partitions.count: must be a whole number from 1 to 1000, not \"0\""),
             (
                 "partitions: {heartbeat: 2, expires: 5}",
-                "partitions.expires: must be at least three heartbeats (6s), or a slow answer of Redis moves partitions; "
+                "partitions.expires: must be at least three heartbeats (6s), or a slow reply from Redis reassigns partitions; "
                     + "not 5s"
             ),
             ("partitions: {routing_key: x}", "partitions.routing_key: unknown key; "),
@@ -63,7 +63,7 @@ struct PartitionSettingsTests {
             ),
             (
                 "partitions: {routes: [a.*]}\nqueues: {q: {routes: [a.*]}}",
-                "partitions.routes: route \"a.*\" belongs to queue q already; a task can go to one queue only"
+                "partitions.routes: route \"a.*\" already belongs to queue q; a task can go to only one queue"
             ),
             ("partitions: {concurrency: 4, prefetch: 2}", "partitions.prefetch: must be at least the concurrency"),
         ]

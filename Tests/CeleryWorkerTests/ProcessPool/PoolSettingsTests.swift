@@ -86,15 +86,15 @@ struct PoolSettingsTests {
         arguments: [
             ("a: {pool: forks}", "tasks.a.pool: must be threads or processes, not \"forks\""),
             ("a: {command: []}", "tasks.a.command: must be a list of a program and its arguments"),
-            ("a: {command: [true], http: 'http://h'}", "tasks.a.http: a task is either a command or an http endpoint"),
-            ("'a.*': {command: [x]}", "tasks.a.*.command: needs the whole name of a task, not a pattern"),
-            ("a: {command: [x], pool: processes}", "tasks.a.command: is never run in the process pool"),
+            ("a: {command: [true], http: 'http://h'}", "tasks.a.http: a task cannot have both command and http"),
+            ("'a.*': {command: [x]}", "tasks.a.*.command: needs an exact task name, not a pattern"),
+            ("a: {command: [x], pool: processes}", "tasks.a.command: cannot run in the process pool"),
             ("a: {http: 'host/path'}", "tasks.a.http: must be an http:// or https:// URL with a host"),
             ("a: {http: 'http://h', method: GET}", "tasks.a.method: must be POST, PUT or PATCH, not \"GET\""),
-            ("a: {http: 'http://h', headers: {'A B': x}}", "\"A B\" is no name of a header"),
+            ("a: {http: 'http://h', headers: {'A B': x}}", "\"A B\" is not a valid header name"),
             ("a: {http: 'http://h', headers: {A: '${NONE}'}}", "variable NONE for header A is not set"),
             ("a: {http: 'http://h', headers: {A: \"x\\ny\"}}", "the value of header A must be one line"),
-            ("a: {cwd: /tmp}", "tasks.a.cwd: belongs to a task with command: or http:"),
+            ("a: {cwd: /tmp}", "tasks.a.cwd: applies only to a task with command or http"),
         ]
     )
     func refusals(_ yaml: String, _ problem: String) {

@@ -46,9 +46,9 @@ struct AutoscaleSettingsTests {
         ("{services: {w: {queues: [q], maximum: 3}}}", "unknown key"),
         ("{docker: /var/run/docker.sock}", "not a URL"),
         ("{docker: 'ftp://x'}", "unix:///var/run/docker.sock"),
-        ("{lock: consul, lock_ttl: 5s}", "10 s or more"),
-        ("{lock: consul}", "consul needs consul.url"),
-        ("{stack: s, services: {w: {queues: [q]}, s_w: {queues: [q]}}}", "stands there twice"),
+        ("{lock: consul, lock_ttl: 5s}", "at least 10s"),
+        ("{lock: consul}", "consul requires consul.url"),
+        ("{stack: s, services: {w: {queues: [q]}, s_w: {queues: [q]}}}", "is listed twice"),
     ])
     func whatIsWrongIsSaid(yaml: String, problem: String) {
         let error = #expect(throws: ConfigurationError.self) { try settings("autoscale: \(yaml)") }

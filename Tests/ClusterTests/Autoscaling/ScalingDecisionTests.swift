@@ -218,18 +218,18 @@ struct ShrinkingTests {
     }
 
     private static let obstacles: [(String, ServiceSample)] = [
-        ("messages wait", idle(8) { $0.queueLength = 50 }),
-        ("processors", idle(8) { $0.cpu = 30 }),
+        ("messages are queued", idle(8) { $0.queueLength = 50 }),
+        ("CPU", idle(8) { $0.cpu = 30 }),
         ("messages wait for", idle(8) { $0.oldestMessage = 0.2 }),
-        ("not everything is known", idle(8) { $0.cpu = nil }),
-        ("not everything is known", idle(8) { $0.memory = nil }),
-        ("not everything is known", idle(8) { $0.queueLength = nil }),
-        ("not everything is known", idle(8) { $0.oldestMessage = nil }),
-        ("not everything is known", idle(8) { $0.arrivalRate = nil }),
-        ("not everything is known", idle(8) { $0.busy = nil }),
+        ("some metrics are missing", idle(8) { $0.cpu = nil }),
+        ("some metrics are missing", idle(8) { $0.memory = nil }),
+        ("some metrics are missing", idle(8) { $0.queueLength = nil }),
+        ("some metrics are missing", idle(8) { $0.oldestMessage = nil }),
+        ("some metrics are missing", idle(8) { $0.arrivalRate = nil }),
+        ("some metrics are missing", idle(8) { $0.busy = nil }),
         ("update is updating", idle(8) { $0.update = "updating" }),
         ("stop_grace_period", idle(8) { ($0.busy, $0.graceTime) = (1, 10) }),
-        ("without limit", idle(8) { ($0.busy, $0.taskTime) = (1, nil) }),
+        ("unlimited time", idle(8) { ($0.busy, $0.taskTime) = (1, nil) }),
     ]
 
     @Test(arguments: obstacles.indices)
@@ -272,7 +272,7 @@ struct ForeignChangeTests {
         var watched = Watched { $0.max = 50 }
         watched.look(idle(3))
         #expect(watched.look(idle(9), for: 290).isDue == false)
-        #expect(watched.decision?.reason.contains("somebody else has changed it from 3 to 9") == true)
+        #expect(watched.decision?.reason.contains("externally scaled from 3 to 9") == true)
         #expect(watched.look(idle(9), for: 30).isDue)
     }
 
@@ -282,7 +282,7 @@ struct ForeignChangeTests {
         var off = busy
         (off.replicas, off.running) = (0, 0)
         #expect(watched.look(off, for: 5000).rule == nil)
-        #expect(watched.decision?.reason.contains("left alone") == true)
+        #expect(watched.decision?.reason.contains("manually scaled to 0") == true)
     }
 
     @Test func outsideTheLimits() {
@@ -307,7 +307,7 @@ struct ForeignChangeTests {
         (full.replicas, full.placeProblem) = (4, "no suitable node (insufficient resources on 1 node)")
         watched.look(full)
         let decision = watched.look(full)
-        #expect(decision.rule == nil && decision.reason.contains("no place for all 4 replicas: no suitable node"))
+        #expect(decision.rule == nil && decision.reason.contains("cannot place all 4 replicas: no suitable node"))
     }
 
     @Test func aDryRunKeepsTheCooldownsToo() {
@@ -317,7 +317,7 @@ struct ForeignChangeTests {
         #expect(watched.apply(busy, isDryRun: true).replicas == 3)
         #expect(watched.look(busy).isDue == false)
         #expect(watched.look(busy, for: 50).isDue)
-        #expect(watched.decision?.reason.contains("somebody") == false)
+        #expect(watched.decision?.reason.contains("externally") == false)
     }
 
     @Test func theCooldownOfALeaderBefore() {

@@ -24,7 +24,7 @@ struct WorkerGaugeTests {
     @Test func aSilentReplicaIsNotHiddenByOthers() {
         let workers = [Reading(queues: ["q"], running: 0), Reading(queues: ["other"], running: 0)]
         let sample = sample(workers, consumers: ["other": 1, "q": 2])
-        #expect(sample.busy == nil && sample.missing == ["1 of 2 workers of queue q have not answered"])
+        #expect(sample.busy == nil && sample.missing == ["1 of 2 workers for queue q have not replied"])
     }
 
     @Test(

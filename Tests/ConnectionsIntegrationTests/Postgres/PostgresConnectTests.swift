@@ -47,7 +47,7 @@ struct PostgresConnectTests {
         }
         let port = Int(UInt16(bigEndian: address.sin_port))
         let error = try await failure(PostgresURL(host: "127.0.0.1", port: port, user: "u"))
-        #expect(error.message == "cannot connect: no answer within 0.300 s" && error.kind == .connection)
+        #expect(error.message == "cannot connect: no response within 0.300 s" && error.kind == .connection)
         // Those who wait for it give up no later than they wanted.
         let late = try await PostgresUnderTest.pool(PostgresURL(host: "127.0.0.1", port: port, user: "u")) {
             $0.acquireTimeout = .milliseconds(100)

@@ -163,7 +163,7 @@ struct PostgresFaultTests {
                 let late = try await postgresError { _ = try await pool.query("SELECT 1") }
                 #expect(late.kind == .timeout && late.mayHaveHappened)
                 let hung = try await postgresError { _ = try await pool.query("SELECT 1") }
-                #expect(hung.kind == .connection && hung.message == "cannot connect: no answer within 0.400 s")
+                #expect(hung.kind == .connection && hung.message == "cannot connect: no response within 0.400 s")
                 #expect(MonotonicTime.now.nanoseconds(since: start) < 5_000_000_000)
                 server.thaw()
                 #expect(
@@ -214,7 +214,7 @@ struct PostgresFaultTests {
                     }
                 }
                 #expect(lost.kind == .connection && !lost.mayHaveHappened)
-                #expect(lost.message == "the connection was lost earlier in this turn")
+                #expect(lost.message == "the connection was lost during an earlier statement")
                 // The end of the data never comes; the end of the connection does.
                 let error = try await postgresError { _ = try await copying.value }
                 #expect(error.isRetriable)

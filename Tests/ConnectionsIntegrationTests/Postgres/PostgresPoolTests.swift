@@ -140,7 +140,7 @@ struct PostgresPoolTests {
             let error = try await postgresError {
                 _ = try await pool.query("SELECT pg_sleep(60)", timeout: .milliseconds(100))
             }
-            #expect(error.kind == .timeout && error.message == "no answer within 0.100 s" && !error.mayHaveHappened)
+            #expect(error.kind == .timeout && error.message == "no response within 0.100 s" && !error.mayHaveHappened)
             #expect(try await pool.query("SELECT pg_backend_pid()")[0].int(0) == process)
         }
     }

@@ -66,7 +66,7 @@ struct AMQPFaultTests {
             let error = await #expect(throws: AMQPError.self) {
                 try await publisher.publish(large, timeout: .seconds(1))
             }
-            #expect(error?.code == .timedOut && error?.reason.contains("did not take all of it") == true)
+            #expect(error?.code == .timedOut && error?.reason.contains("did not accept all the data") == true)
             // Over another connection.
             try await publisher.publish(.to(queue), timeout: .seconds(40))
         }

@@ -59,7 +59,7 @@ struct CompressionTests {
             try Compression.decompress(named: "application/x-brotli", [1, 2, 3], maxBytes: 10)
         }
         let text =
-            "compression application/x-brotli is not supported; send one of zlib, bzip2, xz, zstd, or uncompressed"
+            "compression application/x-brotli is not supported; use one of zlib, bzip2, xz, zstd, or no compression"
         #expect(error?.description == text)
     }
 }

@@ -32,7 +32,7 @@ struct HTTPCallTests {
     @Test(arguments: ["file:///etc/passwd", "ftp://127.0.0.1/", "http://", "127.0.0.1", ""])
     func onlyHTTPIsSpoken(url: String) async {
         let call = HTTPCall(method: "GET", url: url, headers: [], body: [], timeout: .seconds(5), maxBytes: 1)
-        #expect(await failure { try await call.send() } == .invalid("it is no address of http or https"))
+        #expect(await failure { try await call.send() } == .invalid("not an http or https URL"))
     }
 
     @Test func statusAndHeadersAreThoseOfTheLastHead() async throws {
@@ -109,7 +109,7 @@ struct HTTPCallTests {
         }
         var call = server.call()
         call.followsRedirects = true
-        #expect(await failure { try await call.send() } == .unreachable("it redirects more than 20 times"))
+        #expect(await failure { try await call.send() } == .unreachable("more than 20 redirects"))
     }
 }
 

@@ -124,14 +124,14 @@ struct HTTPConnectionTests {
             return await failure { try await call.send() }
         }
         #expect(await outcome(server, ours) == nil)
-        #expect(await outcome(other, ours) == .unreachable("its certificate is not for 127.0.0.1"))
+        #expect(await outcome(other, ours) == .unreachable("the certificate is not valid for 127.0.0.1"))
         #expect(await outcome(other, TLSSettings(authorityPath: ours.authorityPath, verifiesHostname: false)) == nil)
         #expect(await outcome(server, TLSSettings(verifiesPeer: false)) == nil)
         guard case .unreachable(let reason) = await outcome(server, nil) else {
             Issue.record("a stranger is trusted")
             return
         }
-        #expect(reason.hasPrefix("its certificate can't be trusted: "))
+        #expect(reason.hasPrefix("the certificate is not trusted: "))
     }
 
     @Test func filesForTLSAreReadAtOnce() throws {

@@ -71,7 +71,7 @@ struct PostgresURLTests {
         )
         #expect(refused.sqlState == "28P01" && !refused.isRetriable)
         let text =
-            "PostgreSQL at h:5: the login was refused: password authentication failed for user \"u\" (SQLSTATE 28P01)"
+            "PostgreSQL at h:5: the login was rejected: password authentication failed for user \"u\" (SQLSTATE 28P01)"
         #expect(refused.description == text)
         let down = PostgresLoginError.read(
             "connection to server at \"h\", port 5 failed: Connection refused\n\tIs the server running on that host?\n",

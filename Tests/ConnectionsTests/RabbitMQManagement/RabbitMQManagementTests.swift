@@ -76,7 +76,7 @@ struct RabbitMQManagementTests {
         let error = await failure { _ = try await RabbitMQManagement(url: wrong).overview() }
         #expect(error?.code == .unauthorized)
         #expect(error?.description.contains("SECRET") == false)
-        #expect(error?.description.hasPrefix("asking for the broker's version at http://guest:**@") == true)
+        #expect(error?.description.hasPrefix("reading the broker's version at http://guest:**@") == true)
     }
 
     private func failure(_ call: () async throws -> Void) async -> ManagementError? {

@@ -69,7 +69,7 @@ struct RabbitMQManagementURLTests {
         arguments: [
             ("amqp://u:SE#CRET@h", "%23"), ("amqp://u:SE?CRET@h", "%3F"), ("amqp://u:12?34@h/v", "%3F"),
             ("amqp://u#x:SECRET@h", "%23"), ("amqp://me@corp:SE/CRET@h", "%2F"), ("amqp://u:SE/CRET@h", "%2F"),
-            ("amqp://u:p@${BROKER_HOST}:5672//", "variables are not replaced"), ("amqp://u:${SECRET}@h", "variables"),
+            ("amqp://u:p@${BROKER_HOST}:5672//", "variables are not expanded"), ("amqp://u:${SECRET}@h", "variables"),
             ("amqp://u:p@h:${PORT}/", "variables"),
         ]
     )

@@ -130,7 +130,7 @@ struct RedisClientTests {
             }
             let endpoint = client.url.endpointDescription
             #expect(error == .timedOut(endpoint: endpoint, command: "BLPOP", after: .milliseconds(100)))
-            #expect(error?.description == "Redis at \(endpoint) did not answer BLPOP within 0.100 s")
+            #expect(error?.description == "Redis at \(endpoint) did not respond to BLPOP within 0.100 s")
             // The late reply of the first call is not taken for that of the second.
             #expect(try await client.send(RedisCommand("ECHO", "next")).text == "next")
         }

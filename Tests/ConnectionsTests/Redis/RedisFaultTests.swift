@@ -83,9 +83,9 @@ struct RedisFaultTests {
             server.freeze()
             let endpoint = server.url.endpointDescription
             probe.append([RedisCommand("PING")], token: 1)
-            #expect(await events.next() == .state(.down(.lost(endpoint: endpoint, reason: "no answer for 0.300 s"))))
+            #expect(await events.next() == .state(.down(.lost(endpoint: endpoint, reason: "no response for 0.300 s"))))
             #expect(await events.next() == .reply(token: 1, .lost(written: true), error: nil, errors: 0, values: []))
-            let reason = "the server accepted but did not answer in time"
+            let reason = "the server accepted the connection but did not respond in time"
             #expect(await events.next() == .state(.down(.notConnected(endpoint: endpoint, reason: reason))))
             probe.append([RedisCommand("PING")], token: 2)
             server.thaw()
@@ -104,7 +104,7 @@ struct RedisFaultTests {
             while await events.next() != .state(.ready) {}
             server.freeze()
             let endpoint = server.url.endpointDescription
-            #expect(await events.next() == .state(.down(.lost(endpoint: endpoint, reason: "no answer for 0.200 s"))))
+            #expect(await events.next() == .state(.down(.lost(endpoint: endpoint, reason: "no response for 0.200 s"))))
         }
     }
 
@@ -124,7 +124,7 @@ struct RedisFaultTests {
                 }
             }
             let endpoint = server.url.endpointDescription
-            #expect(await events.next() == .state(.down(.lost(endpoint: endpoint, reason: "no answer for 0.300 s"))))
+            #expect(await events.next() == .state(.down(.lost(endpoint: endpoint, reason: "no response for 0.300 s"))))
             writer.cancel()
         }
     }

@@ -61,7 +61,7 @@ struct RedisProtocolTests {
             #expect(await events.next() == .state(.ready))
             probe.append([RedisCommand("ASK")], token: 1)
             #expect(await events.next() == .reply(token: 1, .answered, error: nil, errors: 0, values: []))
-            let error = RedisError.protocolError(endpoint: url.endpointDescription, reason: "an answer to nothing")
+            let error = RedisError.protocolError(endpoint: url.endpointDescription, reason: "received an unexpected reply")
             #expect(await events.next() == .state(.down(error)))
         }
     }

@@ -45,7 +45,7 @@ import Testing
     @Test(arguments: [
         ("redis+cluster://u:SECRET@a,b/1", "a Redis Cluster has only database 0"),
         ("redis+cluster://u:SECRET@a,b:x", "the port must be a number"),
-        ("redis+cluster://u:SECRET@a;redis://b", "all servers of one URL must be redis+cluster://"),
+        ("redis+cluster://u:SECRET@a;redis://b", "all servers in one URL must use redis+cluster://"),
         ("sentinel://u:SECRET@a;sentinel://b", "?master_name=mymaster"),
         ("sentinel://u:SECRET@a/x?master_name=m", "the database must be a number"),
     ])

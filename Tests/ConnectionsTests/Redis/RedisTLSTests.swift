@@ -114,7 +114,7 @@ struct RedisTLSTests {
     @Test func theServerWantsToKnowUs() async throws {
         try await run(["--tls-auth-clients", "yes"]) { server async throws in
             await expect(
-                "certificate required; check our own certificate, ssl_certfile and ssl_keyfile",
+                "certificate required; check the client certificate (ssl_certfile and ssl_keyfile)",
                 url(of: server)
             )
             let own = try certificates.issue()
@@ -128,7 +128,7 @@ struct RedisTLSTests {
 
     @Test func anAuthorityThatNobodyKnows() async throws {
         try await run { server async throws in
-            let reason = "; name the authority that has signed it by ssl_ca_certs"
+            let reason = "; set ssl_ca_certs to the CA that signed it"
             await expect(reason, url(of: server, TLSSettings()))
             try await RedisUnderTest.client(url(of: server, TLSSettings(verifiesPeer: false))) { client async throws in
                 #expect(try await client.send(RedisCommand("PING")).text == "PONG")
@@ -138,14 +138,14 @@ struct RedisTLSTests {
 
     @Test func anExpiredCertificate() async throws {
         try await run(certificate: certificates.issue(days: 0)) { server async throws in
-            await expect("certificate has expired; it has to be renewed at the server", url(of: server))
+            await expect("certificate has expired; renew the server's certificate", url(of: server))
         }
     }
 
     @Test func aServerOfAnotherName() async throws {
         try await run(certificate: certificates.issue("DNS:example.org")) { server async throws in
             let reason =
-                "the certificate is not for localhost; connect by a name that it holds, or set ssl_check_hostname"
+                "the certificate is not valid for localhost; use a host name that the certificate lists"
             await expect(reason, url(of: server))
             var settings = settings
             settings.verifiesHostname = false
@@ -157,13 +157,13 @@ struct RedisTLSTests {
 
     @Test func aServerWithoutTLS() async throws {
         try await RedisTestServer.run { server async throws in
-            await expect("did not answer TLS in time; without TLS its URL is redis://", url(of: server))
+            await expect("TLS handshake timed out; if the server does not use TLS, use redis://", url(of: server))
         }
     }
 
     @Test func aServerThatWantsTLS() async throws {
         try await run { server async throws in
-            await expect("; if it speaks TLS, its URL begins with rediss", server.url)
+            await expect("; if the server uses TLS, use a rediss URL", server.url)
         }
     }
 

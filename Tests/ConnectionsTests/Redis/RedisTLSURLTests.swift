@@ -49,10 +49,10 @@ import Testing
     @Test(arguments: [
         ("rediss://u:SECRET@h?ssl_cert_reqs=maybe", "ssl_cert_reqs must be required, optional or none"),
         ("rediss://u:SECRET@h?ssl_keyfile=/k.pem", "ssl_keyfile needs ssl_certfile as well"),
-        ("redis://u:SECRET@h?ssl_cert_reqs=required", "ssl_cert_reqs needs TLS; begin the URL with rediss"),
+        ("redis://u:SECRET@h?ssl_cert_reqs=required", "ssl_cert_reqs needs TLS; start the URL with rediss"),
         ("redis+cluster://u:SECRET@h?ssl_ca_certs=/ca.pem", "ssl_ca_certs needs TLS"),
         ("sentinel://u:SECRET@h?master_name=m&ssl_ca_certs=/ca.pem", "add ssl=true to sentinel://"),
-        ("rediss+cluster://u:SECRET@a;redis+cluster://b", "all servers of one URL must be rediss+cluster://"),
+        ("rediss+cluster://u:SECRET@a;redis+cluster://b", "all servers in one URL must use rediss+cluster://"),
     ])
     func refused(text: String, reason: String) {
         let error = #expect(throws: ConnectionURLError.self) { try RedisURL(text) }

@@ -11,7 +11,7 @@ struct TLSContextTests {
 
     @Test func aKeyThatBelongsToAnother() throws {
         let (one, other) = (try certificates.issue(), try certificates.issue())
-        #expect(throws: TLSError("\(other.key): the key does not belong to the certificate")) {
+        #expect(throws: TLSError("\(other.key): the key does not match the certificate")) {
             try TLSContext(certificatePath: one.certificate, keyPath: other.key)
         }
     }

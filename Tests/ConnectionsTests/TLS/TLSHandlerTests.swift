@@ -33,7 +33,7 @@ struct TLSHandlerTests {
         let written = ends.client.channel.eventLoop.makePromise(of: Void.self)
         ends.client.channel.writeAndFlush(ByteBuffer(string: "secret"), promise: written)
         try ends.connect()
-        let error = TLSError("the certificate is not for example.org", .name)
+        let error = TLSError("the certificate is not valid for example.org", .name)
         #expect(ends.client.log.errors == [error] && !ends.client.channel.isActive)
         #expect(throws: error) { try written.futureResult.wait() }
         #expect(ends.server.log.text.isEmpty && ends.server.log.errors.count == 1 && !ends.server.channel.isActive)

@@ -42,18 +42,18 @@ struct TLSSessionTests {
     }
 
     @Test func aServerOfAnotherName() throws {
-        try expect("the certificate is not for localhost", .name, server: try certificates.issue("DNS:example.org"))
+        try expect("the certificate is not valid for localhost", .name, server: try certificates.issue("DNS:example.org"))
     }
 
     @Test func anExpiredCertificate() throws {
         let pair = try certificates.issue(days: 0)
-        try expect("the certificate can't be trusted: certificate has expired", .date, server: pair)
+        try expect("the certificate is not trusted: certificate has expired", .date, server: pair)
     }
 
     @Test func anAuthorityThatNobodyKnows() throws {
         let others = try TestCertificates()
         try expect(
-            "the certificate can't be trusted: unable to get local issuer certificate",
+            "the certificate is not trusted: unable to get local issuer certificate",
             .authority,
             server: try others.issue()
         )
@@ -70,8 +70,8 @@ struct TLSSessionTests {
     }
 
     @Test(arguments: [
-        ("GET / HTTP/1.1\r\n\r\n", "plain HTTP came instead of TLS"),
-        ("EHLO somebody, are you there?", "what came is not TLS"),
+        ("GET / HTTP/1.1\r\n\r\n", "received plain HTTP instead of TLS"),
+        ("EHLO somebody, are you there?", "the received data is not TLS"),
     ])
     func somethingElse(text: String, reason: String) throws {
         let session = try TLSSession(certificates.server())

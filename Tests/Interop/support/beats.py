@@ -10,8 +10,8 @@ import yaml
 from .process import WorkerProcess
 from .waiting import eventually
 
-LEADING = re.compile(r"beat: Leading, with the fencing number (\d+)")
-LOST = re.compile(r"beat: The lock is lost")
+LEADING = re.compile(r"beat: Leading, with fencing token (\d+)")
+LOST = re.compile(r"beat: Lost the leader lock")
 SENDING = re.compile(r"Scheduler: Sending due task (\S+) \(")
 
 

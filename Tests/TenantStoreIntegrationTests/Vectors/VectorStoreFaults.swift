@@ -19,7 +19,7 @@ extension VectorServerTests {
             do {
                 await #expect { try await store.search([1, 0], in: name, limit: 1, where: nil) } throws: {
                     ($0 as? VectorError)?.kind == .unreachable(store: "chroma2")
-                        && ($0 as? VectorError)?.isRetriable == true && "\($0)".contains("does it run?")
+                        && ($0 as? VectorError)?.isRetriable == true && "\($0)".contains("is the server running?")
                 }
                 try await VectorServers.control("start", .chroma2)
             } catch {

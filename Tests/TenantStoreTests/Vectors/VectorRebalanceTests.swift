@@ -151,7 +151,7 @@ struct VectorRebalanceTests {
         _ = try await cluster.coordination.announce(Self.new, after: Self.old, delay: .zero)
         let other = cluster.worker(VectorLayout(routing: .consistent, stores: ["a", "c"]))
         await #expect { try await VectorRebalance(other).run() } throws: {
-            ($0 as? VectorError)?.kind == .layout && "\($0)".contains("with the settings it began with")
+            ($0 as? VectorError)?.kind == .layout && "\($0)".contains("with its original settings")
         }
     }
 }
