@@ -68,6 +68,8 @@ def test_check_names_what_is_missing_at_rabbitmq(queue: str, bare: Bare, chard: 
     assert f"read exchange {queue}" in said and f"configure queue chard.delay.to.{queue}" in said
     assert "docs/permissions.md" in said and f"configure queue {queue}," not in said
     assert "write exchange amq.default" in findings(chard, config, "broker rights", broker=user(".*", "^$", ".*"))
+    table, _ = chard("check", "--config", config, status=1, broker=user(".*", "^$", ".*"))
+    assert "broker permissions" in table and "broker rights" not in table
     assert not findings(chard, config, "broker rights", broker=user(".*", ".*", ".*"))
     assert bare.ready(queue) == 1 and bare.ready(f"{queue}-new") is None
     assert not [one for one in management.call("GET", "/exchanges/%2F") if one["name"].startswith(queue)]

@@ -109,7 +109,7 @@ struct DefinitionFileTests {
         ),
         ("process: p\nversion: 1.0.0", "p.yaml:1: the process has no steps, as in steps: {…}"),
         ("process: p\nversion: 1.0.0\nsteps: {}", "p.yaml:3: steps must be 1 to 300, not 0"),
-        ("process: [", "not valid YAML"), ("a: &a [1]\n? *a\n: 1", "YAML with aliases"),
+        ("process: [", "not valid YAML"), ("a: &a [1]\n? *a\n: 1", "YAML that has both aliases"),
     ])
     func complainsAboutTheWhole(_ text: String, _ reason: String) {
         let error = #expect(throws: DefinitionProblems.self) { try DefinitionFile.read(text, file: "p.yaml") }

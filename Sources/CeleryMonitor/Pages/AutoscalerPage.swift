@@ -113,7 +113,7 @@ struct AutoscalerPage: Page {
             Figure(
                 "Failed",
                 Format.count(failed),
-                under: refused > 0 ? "and \(Format.count(refused)) refused, in 24 hours" : "in 24 hours",
+                under: refused > 0 ? "and \(Format.count(refused)) rejected, in 24 hours" : "in 24 hours",
                 kind: failed > 0 ? "critical" : ""
             ),
         ]

@@ -21,7 +21,8 @@ struct CheckCommand: AsyncParsableCommand {
         var table = TextTable("state", "what", "finding")
         for finding in findings {
             let isLoud = finding.level == .problem && !output.json
-            table.add(isLoud ? "PROBLEM" : finding.level.rawValue, finding.subject, finding.text)
+            let state = isLoud ? "PROBLEM" : finding.level.rawValue
+            table.add(state, output.reworded(finding.subject), output.reworded(finding.text))
         }
         output.show(table)
         guard count > 0 else { return }

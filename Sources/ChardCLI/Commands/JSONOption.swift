@@ -12,6 +12,18 @@ struct JSONOption: ParsableArguments {
         if json { table.value.printAsJSON() } else if let text, table.isEmpty { print(text) } else { table.show() }
     }
 
+    /// Rewords a subject with the manual's terms. JSON keeps the released wording, because scripts match it.
+    func reworded(_ text: String) -> String {
+        json ? text : Self.terms.reduce(text) { $0.replacing($1.released, with: $1.plain) }
+    }
+
+    private static let terms = [
+        (released: "broker rights", plain: "broker permissions"),
+        (released: "result backend rights", plain: "result backend permissions"),
+        (released: "consul rights", plain: "consul permissions"),
+        (released: "queues for tasks that wait", plain: "delay queues"),
+    ]
+
     /// A remark beside the result.
     func note(_ text: String) { if json { StandardError.write("note: \(text)") } else { print("note: \(text)") } }
 }

@@ -32,7 +32,7 @@ struct TopologyApply: AsyncParsableCommand {
             steps += try await plan.setPolicies(through: management, virtualHost: url.virtualHost)
         }
         var table = TextTable("outcome", "what", "detail")
-        for step in steps { table.add(step.outcome.rawValue, step.subject, step.detail) }
+        for step in steps { table.add(step.outcome.rawValue, output.reworded(step.subject), step.detail) }
         output.show(table)
         for note in plan.notes { output.note(note) }
         if management == nil, !plan.policies.isEmpty {

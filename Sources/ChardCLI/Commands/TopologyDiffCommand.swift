@@ -24,7 +24,9 @@ struct TopologyDiffCommand: AsyncParsableCommand {
                 try await compareByAMQP(configuration)
             }
         var table = TextTable("difference", "what", "detail")
-        for difference in differences { table.add(difference.kind.rawValue, difference.subject, difference.detail) }
+        for difference in differences {
+            table.add(difference.kind.rawValue, output.reworded(difference.subject), difference.detail)
+        }
         output.show(table, orElse: "no difference")
         if differences.contains(where: { $0.kind != .leftover }) { throw ExitCode.failure }
     }

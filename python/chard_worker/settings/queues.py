@@ -155,5 +155,5 @@ def _table(owner: str, arguments: Mapping[str, object], report: Report) -> dict[
         if isinstance(value, str) or isinstance(value, int) and abs(value) < 2**63:
             table[key] = value
         else:
-            report.note(f"{owner}: the argument {key} is ignored; Chard takes texts, whole numbers and booleans")
+            report.note(f"{owner}: the argument {key} is ignored; Chard accepts strings, integers and booleans")
     return table

@@ -89,7 +89,7 @@ def _chard_options(name: str, task: Task, report: Report) -> dict[str, Any]:
     try:
         return {str(key): _plain(value) for key, value in options.items() if key != "async"}
     except TypeError as error:
-        report.refuse(f"task {name}: the option chard holds {error}; use texts, numbers, timedeltas, lists and dicts")
+        report.refuse(f"task {name}: the option chard holds {error}; use strings, numbers, timedeltas, lists and dicts")
         return {}
 
 
