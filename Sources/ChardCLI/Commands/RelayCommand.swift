@@ -9,8 +9,9 @@ struct RelayCommand: AsyncParsableCommand {
         commandName: "relay",
         abstract: "Publish tasks from the transactional outbox in PostgreSQL.",
         discussion: """
-            SELECT chard.enqueue('mail.send', '{"to": 7}') in any transaction sends a task when that commits, and not at all when \
-            it is rolled back. Several may run against one database: one works, and when it dies another takes over.
+            Run SELECT chard.enqueue('mail.send', '{"to": 7}') in any transaction. The task is sent only if the \
+            transaction commits. You can run several relays against one database. Only one is active, and another \
+            takes over if it dies.
             """,
         subcommands: [RelayRunCommand.self, RelayInstallCommand.self],
         defaultSubcommand: RelayRunCommand.self

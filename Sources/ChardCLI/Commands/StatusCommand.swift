@@ -5,7 +5,7 @@ import CeleryWorker
 struct StatusCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status",
-        abstract: "Show list of workers that are online.",
+        abstract: "List the workers that are online.",
         discussion: "Exits with 69 if no worker replies in time."
     )
 
