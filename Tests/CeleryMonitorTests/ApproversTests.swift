@@ -29,8 +29,15 @@ import Testing
     @Test func whoIsNotNamedHearsWhoIs() {
         #expect(approvers.objection(to: identity(.viewer, ["manager"]), for: "manager") == nil)
         let text = approvers.objection(to: identity(.operator_, ["legal"]), for: "manager")
-        #expect(text == "this requires the manager role, which x does not have; approvers: ann, bob@example.org, the group leads")
-        #expect(approvers.objection(to: identity(.operator_), for: "boss")?.contains("none in monitor.access.approvers for boss") == true)
+        #expect(
+            text
+                == "this requires the manager role, which x does not have; approvers: ann, bob@example.org, the group leads"
+        )
+        #expect(
+            approvers.objection(to: identity(.operator_), for: "boss")?.contains(
+                "none in monitor.access.approvers for boss"
+            ) == true
+        )
         #expect(approvers.objection(to: identity(.operator_), for: nil) == nil)
         #expect(approvers.objection(to: identity(.viewer, ["manager"]), for: nil) != nil)
     }

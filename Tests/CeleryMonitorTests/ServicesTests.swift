@@ -81,7 +81,7 @@ import Testing
         #expect(texts(refused) == ["w@a is running, but its Consul health check is critical."])
         #expect(FindingRules.services(refused)[0].advice.contains("said critical"))
         var missing = Self.situation([Self.worker("w@a", "passing")])
-        #expect(texts(missing) == ["w@b works and is not registered in Consul."])
+        #expect(texts(missing) == ["w@b is running but not registered in Consul."])
         missing.before["w@b"] = nil
         #expect(texts(missing).isEmpty, "it has just begun")
         missing.before["w@b"] = missing.before["w@a"]

@@ -34,7 +34,8 @@ def test_a_delayed_task_is_there_whoever_was_restarted(house: House, new_monitor
     house.processes[other].stop()
     again = house.start("delayed")
     late.eventually("/queues?all=1", lambda answer: "chard.delay.level" in answer.text, WAIT, "the queue of its delay")
-    page = state(late, task_id, "examples.add", "details are from the broker", "in 59 min", "(1, 2)", "/actions/task-revoke")
+    page = state(late, task_id, "examples.add", "details are from the broker", "in 59 min", "(1, 2)",
+                 "/actions/task-revoke")
     assert "It is waiting in the broker for its ETA" in page
     late.act("task-revoke", id=task_id)
     assert task_id in house.app.control.inspect([again], timeout=5).revoked()[again]

@@ -41,7 +41,8 @@ def test_only_those_decide_who_are_named(processes: Processes, new_monitor: obje
     assert "ann, robot, the group leads" in oscar.get(f"/processes/{first}").text
     yes = {"process": first, "step": "allow", "decision": "approve"}
     refused = oscar.act("process-decide", status=403, **yes)["error"]
-    assert refused == "this requires the manager role, which oscar does not have; approvers: ann, robot, the group leads"
+    assert refused == ("this requires the manager role, which oscar does not have; "
+                       "approvers: ann, robot, the group leads")
     eve.act("process-decide", status=403, **yes)
     assert "Approve allow of sale" in ann.get("/processes").text
     assert "Approve allow" in ann.get(f"/processes/{first}").text

@@ -43,7 +43,7 @@ struct FailuresPage: Page {
             rows: groups.map { FailureRow($0, span: span.key, now: now) },
             summary:
                 "\(count >= History.mostFailures ? "the newest " : "")\(Format.number(count, "failure")) in the "
-                    + "\(span.text)",
+                + "\(span.text)",
             isEmpty: groups.isEmpty,
             canOperate: canOperate,
             mostAtOnce: Format.count(BulkTasks.most),

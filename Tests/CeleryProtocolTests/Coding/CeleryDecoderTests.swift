@@ -38,7 +38,7 @@ import Testing
                 == "expected float, found int too large to convert to float"
         )
         #expect(
-            message(Int.self, .bigInt(String(repeating: "9", count: 400)))?.hasSuffix("found one of 400 digits") == true
+            message(Int.self, .bigInt(String(repeating: "9", count: 400)))?.hasSuffix("found an int with 400 digits") == true
         )
     }
 

@@ -42,7 +42,11 @@ struct TLSSessionTests {
     }
 
     @Test func aServerOfAnotherName() throws {
-        try expect("the certificate is not valid for localhost", .name, server: try certificates.issue("DNS:example.org"))
+        try expect(
+            "the certificate is not valid for localhost",
+            .name,
+            server: try certificates.issue("DNS:example.org")
+        )
     }
 
     @Test func anExpiredCertificate() throws {

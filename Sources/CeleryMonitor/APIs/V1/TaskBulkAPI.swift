@@ -14,7 +14,7 @@ enum TaskBulkAPI: API {
         summary: "Send a batch of tasks with publisher confirms",
         details:
             "At most \(most) tasks, each with `name` and the fields of `/api/task/send-task`. If one is invalid, "
-                + "none is sent.",
+            + "none is sent.",
         body: .init(
             schema: [
                 "type": "object", "required": ["tasks"],
