@@ -5,7 +5,7 @@ import CeleryWorker
 struct CheckCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "check",
-        abstract: "Check the settings and every configured server. Exit status 1 if anything is wrong."
+        abstract: "Check the settings and every configured server. Exits with 1 if there is a problem."
     )
 
     @OptionGroup var settings: SettingsOptions
@@ -22,7 +22,8 @@ struct CheckCommand: AsyncParsableCommand {
         var table = TextTable("state", "what", "finding")
         for finding in findings {
             let isLoud = finding.level == .problem && !output.json
-            table.add(isLoud ? "PROBLEM" : finding.level.rawValue, finding.subject, finding.text)
+            let state = isLoud ? "PROBLEM" : finding.level.rawValue
+            table.add(state, output.reworded(finding.subject), output.reworded(finding.text))
         }
         output.show(table)
         guard count > 0 else { return }
@@ -33,7 +34,7 @@ struct CheckCommand: AsyncParsableCommand {
     private static func settings(_ configuration: WorkerConfiguration) -> [SettingsCheck.Finding] {
         let names = configuration.catalogue.queues.map(\.name).joined(separator: ", ")
         let partitions = configuration.catalogue.partitions.map { ", \($0.count) partitions \($0.exchange)" } ?? ""
-        let file = configuration.file ?? "none, so Celery's defaults hold"
+        let file = configuration.file ?? "no file, using Celery's defaults"
         return [.init(.ok, "settings", "\(file): queues \(names)\(partitions)")]
             + configuration.warnings.map { .init(.note, "settings", $0) }
     }

@@ -7,7 +7,7 @@ import ChardHTTP
 struct TopologyApply: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "apply",
-        abstract: "Declare what is missing on the broker and set the policies; delete nothing."
+        abstract: "Declare missing exchanges, queues and bindings, and set policies. Never deletes anything."
     )
 
     @OptionGroup var settings: SettingsOptions
@@ -32,11 +32,16 @@ struct TopologyApply: AsyncParsableCommand {
             steps += try await plan.setPolicies(through: management, virtualHost: url.virtualHost)
         }
         var table = TextTable("outcome", "what", "detail")
-        for step in steps { table.add(step.outcome.rawValue, step.subject, step.detail) }
+        for step in steps { table.add(step.outcome.rawValue, output.reworded(step.subject), step.detail) }
         output.show(table)
         for note in plan.notes { output.note(note) }
         if management == nil, !plan.policies.isEmpty {
-            output.note("no management.url is set, so no policy was; the queues work without, but only Chard dead-letters")
+            output.note(
+                """
+                management.url is not set, so no policies were applied; the queues still work, but only Chard workers \
+                dead-letter messages
+                """
+            )
         }
         if steps.contains(where: { $0.outcome == .failed }) || !plan.notes.isEmpty { throw ExitCode.failure }
     }
