@@ -14,6 +14,7 @@ How it is done, so that the figures can be trusted:
   outside every 10 ms: see observe.py. Start-up and shutdown of the worker do not count, for none of them.
 * A run counts only if every task's result is in Redis, says SUCCESS, and no message is left or comes back to the queue
   when the worker has ended. Others are reported as discarded.
+* Throughput is measured first with Chard's default settings (defaults.py), then with a prefetch of 1000.
 * Latency is from just before a publish to hearing of the result over Redis Pub/Sub, 100 tasks/s, by one C client.
 * Rows, vectors, sessions and the cache of inferences are measured by the Swift program store-bench: see stores.py.
 * A quorum queue of a cluster of three nodes, with 1, 2 and 4 workers: see cluster.py.
@@ -34,6 +35,7 @@ import sys
 import time
 
 import chart
+import defaults
 import footprint
 import growth
 import monitor
@@ -204,6 +206,8 @@ class Bench:
 
     def run(self):
         parts = self.options.only
+        if "defaults" in parts:
+            self.found["defaults"] = defaults.measure(self, progress)
         for type in self.options.queues:
             if "throughput" in parts:
                 self.throughput(type)
@@ -230,7 +234,7 @@ class Bench:
 
 def parse():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parts = ["throughput", "latency", "events", "chords", "control", "memory", "mixed", "stores"]
+    parts = ["defaults", "throughput", "latency", "events", "chords", "control", "memory", "mixed", "stores"]
     extra = ["cluster", "monitor", *MORE]
     queues, names = ["classic", "quorum"], [each.name for each in ALL]
 

@@ -46,9 +46,9 @@ def median(values):
     return statistics.median(values) if values else None
 
 
-def shares(runs, queue):
-    """Each Chard run's rate against the yardstick's."""
-    return beside([run for run in runs if run["queue"] == queue], {"worker": "chard"}, {"worker": "yardstick"}, "rate")
+def shares(runs, queue, key="rate"):
+    """Each Chard run's rate, or another figure, against the yardstick's."""
+    return beside([run for run in runs if run["queue"] == queue], {"worker": "chard"}, {"worker": "yardstick"}, key)
 
 
 def beside(runs, these, those, key):
@@ -80,6 +80,7 @@ def summary(found):
                 "queue": queue, "worker": worker.name, "title": worker.title, "runs": len(runs),
                 "rate": median(rates), "least": min(rates, default=None), "most": max(rates, default=None),
                 "share": median(shares(found["throughput"], queue)) if worker.name == "chard" else None,
+                "cpu_share": median(shares(found["throughput"], queue, "cpu_us")) if worker.name == "chard" else None,
                 "cpu_us": median(run["cpu_us"] for run in runs), "peak_mb": max((run["peak_mb"] for run in runs), default=None),
                 "p50_ms": median(run["p50"] / 1000 for run in times), "p99_ms": median(run["p99"] / 1000 for run in times),
             })
@@ -152,12 +153,13 @@ def cluster_table(runs):
 
 
 def table(rows):
-    head = ["queue", "worker", "tasks/s", "(least – most)", "of yardstick", "CPU µs/task", "peak MB", "p50 ms", "p99 ms", "runs"]
+    head = ["queue", "worker", "tasks/s", "(least – most)", "of yardstick", "CPU µs/task", "of yardstick", "peak MB",
+            "p50 ms", "p99 ms", "runs"]
     return drawn(head, [[
         row["queue"], row["title"], cell(row["rate"], "{:,.0f}"),
         f"{cell(row['least'], '{:,.0f}')} – {cell(row['most'], '{:,.0f}')}", cell(row["share"], "{:.2f}"),
-        cell(row["cpu_us"], "{:.2f}"), cell(row["peak_mb"], "{:.1f}"), cell(row["p50_ms"], "{:.2f}"),
-        cell(row["p99_ms"], "{:.2f}"), str(row["runs"]),
+        cell(row["cpu_us"], "{:.2f}"), cell(row["cpu_share"], "{:.2f}"), cell(row["peak_mb"], "{:.1f}"),
+        cell(row["p50_ms"], "{:.2f}"), cell(row["p99_ms"], "{:.2f}"), str(row["runs"]),
     ] for row in rows])
 
 
@@ -205,8 +207,10 @@ def text(found, tables=()):
     rows = summary(found)
     parts = [f"\n{found['machine']}\nmedians; {found['options']['tasks']:,} prefilled tasks a run "
              f"({found['options']['celery_tasks']:,} for Python Celery), latency at 100 tasks/s; {found['seconds'] / 60:.0f} minutes\n"]
+    if defaults := summary({"throughput": found.get("defaults", []), "latency": []}):
+        parts.append(f"default settings (prefetch 64, concurrency 8)\n\n{table(defaults)}\n")
     if rows:
-        parts.append(table(rows) + "\n")
+        parts.append(f"prefetch 1000\n\n{table(rows)}\n")
     if more := features(found):
         parts.append(features_table(more) + "\n")
     if found.get("cluster"):

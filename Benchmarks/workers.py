@@ -28,10 +28,11 @@ class Worker:
 class Yardstick(Worker):
     """C on the same two libraries, without tasks or JSON."""
     name, title = "yardstick", "C yardstick"
+    prefetch, batch = 1000, 100
 
     def command(self, servers, queue, type, latency):
-        batch = ["-b", "1"] if latency else ["-b", "100"]
-        return [servers.bin / "yardstick", "-q", queue, "-t", type, "-p", "1000", *batch,
+        batch = ["-b", "1"] if latency else ["-b", self.batch]
+        return [servers.bin / "yardstick", "-q", queue, "-t", type, "-p", self.prefetch, *batch,
                 servers.amqp_port, servers.redis_port]
 
 

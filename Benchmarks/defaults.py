@@ -1,0 +1,35 @@
+"""Throughput with Chard's default settings, beside the yardstick with the same prefetch.
+
+A prefetch of 64 allows only small batches, so each task carries a larger share of the wake-ups than with 1000.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+import report
+from servers import HERE
+from workers import Chard, Yardstick
+
+if TYPE_CHECKING:
+    from bench import Bench
+
+
+class DefaultChard(Chard):
+    config = HERE / "defaults.yaml"
+
+
+class DefaultYardstick(Yardstick):
+    prefetch, batch = 64, 32
+
+
+def measure(bench: Bench, progress: Callable[[str], None]) -> list[dict]:
+    """Each run of Chard is between two of the yardstick."""
+    order = [DefaultYardstick(), *bench.options.runs * [DefaultChard(), DefaultYardstick()]]
+    found = []
+    for type in bench.options.queues:
+        for worker in order:
+            if bench.worker(worker.name):
+                found.append(bench.one_throughput(worker, type))
+                progress(f"default settings, {type} queue: {report.run_line(worker, found[-1])}")
+    return found
