@@ -176,18 +176,20 @@ final class ControlLoop: ReactorSource {
 
     @discardableResult
     private func flushEvents(on connection: AMQPConnection) throws(AMQPError) -> Int {
-        let (batches, dropped) = core.events.take()
+        var (batches, dropped) = core.events.take()
         unreported += dropped
-        for (index, batch) in batches.enumerated() {
-            var batch = batch
-            if batch.routingKey == EventMessage.taskMultiKey { batch.bytes.append(UInt8(ascii: "]")) }
+        for index in batches.indices {
+            // The list is closed in place, because appending to a copy of the batch would copy all its bytes.
+            let isList = batches[index].routingKey == EventMessage.taskMultiKey
+            if isList { batches[index].bytes.append(UInt8(ascii: "]")) }
             do throws(AMQPError) {
-                try publish(batch, on: connection)
+                try publish(batches[index], on: connection)
             } catch {
+                if isList { batches[index].bytes.removeLast() }
                 core.events.putBack(batches[index...])
                 throw error
             }
-            core.events.recycle(batch.bytes)
+            core.events.recycle(batches[index].bytes)
         }
         return batches.reduce(0) { $0 + $1.count }
     }

@@ -92,7 +92,12 @@ package final class EventSink: Sendable {
     func append(_ write: (EventFormat, _ clock: Int, _ now: Int64, inout [UInt8]) -> Void) {
         let isFirst = state.withLock { state in
             guard hasRoom(&state) else { return false }
-            if state.open.count == Bound.perMessage || state.open.bytes.count > Bound.messageBytes { close(&state) }
+            if state.open.count == Bound.perMessage || state.open.bytes.count > Bound.messageBytes {
+                let size = state.open.bytes.count
+                close(&state)
+                // The next message is probably as large, and growing to that size would copy it several times.
+                state.open.bytes.reserveCapacity(min(size + size / 8, Bound.messageBytes))
+            }
             let before = state.open.bytes.count
             state.open.bytes.append(before == 0 ? UInt8(ascii: "[") : UInt8(ascii: ","))
             write(state.format, clock.forward(), WallClock.microseconds, &state.open.bytes)
