@@ -159,8 +159,6 @@ package final class Engine: Sendable {
         await core.flow.keep()
     }
 
-    package var runningCount: Int { core.runs.running.count }
-
     /// Whether it has no message, and nothing left to release.
     package var isIdle: Bool {
         let counts = core.pool.runners.counts

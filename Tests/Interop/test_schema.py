@@ -1,5 +1,6 @@
 """`chard schema`: the JSON Schema of queues.yaml accepts valid settings and rejects typical mistakes."""
 import json
+import re
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -110,3 +111,12 @@ def test_the_schema_and_the_program_agree(schema: dict[str, Any], text: str, tmp
     assert (done.returncode == 0) == (text in VALID), done.stderr
     found = errors(schema, text)
     assert bool(found) == (text in INVALID), found
+
+
+def test_the_schema_of_processes_fits_the_manual() -> None:
+    validator = Draft7Validator(json.loads(run(ROOT, "schema", "process").stdout))
+    blocks = re.findall(r"```yml\n(.*?)```", (ROOT / "docs/processes.md").read_text(), re.DOTALL)
+    assert len(blocks) >= 5
+    for block in blocks:
+        validator.validate(yaml.safe_load(block))
+    assert not validator.is_valid({"process": "p", "version": "1.0.0", "steps": {"a": {"task": "t", "retrys": 2}}})

@@ -166,8 +166,8 @@ struct DefinitionLanguageTests {
     func durations(_ text: String, _ milliseconds: Int?) { #expect(TimeSpan.read(text) == milliseconds) }
 
     @Test func theSchemaDescribesEveryKeyOfTheReader() throws {
-        let schema = try JSONParser.parse(Array(ProcessSchema.json.utf8))
-        #expect(schema == ProcessSchema.document)
+        let schema = try JSONParser.parse(Array(DefinitionSchema.json.utf8))
+        #expect(schema == DefinitionSchema.document)
         #expect(schema["required"] == ["process", "version", "steps"])
         for kind in StepKind.allCases {
             let step = schema["definitions"]?[kind.rawValue]

@@ -141,16 +141,17 @@ struct MachineDoubtTests {
         #expect(process.state.status == .failed && process.isRebuilt)
     }
 
-    @Test func requestsBeforeTheStartCount() throws {
+    @Test func requestsBeforeTheFirstStepCount() throws {
         let steps = "a: {wait: {signal: paid}}\nb: {wait: {signal: paid}, after: a}\nc: {task: c}"
         let paid = ProcessCommand.signal("paid", 1, id: "one")
-        var process = try TrialProcess(steps, early: [paid, paid])
-        try process.handle(paid)
+        var process = try TrialProcess(steps, isQueued: true)
+        var cancelled = process
+        for command in [paid, paid, .admit, paid] { try process.handle(command) }
         #expect(process.status(of: "a") == .done && process.status(of: "b") == .running && process.isRebuilt)
         #expect(throws: ProcessRefusal("p 1.0.0 p-1: no step waits for the signal payed. Its signals are: paid")) {
             try process.handle(.signal("payed", 1))
         }
-        let cancelled = try TrialProcess(steps, early: [.cancel(by: "ann", reason: nil)])
+        try cancelled.handle(.cancel(by: "ann", reason: nil))
         #expect(cancelled.state.status == .cancelled && cancelled.waiting.isEmpty)
     }
 }

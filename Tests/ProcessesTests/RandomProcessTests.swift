@@ -32,6 +32,6 @@ struct RandomProcessTests {
         #expect(failures.isEmpty, "\(failures.count) of \(Self.count) failed. The first seeds: \(failures.prefix(10))")
         guard Self.count >= 1500 else { return }
         #expect(ends == [.completed, .failed, .cancelled, .undone])
-        #expect(Set(ProcessEvent.Kind.allCases).subtracting(kinds) == [.admitted, .migrated, .dropped])
+        #expect(Set(ProcessEvent.Kind.allCases).subtracting(kinds) == [.migrated, .dropped])
     }
 }

@@ -90,8 +90,10 @@ struct RandomWorld {
         case .start(let id, let input, let parent):
             guard processes[id] == nil else { return }
             processes[id] = Process(definition: parent == nil ? definitions.root : definitions.child)
-            let early = early.removeValue(forKey: id) ?? []
-            change(id) { $0.start(input, parent: parent, early: early) }
+            // As in the engine, requests that were kept for the start come before the first step.
+            let kept = early.removeValue(forKey: id) ?? []
+            change(id) { $0.start(input, parent: parent, isQueued: !kept.isEmpty) }
+            for command in kept + [.admit] { perform(command, on: id) }
         case .command(let id, let command):
             if processes[id] == nil { early[id, default: []].append(command) } else { perform(command, on: id) }
         case .task(let id, let order, let expires):

@@ -22,11 +22,11 @@ struct TrialProcess {
         head: String = "input: {n: int?}",
         input: CeleryMap = [:],
         parent: ProcessState.Parent? = nil,
-        early: [ProcessCommand] = []
+        isQueued: Bool = false
     ) throws {
         definition = try Self.definition(steps, head: head)
         let input = try definition.checked(input)
-        try change { $0.start(input, parent: parent, early: early) }
+        try change { $0.start(input, parent: parent, isQueued: isQueued) }
     }
 
     init(_ definition: ProcessDefinition) throws {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import CeleryWorker
+import ChardDurableProcesses
 
 /// `chard schema`: JSON Schemas for editors and linters.
 struct SchemaCommand: ParsableCommand {
@@ -20,7 +21,8 @@ struct SchemaCommand: ParsableCommand {
     }
 
     private static let kinds: [Kind] = [
-        Kind(name: "settings", file: "queues.yaml", schema: { SettingsSchema.document() })
+        Kind(name: "settings", file: "queues.yaml", schema: { SettingsSchema.document() }),
+        Kind(name: "process", file: "process definitions", schema: { DefinitionSchema.document }),
     ]
 
     private static var choices: String { kinds.map { "\($0.name) (\($0.file))" }.joined(separator: " or ") }

@@ -42,34 +42,16 @@ package struct ProcessMachine {
     /// - Parameters:
     ///   - input: Checked by the definition.
     ///   - isQueued: Whether it must wait for its project's quota.
-    ///   - early: Requests that arrived before the start. They count before any step begins.
-    /// - Returns: By their place in `early`, the requests that were rejected.
-    @discardableResult
-    package mutating func start(
-        _ input: CeleryMap,
-        parent: ProcessState.Parent? = nil,
-        isQueued: Bool = false,
-        early: [ProcessCommand] = []
-    ) -> [Int: ProcessRefusal] {
+    package mutating func start(_ input: CeleryMap, parent: ProcessState.Parent? = nil, isQueued: Bool = false) {
         var event = ProcessEvent(.started, call: parent?.call, text: parent?.process, value: .map(input))
         if isQueued { event.status = .queued } else { event.until = deadline }
         if let depth = parent?.depth, depth > 1 { event.depth = depth }
         record(event)
-        var refusals: [Int: ProcessRefusal] = [:]
-        for (place, command) in early.enumerated() {
-            do { try carryOut(command) } catch { refusals[place] = error }
-        }
         advance()
-        return refusals
     }
 
     /// Carries out a command and all that follows from it. A rejected command changes nothing.
     package mutating func handle(_ command: ProcessCommand) throws(ProcessRefusal) {
-        try carryOut(command)
-        advance()
-    }
-
-    private mutating func carryOut(_ command: ProcessCommand) throws(ProcessRefusal) {
         switch command {
         case .succeeded(let call, let result): succeeded(call, result)
         case .failed(let call, let error, let type, let inDoubt): failed(call, error, type, inDoubt: inDoubt)
@@ -86,6 +68,7 @@ package struct ProcessMachine {
         case .compensate(let step, let who): try compensate(step, who)
         case .migrate(let other, let who): try migrate(to: other, who)
         }
+        advance()
     }
 
     // MARK: For its extensions

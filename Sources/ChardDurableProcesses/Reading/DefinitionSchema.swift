@@ -4,7 +4,7 @@ import OrderedCollections
 /// A JSON Schema (draft 7) of definition files, for completion and validation in editors.
 ///
 /// It covers keys and types. Expressions and references between steps are checked only by `DefinitionFile.read`.
-package enum ProcessSchema {
+package enum DefinitionSchema {
     /// The schema as indented JSON, with a final newline.
     package static var json: String { text(document, indent: "") + "\n" }
 
