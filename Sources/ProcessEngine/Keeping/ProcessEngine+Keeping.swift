@@ -49,12 +49,12 @@ extension ProcessEngine {
             what,
             every: interval,
             for: celery,
-            stopsWork: { $0 is PostgresError && ErrorKind($0).isMending }
-        ) {
-            [self] round in
-            try await prepare()
-            return try await job(round)
-        }
+            stopsWork: { $0 is PostgresError && ErrorKind($0).isMending },
+            job: { [self] round in
+                try await prepare()
+                return try await job(round)
+            }
+        )
     }
 
     /// One query finds everything that must not wait: due timers, requests that raced their start, and messages that

@@ -47,7 +47,7 @@ enum StoredJSON {
     private static func restored(_ value: CeleryValue) -> CeleryValue {
         if let items = value.arrayValue { return .array(items.map(restored)) }
         guard let map = value.mapValue else { return value }
-        if map.count == 1, let number = map[marker]?.stringValue.flatMap(Double.init) { return .double(number) }
+        if map.count == 1, let number = map[marker]?.stringValue.flatMap({ Double($0) }) { return .double(number) }
         guard map.count == 1, let pairs = map[marker]?.arrayValue else { return .map(map.mapValues(restored)) }
         var original = CeleryMap()
         for case .array(let pair) in pairs where pair.count == 2 {
