@@ -153,13 +153,17 @@ class Load:
 
     def steps(self, since: float) -> list[float]:
         """How long steps took that began since then, in ms: their tasks do next to nothing."""
-        sql = "SELECT state FROM chard.processes WHERE changed > to_timestamp(%s) ORDER BY random() LIMIT 5000"
-        took = []
-        for (state,) in self.ask(sql, since):
-            for name in STEPS:
-                job = state["steps"].get(name, {})
-                if job.get("ended") and job.get("began", 0) > since * 1000:
-                    took.append(job["ended"] - job["began"])
+        sql = """SELECT e.process, extract(epoch FROM e.time)::float * 1000, e.events FROM (
+                   SELECT id FROM chard.processes WHERE changed > to_timestamp(%s) ORDER BY random() LIMIT 5000
+                 ) p JOIN chard.process_events e ON e.process = p.id ORDER BY e.process, e.number"""
+        took, began = [], {}
+        for process, moment, events in self.ask(sql, since):
+            for event in events:
+                job = (process, event.get("step"))
+                if job[1] in STEPS and event["event"] == "began":
+                    began.setdefault(job, moment)
+                elif event["event"] == "ended" and began.get(job, 0) > since * 1000:
+                    took.append(moment - began[job])
         return sorted(took)
 
     def end(self) -> None:

@@ -113,7 +113,7 @@ def test_steps_are_ordinary_tasks(processes: Processes, worker: Workers, new_que
     steps = processes.show(started.id)["state"]["steps"]
     assert {name: step["status"] for name, step in steps.items()} == {"add": "done", "twice": "done"}
     refused = make_app().send_task("chard.process.start", ["sums", {"m": 20}], queue="chard.process")
-    with pytest.raises(ValueError, match="needs the input n, of type int"):
+    with pytest.raises(ValueError, match="requires the input n"):
         refused.get(timeout=30)
 
 
@@ -175,7 +175,7 @@ def test_people_decide_and_processes_are_parts_of_others(processes: Processes, w
     waiting = processes.json("approvals", "--role", "boss")
     assert [(one["id"], one["step"]) for one in waiting] == [(process, "allow")]
     assert processes.json("approvals", "--role", "clerk") == []
-    assert "waits for no decision" in processes("approve", process, "end", status=1)
+    assert "is not an approval" in processes("approve", process, "end", status=1)
     assert processes("approve", process, "allow", "--as", "ann", "--comment", "fine").strip() == "running"
     part = processes.part("parcel")
     assert processes("signal", part, "paid", '"\\u0000 in cash"').strip() in ("running", "completed")
@@ -200,7 +200,7 @@ def test_what_is_stuck_is_mended_by_hand(processes: Processes, worker: Workers, 
     skipped, resolved, retried = [processes.start("mend", n=1) for _ in range(3)]
     for process in (skipped, resolved, retried):
         processes.stuck(process)
-    driver.wait_for_log("needs somebody: step one: ValueError: broken")
+    driver.wait_for_log("needs an operator: step one: ValueError: broken")
     processes("skip", skipped, "one")
     processes("resolve", resolved, "one", '"by hand"')
     processes("retry", retried, "--input", '{"n": 2}')
@@ -221,7 +221,7 @@ def test_versions_stay_as_they_are(processes: Processes, worker: Workers, queue:
     assert "now" in publish(1, "1.0.0") and "before" in publish(1, "1.0.0")
     file = processes.folder / "other.yaml"
     file.write_text((processes.folder / "v-1.0.0.yaml").read_text().replace("- 1", "- 9"))
-    assert "says something else; give" in processes("publish", file, status=1)
+    assert "with different content; give" in processes("publish", file, status=1)
     worker(queue)
     processes.driver()
     started = [processes.start("v")]
@@ -239,18 +239,21 @@ def test_versions_stay_as_they_are(processes: Processes, worker: Workers, queue:
 
 
 def test_what_is_wrong_is_said_in_a_line(processes: Processes, chard: Command) -> None:
-    assert "nothing was published in this database yet" in processes("list", status=1)
+    assert "has no process definitions yet" in processes("list", status=1)
     file, head = processes.folder / "bad.yaml", "process: bad\nversion: 1.0.0\nsteps:\n"
     file.write_text(head + "  a: {task: t, after: b}\n  b: {task: t, args: [{{a.result}}]}\n")
     said = processes("publish", file, status=1).splitlines()
-    assert said[0].startswith("error: ") and ":5: step b.args: YAML takes braces for a map" in said[-1]
+    assert said[0].startswith("error: ") and ":5: YAML reads braces as a map" in said[-1]
     missing = str(uuid.uuid4())
     for words, reason in ((["start", "nope"], "there is no process nope"), (["start", "nope", "[]"], "a JSON object"),
-                          (["show", missing], f"there is no process {missing}"), (["show", "x"], "is no id of a"),
-                          (["cancel", missing], "there is no process"), (["list", "--status", "odd"], "no state"),
-                          (["retire", "x", "1.0.0"], "no version 1.0.0 of x"), (["publish", "gone.yaml"], "no file")):
+                          (["show", missing], f"there is no process {missing}"),
+                          (["show", "x"], "there is no process x"),
+                          (["cancel", missing], "there is no process"),
+                          (["list", "--status", "odd"], "unknown status"),
+                          (["retire", "x", "1.0.0"], "no version 1.0.0 of x"),
+                          (["publish", "gone.yaml"], "not exist")):
         assert reason in processes(*words, status=1), words
-    assert "no database is named; set processes.url" in chard("process", "list", status=64)[1]
+    assert "is not configured; set processes.url" in chard("process", "list", status=64)[1]
 
 
 def test_a_task_that_no_worker_knows_does_not_hang_for_ever(processes: Processes, worker: Workers, queue: str) -> None:
@@ -260,7 +263,7 @@ def test_a_task_that_no_worker_knows_does_not_hang_for_ever(processes: Processes
     processes.driver()
     process = processes.start("unknown")
     assert processes.ended(process) == "failed"
-    assert "nobody has heard of its end within 2s" in processes.show(process)["reason"]
+    assert "timed out after 2s" in processes.show(process)["reason"]
 
 
 @pytest.mark.faults
@@ -328,11 +331,12 @@ def test_a_worker_drives_what_it_runs_itself(processes: Processes, worker: Worke
 
 
 def test_definitions_of_the_manual_are_sound(processes: Processes) -> None:
-    blocks = re.findall(r"^```yml\n(.*?)^```", (ROOT / "docs" / "processes.md").read_text("utf-8"), re.M | re.S)
+    blocks = re.findall(r"^```yml\n(.*?)^```", (ROOT / "docs" / "processes.md").read_text("utf-8"),
+                        re.MULTILINE | re.DOTALL)
     for number, block in enumerate(blocks):
         file = processes.folder / f"{number}.yaml"
         file.write_text(block)
-        assert "is sound" in processes("publish", "--check", file)
+        assert "is valid" in processes("publish", "--check", file)
     assert blocks
 
 
@@ -423,7 +427,7 @@ def test_a_project_has_so_many_a_day(processes: Processes) -> None:
     eventually(lambda: running() == 5, 10, what="the others")
     last = processes.start("slow", "--project", "acme")
     assert processes.status(last) == "queued"
-    assert "a number, or none; not \"many\"" in processes("limit", "acme", "--a-day", "many", status=64)
+    assert "a number or none, not \"many\"" in processes("limit", "acme", "--a-day", "many", status=64)
     processes("limit", "acme", "--a-day", "none")
     eventually(lambda: processes.status(last) == "running", 10, what="the last one")
     assert "acme has no limit" in processes("limit", "acme")
@@ -509,7 +513,7 @@ def test_what_ended_long_ago_is_cleared_away(processes: Processes) -> None:
     assert clear("0s", "--status", "cancelled") == 2 and processes.status(wrong) == "none"
     assert clear("0s", "part") == 1 and processes.status(single) == "none"
     refused = processes("clear", "--older-than", "0s", "--status", "stuck", status=64)
-    assert "a process that is stuck is not over, and can't be cleared" in refused
+    assert "a process that is stuck has not ended, so it cannot be cleared" in refused
     driver.stop()
     processes.environment["CHARD_PROCESSES_KEEP"] = "1s"
     processes.driver()

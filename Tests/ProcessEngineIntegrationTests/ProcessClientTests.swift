@@ -43,7 +43,7 @@ struct ProcessClientTests {
             try await processes.publish(payment)
             let other = try Self.payment(limit: .seconds(5))
             let refusal = await #expect(throws: (any Error).self) { try await processes.publish(other) }
-            #expect("\(refusal.map { "\($0)" } ?? "")".contains("says something else"))
+            #expect("\(refusal.map { "\($0)" } ?? "")".contains("different content"))
             let input = await #expect(throws: (any Error).self) { try await processes.start(payment, ["amount": "x"]) }
             #expect("\(input.map { "\($0)" } ?? "")".contains("must be of type number, not str"))
 
@@ -56,6 +56,78 @@ struct ProcessClientTests {
             await #expect(throws: (any Error).self) { try await processes.run("nobody").status() }
         }
         #expect(throws: (any Error).self) { try ProcessClient(try Celery(), database: "http://x") }
+    }
+
+    @Test func ownIDsSignalsAndDecisions() async throws {
+        let sale = try DurableProcess("sale", "1.0.0") { process in
+            _ = process.input("amount", Double.self)
+            let paid = process.wait("paid", signal: "paid")
+            process.approval("approve", role: "boss").after(paid)
+            process.output = paid.result
+        }
+        try await Database.with { processes in
+            try await processes.publish(sale)
+            #expect(try await processes.start(sale, ["amount": 1], id: "Order-7").id == "Order-7")
+            #expect(try await processes.start(sale, ["amount": 1], id: "Order-7").status() == "running")
+            let conflict = await #expect(throws: ProcessConflict.self) {
+                try await processes.start(sale, ["amount": 2], id: "Order-7")
+            }
+            #expect(conflict?.difference == "input")
+            await #expect(throws: (any Error).self) { try await processes.start(sale, ["amount": 1], id: "") }
+
+            let signal = ProcessSignalRequest("paid", .double(.infinity))
+            try await processes.start(sale, ["amount": 2], id: "Order-7", signal: signal)
+            try await processes.run("Order-7").approve("approve", by: "ann")
+            #expect(try await processes.run("Order-7").output() == .double(.infinity))
+
+            let other = try await processes.start(sale, ["amount": 2], id: "order-7", signal: signal)
+            try await other.reject("approve", by: "ann")
+            let failure = await #expect(throws: ProcessFailure.self) { try await other.output() }
+            #expect(failure?.errorType == "Rejected")
+        }
+    }
+
+    @Test func publishingIsAllOrNothing() async throws {
+        func file(_ name: String, _ wait: String) -> (yaml: String, file: String) {
+            ("process: \(name)\nversion: 1.0.0\nsteps: {a: {wait: \(wait)}}", name)
+        }
+        try await Database.withURL { celery, url in
+            let engine = ProcessEngine(celery, try PostgresURL(url))
+            #expect(try await engine.check().contains("no tables yet"))
+            _ = try await engine.publish([file("b", "1s")], by: "ann")
+            await #expect(throws: ProcessRefusal.self) {
+                try await engine.publish([file("a", "1s"), file("b", "2s")], by: "ann")
+            }
+            #expect(try await engine.check().contains("1 published"))
+            // The first language leaves a template in a task's name literal. The second rejects it.
+            let old = "process: old\nversion: 1.0.0\nsteps: {a: {task: '{{x}}'}}"
+            await #expect(throws: (any Error).self) { try await engine.publish(old, file: "old", by: "ann") }
+            let insert = "INSERT INTO chard.process_definitions (name, version, source) VALUES ('old', '1.0.0', $1)"
+            _ = try await engine.pool.query(insert, [.text(old)])
+            #expect(try await !engine.publish(old, file: "old", by: "ann").isNew)
+            await engine.close()
+        }
+    }
+
+    /// Each engine caches the state, and must notice what the other has done, even to a process with a reused ID.
+    @Test func enginesShareAProcess() async throws {
+        let steps = "{a: {wait: {signal: go}, repeat: {until: '{{result}} == 200', max: 200}}}"
+        try await Database.withURL { celery, url in
+            let engines = try (0..<2).map { _ in ProcessEngine(celery, try PostgresURL(url)) }
+            _ = try await engines[0].publish("process: p\nversion: 1.0.0\nsteps: \(steps)", file: "p", by: "ann")
+            try await engines[0].start(ProcessStart("p"), id: "one")
+            for round in 1...200 {
+                let status = try await engines[round / 3 % 2].perform(.signal("go", .int(round)), on: "one")
+                try #require(status == (round < 200 ? .running : .completed))
+            }
+            let snapshot = try await engines[0].pool.query("SELECT snapshot FROM chard.processes")[0].int(0)
+            #expect(snapshot > 100)
+            #expect(try await engines[0].clear(HistoryFilter(olderThan: .zero)) == 1)
+            try await engines[0].start(ProcessStart("p"), id: "one")
+            #expect(try await engines[1].perform(.signal("go", 1), on: "one") == .running)
+            #expect(try await engines[0].process("one")?.changes.count == 2)
+            for engine in engines { await engine.close() }
+        }
     }
 
     @Test func noStatementIsCompiledFirst() async throws {
@@ -73,20 +145,26 @@ private enum Database {
     static let server = ProcessInfo.processInfo.environment["CHARD_TEST_POSTGRES_1"]
 
     static func with(_ body: (ProcessClient) async throws -> Void) async throws {
+        try await withURL { celery, url in
+            let processes = try ProcessClient(celery, database: url)
+            do {
+                try await body(processes)
+                await processes.close()
+            } catch {
+                await processes.close()
+                throw error
+            }
+        }
+    }
+
+    static func withURL(_ body: (Celery, String) async throws -> Void) async throws {
         let server = try #require(server)
         let celery = try Celery()
         let pool = PostgresPool(try PostgresURL(server), options: PostgresPoolOptions(size: 1), logger: celery.logger)
         let name = "client_\(UUID().uuidString.prefix(8).lowercased())"
         _ = try await pool.query("CREATE DATABASE \(name)")
         let url = server.prefix { $0 != "?" }.split(separator: "/", omittingEmptySubsequences: false).dropLast()
-        let processes = try ProcessClient(celery, database: (url + [Substring(name)]).joined(separator: "/"))
-        do {
-            try await body(processes)
-            await processes.close()
-        } catch {
-            await processes.close()
-            throw error
-        }
+        try await body(celery, (url + [Substring(name)]).joined(separator: "/"))
         _ = try await pool.query("DROP DATABASE \(name) WITH (FORCE)")
         await pool.close()
         celery.close()
