@@ -73,6 +73,7 @@ enum RandomDefinition {
         if isProcess {
             step = StepDefinition(name, .process("child", .any, input: try Template(["n": "{{input.n}}"])))
         } else if random.one(in: 2) {
+            let key = random.one(in: 2) ? key : "{{process.idempotency_key}}"
             step = StepDefinition(name, .task(TaskDefinition("set", args: try Template([key]))))
             step.undo = TaskDefinition("unset", args: try Template([key]))
             step.isIdempotent = random.one(in: 2)

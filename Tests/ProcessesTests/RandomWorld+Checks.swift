@@ -37,7 +37,8 @@ extension RandomWorld {
     private func effects(of id: String) -> Set<String> {
         guard let process = processes[id], process.state.status == .completed else { return [] }
         let state = process.state
-        let jobs = process.definition.steps.filter(\.canBeUndone).flatMap { state.jobs(of: $0.name) } + state.formerJobs
+        let jobs =
+            process.definition.steps.filter(\.canBeUndone).flatMap { state.jobs(of: $0.name) } + state.formers.all
         return jobs.filter { state[$0].status == .done }.reduce(into: []) { found, job in
             guard let result = state[job].result.stringValue else { return }
             found.formUnion(process.definition[job.step]?.isProcess == true ? effects(of: result) : [result])

@@ -32,6 +32,8 @@ public final class ProcessBuilder {
     public let id = ProcessValue<String>(path: "process.id")
     /// The project of the process, or null.
     public let project = ProcessValue<String?>(path: "process.project")
+    /// The same for all attempts of a step and their compensation, and new after a compensation.
+    public let idempotencyKey = ProcessValue<String>(path: "process.idempotency_key")
     /// In a loop: the number of the round, from 1.
     public let round = ProcessValue<Int>(path: "loop.round")
     /// In a loop: the result of its last step in the previous round, or null in the first round.

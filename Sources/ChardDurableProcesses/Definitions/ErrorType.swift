@@ -7,6 +7,10 @@ package enum ErrorType {
     package static let loopLimit = "LoopLimit"
     package static let depthLimit = "DepthLimit"
     package static let failed = "Failed"
+    package static let cancelled = "Cancelled"
+
+    /// Whether a step is not retried after this error, whatever its `retries` are.
+    static func isFinal(_ type: String?) -> Bool { type == depthLimit || type == cancelled }
 
     /// A pattern without a module matches the class of any module.
     package static func matches(_ type: String?, _ pattern: String) -> Bool {

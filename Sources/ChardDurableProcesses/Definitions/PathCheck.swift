@@ -63,7 +63,10 @@ struct PathCheck {
             if let key = path.keys.first, ending.contains(key), step?.isFinally != true {
                 return "\(path) is available only in finally"
             }
-            return expect(["id", "name", "version", "project"] + ending) { _ in true }
+            if path.keys.first == ProcessMachine.idempotencyKey, step?.isCall != true {
+                return "\(path) is available only in tasks, subprocesses and their undo"
+            }
+            return expect(["id", "name", "version", "project", ProcessMachine.idempotencyKey] + ending) { _ in true }
         case "item", "index":
             return hasItem ? nil : "\(path) is available only in the arguments, when and undo of a step with each"
         case "result":

@@ -70,6 +70,9 @@ package struct ProcessDefinition: Sendable, Hashable {
                 throw TemplateError(
                     "the input \(one.name) of \(title) must be of type \(one.type.rawValue), not \(value.pythonTypeName)"
                 )
+            } else if one.type == .number, language != .first, value.isNaN {
+                // Every comparison with it is false, so it would slip past a condition such as `amount > 1000`.
+                throw TemplateError("the input \(one.name) of \(title) must be a number, not NaN")
             } else {
                 input[one.name] = value
             }
@@ -108,5 +111,15 @@ package struct ProcessInput: Sendable, Hashable {
 
     package init(_ name: String, _ type: Kind, isOptional: Bool = false, standard: CeleryValue? = nil) {
         (self.name, self.type, self.isOptional, self.standard) = (name, type, isOptional, standard)
+    }
+}
+
+extension CeleryValue {
+    fileprivate var isNaN: Bool {
+        switch self {
+        case .double(let number): number.isNaN
+        case .decimal(let text): text.lowercased().firstRange(of: "nan") != nil
+        default: false
+        }
     }
 }

@@ -4,7 +4,7 @@ import OrderedCollections
 /// Effects outside the steps' current results: attempts in doubt, late successes and earlier rounds.
 extension ProcessMachine {
     /// Whether something must be compensated or decided before the process may end.
-    var hasOpenFormers: Bool { state.formers.values.contains { $0.fate != .kept } }
+    var hasOpenFormers: Bool { state.formers.hasCurrent { $0.fate != .kept } }
 
     // MARK: Late reports
 
@@ -27,6 +27,12 @@ extension ProcessMachine {
         }
         if state.status.isOver { record(ProcessEvent(.reopened)) }
         record(ProcessEvent(.late, Job(job.step, item: job.item, former: nextCall), call: call, value: result))
+        // A compensation that could not be computed without a result is replaced by this one.
+        if state[job].call == call, state[job].status == .undoResting, step.undo != nil,
+            (try? undoOrder(of: job, 0)) == nil
+        {
+            markUndone(job)
+        }
     }
 
     /// Whether a late success can be the job's result, which spares another attempt.
@@ -35,7 +41,7 @@ extension ProcessMachine {
         guard attempt.pins == nil, call > job.writtenOff, state.outcome == nil, state.reopenedFrom == nil,
             step.isFinally == (state.ending != nil), !state.status.isOver,
             // A compensation that is under way might undo this success as well.
-            !state.formers.values.contains(where: { $0.job == attempt.job && $0.fate == .unwanted })
+            !state.formers.hasCurrent(where: { $0.job == attempt.job && $0.fate == .unwanted })
         else { return false }
         let whole = state[Job(step.name)].status
         guard whole == .running || whole == .resting || whole == .failed && !isTolerated(step) else { return false }
@@ -47,7 +53,7 @@ extension ProcessMachine {
         record(ProcessEvent(.dismissed, attempt.job, call: call))
         guard let step = definition[attempt.job.step], step.isProcess else { return }
         // The subprocess has compensated itself. If it never started, it cannot answer the request for that.
-        for job in [attempt.job] + state.formerJobs
+        for job in [attempt.job] + state.formers.current
         where state[job].call == call && state[job].status == .undoing && (step.undo == nil || state[job].isHalfUndone)
         {
             markUndone(job)
@@ -59,7 +65,7 @@ extension ProcessMachine {
     /// Records the values that the compensations of these steps refer to, before those values change.
     mutating func pin(_ names: [String]) {
         let chosen = Set(names)
-        for job in names.flatMap(state.jobs) + state.formerJobs.filter({ chosen.contains($0.step) }) {
+        for job in names.flatMap(state.jobs) + state.formers.current.filter({ chosen.contains($0.step) }) {
             let known = state[job]
             guard known.pins == nil, known.needsUndoing || known.status == .running, hasEffect(job) else { continue }
             record(ProcessEvent(.pinned, job, value: .map(undoValues(of: job))))
@@ -87,7 +93,7 @@ extension ProcessMachine {
 
     mutating func advanceFormers() {
         guard hasOpenFormers else { return }
-        for job in state.formerJobs {
+        for job in state.formers.current {
             if fate(of: job) == .undecided { judge(job) }
             switch fate(of: job) {
             case .unwanted: sendUndo(job)
@@ -105,11 +111,11 @@ extension ProcessMachine {
         guard let step = definition[late.step], state[current].status != .running else { return }
         let wanted =
             (state[current].status == .done ? [current] : [])
-            + state.formerJobs.filter { $0.step == late.step && $0.item == late.item && fate(of: $0) == .kept }
+            + state.formers.all.filter { $0.step == late.step && $0.item == late.item && fate(of: $0) == .kept }
         // An operator who resolves a step may have seen this very success.
         let isResolved = [current, Job(late.step)].contains { state[$0].status == .done && state[$0].isManual }
         let isAlike = isResolved || wanted.contains { isCompensatedAlike($0, late) }
-        if step.isIdempotent, isAlike || wanted.contains(current) && state[late].pins == nil {
+        if step.isIdempotent, isAlike || wanted.contains(where: { state[$0].firstCall == state[late].firstCall }) {
             record(ProcessEvent(.dismissed, late))
         } else if isAlike {
             record(ProcessEvent(.held, late))

@@ -49,7 +49,7 @@ extension ProcessMachine {
         guard let parent = state.parent, !state.isClaimed else { return }
         if status == .completed { return cause(.report(parent, output)) }
         let error = "\(definition.title) \(status.rawValue): \(state.reason ?? "no reason was given")"
-        cause(.reportFailure(parent, error, type: state.errorType))
+        cause(.reportFailure(parent, error, type: status == .cancelled ? ErrorType.cancelled : state.errorType))
     }
 
     /// A process that was reopened for a late success has its final status again.

@@ -9,7 +9,6 @@ extension ProcessMachine {
         if try markUndone(step, who, "skip") { return }
         try ensureOpen(step, "skip")
         note("skip \(name)", who)
-        leave(step)
         passOver(Job(name), ProcessEvent.Note.manual)
         goOn()
     }
@@ -32,7 +31,7 @@ extension ProcessMachine {
 
     /// - Returns: Whether the step has successes that wait for an operator.
     private mutating func decideHeld(_ name: String, as fate: FormerJob.Fate, _ what: String, _ who: String) -> Bool {
-        let held = state.formerJobs.filter { $0.step == name && self.fate(of: $0) == .held }
+        let held = state.formers.current.filter { $0.step == name && self.fate(of: $0) == .held }
         guard !held.isEmpty, state.outcome == nil else { return false }
         note(what, who)
         for job in held { record(ProcessEvent(.released, job, text: fate.rawValue)) }
@@ -64,7 +63,7 @@ extension ProcessMachine {
     ) throws(ProcessRefusal)
         -> Bool
     {
-        let jobs = state.jobs(of: step.name) + state.formerJobs.filter { $0.step == step.name }
+        let jobs = state.jobs(of: step.name) + state.formers.current.filter { $0.step == step.name }
         var found = jobs.filter { [.undoing, .undoResting].contains(state[$0].status) }
         // An operator who deals with a step does not mean a compensation that is going well beside it.
         if state.outcome == nil, state.status == .stuck || (try? ensureOpen(step, verb)) != nil {

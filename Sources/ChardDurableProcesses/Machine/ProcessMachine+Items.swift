@@ -7,11 +7,15 @@ extension ProcessMachine {
         let job = Job(step.name)
         let values = try evaluatedList(of: step)
         if let earlier = state.steps[step.name]?.list, value(earlier) != .array(values) {
-            // A retry has changed the list, so the results of its items no longer apply.
-            retire(state.jobs(of: step.name), as: .unwanted)
-            record(ProcessEvent(.reset, job, value: true))
+            // A retry has changed the list. Items that it still has are not repeated, wherever they are now.
+            let origins = origins(of: values, in: step)
+            let kept = Set(origins.compactMap(\.self))
+            let dropped = state.jobs(of: step.name).filter { !kept.contains($0.item ?? -1) }
+            for item in dropped where state[item].status == .running { abandon(item, "no longer in the list") }
+            retire(dropped, as: .unwanted)
+            record(ProcessEvent(.reset, job, value: .array(origins.map { $0.map(CeleryValue.int) ?? .null })))
         }
-        guard !state.formers.values.contains(where: { $0.job.step == step.name && $0.fate == .unwanted }) else {
+        guard !state.formers.hasCurrent(where: { $0.job.step == step.name && $0.fate == .unwanted }) else {
             return
         }
         if values.isEmpty { return succeed(job, []) }
@@ -19,7 +23,16 @@ extension ProcessMachine {
         record(ProcessEvent(.opened, job, value: .int(values.count)))
     }
 
-    private func evaluatedList(of step: StepDefinition) throws(TemplateError) -> [CeleryValue] {
+    /// For each value of a new list, the index of an equal item that is done or running.
+    func origins(of values: [CeleryValue], in step: StepDefinition) -> [Int?] {
+        var free: [CeleryValue: [Int]] = [:]
+        for (index, value) in list(of: step).enumerated().reversed() where state[Job(step.name, item: index)].isKept {
+            free[value, default: []].append(index)
+        }
+        return values.map { free[$0]?.popLast() }
+    }
+
+    func evaluatedList(of step: StepDefinition) throws(TemplateError) -> [CeleryValue] {
         let list = try value(of: step.each?.list ?? .constant(.null), in: Scope(Job(step.name)))
         guard let values = list.isNull ? [] : list.arrayValue else {
             throw TemplateError("each must be a list, not a value of type \(list.pythonTypeName)")
@@ -33,7 +46,7 @@ extension ProcessMachine {
     }
 
     /// The list that the step began with. Format 2 did not store it.
-    private func list(of step: StepDefinition) -> [CeleryValue] {
+    func list(of step: StepDefinition) -> [CeleryValue] {
         state.steps[step.name]?.list.map { value($0).arrayValue ?? [] } ?? (try? evaluatedList(of: step)) ?? []
     }
 

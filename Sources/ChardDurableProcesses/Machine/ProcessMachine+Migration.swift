@@ -30,9 +30,12 @@ extension ProcessMachine {
 
     /// Why a step cannot become `new`, or be dropped if that is nil.
     private func obstacle(_ step: StepDefinition, _ new: StepDefinition?) -> String? {
-        let jobs = (state.jobs(of: step.name) + state.formerJobs.filter { $0.step == step.name }).map { state[$0] }
+        let jobs = (state.jobs(of: step.name) + state.formers.all.filter { $0.step == step.name }).map { state[$0] }
         let isRunning = state[Job(step.name)].status == .running || jobs.contains { $0.status == .running }
         if new == nil, isRunning { return "step \(step.name) is running, so the new version must keep it and its type" }
+        if new == nil, step.isCall, jobs.contains(where: { $0.status == .done }) {
+            return "step \(step.name) is done, so the new version must keep its name and type, or it might run twice"
+        }
         let mayReport = state.unsettled.all.contains { $0.attempt.job.step == step.name && $0.attempt.isInDoubt }
         guard step.canBeUndone, isRunning || mayReport || jobs.contains(where: \.needsUndoing) else { return nil }
         guard let new, step.undo == nil || new.undo != nil else {

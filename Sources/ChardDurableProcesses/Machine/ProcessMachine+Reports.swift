@@ -35,7 +35,7 @@ extension ProcessMachine {
         guard let step = definition[job.step] else { return }
         let known = state[job]
         let isRetried =
-            !isFinal && state.outcome == nil && known.tries <= step.retries && type != ErrorType.depthLimit
+            !isFinal && state.outcome == nil && known.tries <= step.retries && !ErrorType.isFinal(type)
             && !step.noRetry.contains { ErrorType.matches(type, $0) }
         let isCall = known.status == .running && step.isCall && (step.each == nil || job.item != nil)
         record(
@@ -80,7 +80,7 @@ extension ProcessMachine {
     }
 
     private func dueJobs(until time: Int) -> [Job] {
-        var jobs = state.formerJobs.filter { state[$0].due ?? .max <= time }
+        var jobs = state.formers.current.filter { state[$0].due ?? .max <= time }
         for (name, step) in state.steps {
             if step.job.due ?? .max <= time { jobs.append(Job(name)) }
             jobs += step.items.search { min($0.timeout, $0.restart) <= time }.map { Job(name, item: $0) }

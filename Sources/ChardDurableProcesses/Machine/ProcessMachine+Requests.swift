@@ -17,6 +17,7 @@ extension ProcessMachine {
     var endedStatus: ProcessState.Status? { state.status.isOver ? state.status : state.reopenedFrom }
 
     mutating func signal(_ name: String, _ value: CeleryValue, id: String?) throws(ProcessRefusal) {
+        let id = id.map { "\(name) \($0)" }
         if let id, state.signalIDs.contains(id) { return }
         let steps = definition.steps.filter { $0.work == .signal(name) }
         guard !steps.isEmpty else {
@@ -30,12 +31,19 @@ extension ProcessMachine {
         if let step = steps.first(where: { state[Job($0.name)].status == .running }) {
             return succeed(Job(step.name), value, request: id)
         }
+        guard steps.contains(where: mayStillRun) else {
+            throw refusal("cannot take the signal \(name): every step that waits for it is over")
+        }
         guard state.signals[name]?.count ?? 0 < Self.maxSignals else {
             throw refusal("\(Self.maxSignals) signals \(name) are waiting for a step already, which is the limit")
         }
         var event = ProcessEvent(.signalled, text: name, value: value)
         event.request = id
         record(event)
+    }
+
+    private func mayStillRun(_ step: StepDefinition) -> Bool {
+        ![.done, .skipped].contains(state[Job(step.name)].status) || definition.graph.loop(around: step.name) != nil
     }
 
     mutating func decide(_ name: String, isApproved: Bool, _ who: String, _ comment: String?) throws(ProcessRefusal) {
@@ -48,6 +56,11 @@ extension ProcessMachine {
                 and the process is \(state.status.rawValue)
                 """
             )
+        }
+        // The timer may not have fired yet, for example because no worker is running.
+        let rivals = definition.graph.races[name].flatMap { definition[$0]?.candidates } ?? [name]
+        guard (rivals.map { state[Job($0)].due } + [state.deadline]).allSatisfy({ $0 ?? .max > now }) else {
+            throw refusal("the time for a decision on step \(name) has passed")
         }
         // A step of the first language had no comment in its result unless one was given.
         var answer: CeleryMap = ["approved": .bool(isApproved), "by": .string(who)]

@@ -9,7 +9,7 @@ extension ProcessMachine {
         if input != nil, isWindingUp || state.ending != nil || state.status == .running {
             throw refusal("the input can be changed only when the process has failed, or is stuck on a step")
         }
-        if state.outcome == nil, let held = state.formerJobs.first(where: { fate(of: $0) == .held }) {
+        if state.outcome == nil, let held = state.formers.current.first(where: { fate(of: $0) == .held }) {
             throw refusal(explanation(ofHeld: held))
         }
         if isWindingUp { return try hasten(name, who) }
@@ -44,44 +44,47 @@ extension ProcessMachine {
         }
         if !isOver, let step, state[Job(step.name)].status != .failed || isTolerated(step) {
             if !waiting(step.name).isEmpty, input == nil { return try hasten(step.name, who) }
-            throw refusal("it is not stuck on step \(step.name), which is \(state[Job(step.name)].status.rawValue)")
-        }
-        let corrected = try input.map { input throws(ProcessRefusal) in try merged(input) }
-        let changed = Set((corrected ?? [:]).filter { self.input[$0.key] != $0.value }.map(\.key))
-        let relisted = stepsWithItems(over: changed)
-        if !isOver, let name = relisted.first {
             throw refusal(
                 """
-                the new input changes the list of step \(name), and some of its items are done. \
-                Cancel the process to compensate them, and then retry it
+                it is not stuck on step \(step.name), which is \(state[Job(step.name)].status.rawValue). \
+                To repeat an earlier step, cancel the process and then retry it
                 """
             )
         }
+        let corrected = try input.map { input throws(ProcessRefusal) in try merged(input) }
+        let changed = Set((corrected ?? [:]).filter { self.input[$0.key] != $0.value }.map(\.key))
+        if !isOver, let corrected, !changed.isEmpty { try ensureNothingDepends(on: changed, corrected) }
         var again = Set(definition.steps.filter(mustRepeat).map(\.name))
         if isOver, let step { again.formUnion(definition.following([step.name])) }
+        again.formUnion(approvalsOfUndoneSteps)
         if !changed.isEmpty { again.formUnion(decidedByInput) }
 
         note("retry" + (step.map { " from \($0.name)" } ?? ""), who)
         if isOver || !changed.isEmpty { pin(definition.steps.map(\.name)) }
+        for step in definition.steps where state.steps[step.name]?.items.isEmpty == false {
+            // Format 2 did not store the list.
+            guard state.steps[step.name]?.list == nil else { continue }
+            record(ProcessEvent(.listed, Job(step.name), value: .array(list(of: step))))
+        }
         if let corrected { record(ProcessEvent(.corrected, value: .map(corrected))) }
-        for job in state.formerJobs where state[job].status == .undoResting { record(ProcessEvent(.hastened, job)) }
+        for job in state.formers.current where state[job].status == .undoResting {
+            record(ProcessEvent(.hastened, job))
+        }
         for step in definition.steps where again.contains(step.name) && state.steps[step.name] != nil {
-            reset(step, dropsItems: relisted.contains(step.name), dropsRounds: isOver)
+            reset(step, dropsRounds: isOver)
         }
         let isQueued = isOver && hasQuota
         record(ProcessEvent(.resumed, until: isQueued ? nil : deadline, status: isQueued ? .queued : nil))
     }
 
-    private mutating func reset(_ step: StepDefinition, dropsItems: Bool = false, dropsRounds: Bool = false) {
+    private mutating func reset(_ step: StepDefinition, dropsRounds: Bool = false) {
         // Otherwise `reset` would take an approval or a timer for a call in doubt.
         if state[Job(step.name)].status == .running {
             record(ProcessEvent(.skipped, Job(step.name), text: ProcessEvent.Note.abandoned))
         }
         let note = dropsRounds && step.loop != nil ? ProcessEvent.Note.restart : nil
-        // Items that are still running keep their calls.
-        leave(step)
         let known = state.steps[step.name] ?? StepState()
-        record(ProcessEvent(.reset, Job(step.name), text: note, value: dropsItems ? true : nil))
+        record(ProcessEvent(.reset, Job(step.name), text: note))
         guard note == nil, step.loop != nil, known.job.errorType == ErrorType.loopLimit else { return }
         // The operator grants one more round of this step.
         pin(definition.steps.map(\.name).filter { definition.graph.bodies[step.name]?.contains($0) == true })
@@ -98,23 +101,51 @@ extension ProcessMachine {
         return known.job.isBypassed || known.job.status == .failed && !isTolerated(step)
     }
 
-    /// The approvals and conditions that were decided for the input so far.
+    /// The approvals, conditions and lists that were decided for the input so far.
     private var decidedByInput: [String] {
         definition.steps.flatMap { step -> [String] in
             let job = state[Job(step.name)]
             if job.status == .skipped { return step.isApproval || !job.isManual ? [step.name] : [] }
+            if let list = step.each?.list, job.status == .done, list.paths.contains(where: { $0.root == "input" }) {
+                return [step.name]
+            }
             guard step.isApproval, job.status == .done else { return [] }
-            return [step.name] + (definition.graph.races[step.name].map { [$0] } ?? [])
+            return withItsRace(step)
         }
     }
 
-    /// The steps whose list depends on one of these inputs, and whose items may have taken effect.
-    private func stepsWithItems(over inputs: Set<String>) -> [String] {
-        definition.steps.filter { step in
-            let paths = step.each?.list.paths.filter { $0.root == "input" } ?? []
-            return paths.contains { $0.keys.first.map(inputs.contains) ?? !inputs.isEmpty }
-                && state.steps[step.name]?.items.contains { $0.needsUndoing || $0.status == .running } == true
-        }.map(\.name)
+    /// A decision does not hold for what a compensated step returns when it runs again.
+    private var approvalsOfUndoneSteps: [String] {
+        let undone = state.steps.filter { $1.job.status == .undone || $1.items.contains { $0.status == .undone } }
+        let later = definition.following(Set(undone.keys))
+        return definition.steps.filter { $0.isApproval && later.contains($0.name) }.flatMap(withItsRace)
+    }
+
+    private func withItsRace(_ step: StepDefinition) -> [String] {
+        guard let race = definition.graph.races[step.name] else { return [step.name] }
+        return winner(of: race) == step.name ? [step.name, race] : []
+    }
+
+    /// Rejects new input that contradicts what a stuck process has done, and has not compensated.
+    private func ensureNothingDepends(on changed: Set<String>, _ input: CeleryMap) throws(ProcessRefusal) {
+        var corrected = self
+        corrected.record(ProcessEvent(.corrected, value: .map(input)))
+        let advice = "Cancel the process to compensate it, and then retry with the new input"
+        for step in definition.steps {
+            let kept = state.jobs(of: step.name).count { state[$0].isKept }
+            guard step.isCall, kept > 0 else { continue }
+            // A subprocess may contain an approval, which must not be bypassed.
+            let uses = step.workPaths.contains { $0.root == "input" && $0.keys.first.map(changed.contains) != false }
+            if step.isProcess, uses {
+                throw refusal("the subprocess of step \(step.name) had the old input. \(advice)")
+            }
+            guard step.each?.list.paths.contains(where: { $0.root == "input" }) == true,
+                let values = try? corrected.evaluatedList(of: step)
+            else { continue }
+            if origins(of: values, in: step).compactMap(\.self).count < kept {
+                throw refusal("the new input removes items of step \(step.name) that have run. \(advice)")
+            }
+        }
     }
 
     private func merged(_ input: CeleryMap) throws(ProcessRefusal) -> CeleryMap {
@@ -125,7 +156,7 @@ extension ProcessMachine {
 
     /// The jobs that wait for a retry or for their next round.
     private func waiting(_ name: String?) -> [Job] {
-        let jobs = state.steps.keys.flatMap(state.jobs) + state.formerJobs
+        let jobs = state.steps.keys.flatMap(state.jobs) + state.formers.current
         return jobs.filter { (name == nil || name == $0.step) && !state[$0].isActive && state[$0].due != nil }
     }
 

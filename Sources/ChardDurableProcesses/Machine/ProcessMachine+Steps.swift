@@ -24,7 +24,7 @@ extension ProcessMachine {
                 return failProcess("step \(step.name): \(job.error ?? "failed")", type: job.errorType)
             }
             (isSettled[place], isWhole) = (false, false)
-            if isReady || status != .pending { open.append((step, status)) }
+            if isReady { open.append((step, status)) }
         }
         for (step, status) in open {
             let job = state[Job(step.name)]
@@ -55,6 +55,7 @@ extension ProcessMachine {
 
     /// The process continues without the job.
     mutating func passOver(_ job: Job, _ note: String) {
+        if job.item == nil, let step = definition[job.step] { leave(step) }
         record(ProcessEvent(.skipped, job, text: note))
         if state.outcome == nil { writeOff(job.item == nil ? state.jobs(of: job.step) : [job]) }
     }
@@ -63,7 +64,7 @@ extension ProcessMachine {
     mutating func attempt(_ step: StepDefinition, _ job: Job, item: CeleryValue? = nil) {
         // The values have changed since the attempt in doubt, so the new one would not be a repetition of it.
         if state[job].pins != nil { writeOff([job]) }
-        guard !state.formers.values.contains(where: { $0.job == job && $0.fate == .unwanted }) else { return }
+        guard !state.formers.hasCurrent(where: { $0.job == job && $0.fate == .unwanted }) else { return }
         do { try launch(step, Scope(job, item: item)) } catch {
             fail(job, error.description, type: ErrorType.expression, isFinal: true)
         }

@@ -50,7 +50,7 @@ extension ProcessMachine {
     /// A compensation that is slower than its timeout, or waits in a long queue, still counts.
     func job(ofLapsedUndo call: Int) -> Job? {
         let current = state.outcome == nil ? nil : lastEnded()
-        return (state.formerJobs + [current].compactMap(\.self)).first { state[$0].lapsedUndos.contains(call) }
+        return (state.formers.current + [current].compactMap(\.self)).first { state[$0].lapsedUndos.contains(call) }
     }
 
     mutating func undoSucceeded(_ job: Job, by call: Int) {
@@ -102,7 +102,7 @@ extension ProcessMachine {
 
     /// What is to be compensated next.
     private func lastEnded() -> Job? {
-        var jobs = state.formerJobs
+        var jobs = state.formers.current + [state.formers.lastDormant].compactMap(\.self)
         for step in definition.steps where step.canBeUndone {
             guard let known = state.steps[step.name] else { continue }
             let top = known.items.summary.topRank

@@ -3,6 +3,8 @@ import OrderedCollections
 
 /// What templates mean in a process.
 extension ProcessMachine {
+    static let idempotencyKey = "idempotency_key"
+
     /// Where a template is evaluated.
     struct Scope {
         /// nil: in the output.
@@ -31,6 +33,10 @@ extension ProcessMachine {
         if let error = scope.pins?["missing \(path)"]?.stringValue { throw TemplateError(undefined: error) }
         switch path.root {
         case "input": return try input.value(at: path.keys, of: path)
+        case "process" where path.keys == [Self.idempotencyKey]:
+            guard let job = scope.job else { return .null }
+            // The first attempt is about to begin.
+            return .string("\(id):\(job.step):\(state[job].firstCall == 0 ? nextCall : state[job].firstCall)")
         case "process": return about(path.keys.first)
         case "item": return try (scope.item ?? .null).value(at: path.keys, of: path)
         case "index": return scope.job?.item.map(CeleryValue.int) ?? .null
@@ -115,7 +121,8 @@ extension ProcessMachine {
     func undoValues(of job: Job) -> CeleryMap {
         let scope = Scope(job, item: item(of: job))
         var values = CeleryMap()
-        for path in definition[job.step]?.undo?.paths ?? [] where path.root != "result" && path.root != job.step {
+        for path in definition[job.step]?.undo?.paths ?? []
+        where path.root != "result" && path.root != job.step && path.keys != [Self.idempotencyKey] {
             do { values[path.description] = try value(of: path, in: scope) } catch {
                 if error.isUndefined { values["missing \(path)"] = .string(error.description) }
             }

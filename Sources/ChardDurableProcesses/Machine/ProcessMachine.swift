@@ -42,10 +42,17 @@ package struct ProcessMachine {
     /// - Parameters:
     ///   - input: Checked by the definition.
     ///   - isQueued: Whether it must wait for its project's quota.
-    package mutating func start(_ input: CeleryMap, parent: ProcessState.Parent? = nil, isQueued: Bool = false) {
+    ///   - hasOwnID: Whether its ID may have belonged to a deleted process, whose calls it must not repeat.
+    package mutating func start(
+        _ input: CeleryMap,
+        parent: ProcessState.Parent? = nil,
+        isQueued: Bool = false,
+        hasOwnID: Bool = false
+    ) {
         var event = ProcessEvent(.started, call: parent?.call, text: parent?.process, value: .map(input))
         if isQueued { event.status = .queued } else { event.until = deadline }
         if let depth = parent?.depth, depth > 1 { event.depth = depth }
+        if hasOwnID { event.former = now * 1000 }
         record(event)
         advance()
     }

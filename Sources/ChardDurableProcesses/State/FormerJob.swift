@@ -24,7 +24,8 @@ struct UnsettledCall: Sendable, Hashable {
     var job: Job
     /// Whether no definite failure was reported.
     var isInDoubt: Bool
-    /// As `JobState.pins`.
+    /// As in `JobState`.
+    var firstCall: Int
     var pins: CeleryMap?
 }
 

@@ -56,6 +56,8 @@ package struct JobState: Sendable, Hashable {
     package var isManual = false
     /// Whether it was skipped because another branch was taken.
     package var isBypassed = false
+    /// The call of the first attempt at its current effect. Retries share it, and a compensation ends it.
+    var firstCall = 0
     /// The attempts behind `isDoubtful`.
     var doubts = 0
     /// Calls up to this number were compensated or superseded, so their success cannot become its result.

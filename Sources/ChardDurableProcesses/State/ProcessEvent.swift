@@ -4,7 +4,7 @@ import OrderedCollections
 /// Something that has happened to a process. Its events, in order, define its state.
 package struct ProcessEvent: Sendable, Hashable {
     package enum Kind: String, Sendable, Hashable, CaseIterable {
-        /// `value` is the input, and `until` the deadline.
+        /// `value` is the input, and `until` the deadline. Calls are numbered from `former` on.
         case started
         /// It has left its project's queue.
         case admitted
@@ -50,7 +50,8 @@ package struct ProcessEvent: Sendable, Hashable {
         case stuck
         /// A retry is due at once.
         case hastened
-        /// A step starts again, not before `until`.
+        /// A step starts again, not before `until`. With `value`, it drops its items, except those whose former
+        /// indexes `value` lists for the new list.
         case reset
         /// The process continues after an operator's decision.
         case resumed

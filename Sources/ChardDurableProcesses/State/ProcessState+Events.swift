@@ -21,6 +21,7 @@ extension ProcessState {
         case .started:
             (input, inputArtifact) = (event.value?.mapValue ?? [:], event.artifact)
             (started, status, deadline) = (time, event.status ?? .running, event.until)
+            calls = max(calls, event.former ?? 0)
             if let text = event.text, let call = event.call {
                 parent = Parent(process: text, call: call, depth: event.depth ?? 1)
             }

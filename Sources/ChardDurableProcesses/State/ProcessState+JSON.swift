@@ -27,13 +27,20 @@ extension ProcessState {
         if let cause { map["cause"] = .string(cause) }
         if !signalIDs.isEmpty { map["signal_ids"] = .array(signalIDs.map(CeleryValue.string)) }
         if !earlierClaims.isEmpty { map["claims"] = .array(earlierClaims.map(CeleryValue.int)) }
-        if !formers.isEmpty {
-            map["formers"] = .array(formers.map { [.int($0), $1.job.json, .string($1.fate.rawValue), $1.state.json] })
+        if formers.count > 0 {
+            map["formers"] = .array(
+                zip(formers.all, formers.values).map {
+                    [.int($0.former ?? 0), $1.job.json, .string($1.fate.rawValue), $1.state.json]
+                }
+            )
         }
         if !unsettled.isEmpty {
             map["unsettled"] = .array(
                 unsettled.all.map {
-                    [.int($0), $1.job.json, .bool($1.isInDoubt), $1.pins.map(CeleryValue.map) ?? .null]
+                    [
+                        .int($0), $1.job.json, .bool($1.isInDoubt), $1.pins.map(CeleryValue.map) ?? .null,
+                        .int($1.firstCall),
+                    ]
                 }
             )
         }
@@ -72,9 +79,14 @@ extension ProcessState {
             }
             formers[number] = FormerJob(job: Job(json: row[1]), state: JobState(json: row[3]), fate: fate)
         }
-        for case .array(let row) in json["unsettled"]?.arrayValue ?? [] where row.count == 4 {
+        for case .array(let row) in json["unsettled"]?.arrayValue ?? [] where row.count == 5 {
             guard let call = row[0].intValue else { return nil }
-            unsettled[call] = UnsettledCall(job: Job(json: row[1]), isInDoubt: row[2] == true, pins: row[3].mapValue)
+            unsettled[call] = UnsettledCall(
+                job: Job(json: row[1]),
+                isInDoubt: row[2] == true,
+                firstCall: row[4].intValue ?? call,
+                pins: row[3].mapValue
+            )
         }
     }
 }
@@ -131,6 +143,7 @@ extension JobState {
         if isBypassed { map["bypassed"] = true }
         if isHalfUndone { map["half_undone"] = true }
         if !lapsedUndos.isEmpty { map["lapsed_undos"] = .array(lapsedUndos.map(CeleryValue.int)) }
+        if firstCall != call { map["first_call"] = .int(firstCall) }
         if round > 1 { map["round"] = .int(round) }
         if let pins { map["pins"] = .map(pins) }
         if let error { map["error"] = .string(error) }
@@ -169,5 +182,6 @@ extension JobState {
             default: break
             }
         }
+        firstCall = json["first_call"]?.intValue ?? call
     }
 }

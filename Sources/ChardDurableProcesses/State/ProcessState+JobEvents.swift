@@ -35,6 +35,7 @@ extension ProcessState {
             (job.status, job.call, job.due) = (.running, event.call ?? 0, event.until)
             job.began = job.tries == 0 ? time : job.began
             (job.tries, job.ended, job.pins) = (job.tries + 1, nil, nil)
+            if job.firstCall == 0 { job.firstCall = job.call }
             calls = max(calls, job.call)
         case .ended:
             (job.status, job.result, job.due, job.ended) = (.done, event.value ?? .null, nil, time)
@@ -48,7 +49,12 @@ extension ProcessState {
             (job.error, job.errorType, job.result, job.artifact) = (event.text, event.type, .null, nil)
             if event.kind == .lapsed { (job.isDoubtful, job.doubts) = (true, job.doubts + 1) }
             if let call = event.call {
-                unsettled[call] = UnsettledCall(job: place, isInDoubt: event.kind == .lapsed, pins: job.pins)
+                unsettled[call] = UnsettledCall(
+                    job: place,
+                    isInDoubt: event.kind == .lapsed,
+                    firstCall: job.firstCall,
+                    pins: job.pins
+                )
             }
             if event.until == nil {
                 job.ended = time
@@ -97,7 +103,7 @@ extension ProcessState {
         guard let number = place.former else { return }
         var late = JobState()
         (late.status, late.call, late.ended, late.pins) = (.done, call, time, attempt.pins)
-        (late.result, late.artifact) = (event.value ?? .null, event.artifact)
+        (late.result, late.artifact, late.firstCall) = (event.value ?? .null, event.artifact, attempt.firstCall)
         rank(&late)
         calls = max(calls, number)
         formers[number] = FormerJob(job: attempt.job, state: late, fate: .undecided)
@@ -113,7 +119,7 @@ extension ProcessState {
         calls = max(calls, number)
         formers[number] = FormerJob(job: current, state: former, fate: fate)
         self[current].writeOff()
-        self[current].isDoubtful = false
+        (self[current].isDoubtful, self[current].firstCall) = (false, 0)
     }
 
     private mutating func open(_ step: String, count: Int, _ time: Int) {
@@ -133,7 +139,15 @@ extension ProcessState {
         state.job.due = event.until
         if event.text == ProcessEvent.Note.restart { (state.job.round, state.previous) = (1, nil) }
         if event.value == nil {
-            state.items = ItemStates(state.items.map { $0.status == .done ? $0 : reset($0, mayRun: true) })
+            state.items = ItemStates(state.items.map { $0.isKept ? $0 : reset($0, mayRun: false) })
+        } else if let origins = event.value?.arrayValue {
+            var fresh = JobState()
+            fresh.writtenOff = calls
+            let items = state.items
+            state.items = ItemStates(
+                origins.map { $0.intValue.flatMap { items.indices.contains($0) ? items[$0] : nil } ?? fresh }
+            )
+            state.list = nil
         } else {
             (state.items, state.list) = (ItemStates(), nil)
         }
@@ -147,12 +161,15 @@ extension ProcessState {
         (job.doubts, job.writtenOff) = (former.doubts, former.writtenOff)
         job.isDoubtful = former.isDoubtful || mayRun && former.status == .running
         guard job.isDoubtful else { return job }
-        job.pins = former.pins
+        (job.pins, job.firstCall) = (former.pins, former.firstCall)
         if job.rank == 0 { rank(&job) }
         return job
     }
 }
 
 extension JobState {
+    /// Whether an item stays as it is when its step starts again.
+    var isKept: Bool { status == .done || status == .running }
+
     fileprivate mutating func writeOff() { (writtenOff, doubts) = (max(writtenOff, call), 0) }
 }

@@ -60,8 +60,7 @@ package struct ProcessState: Sendable, Hashable {
     package var reopenedFrom: Status?
     /// When the whole process times out.
     package var deadline: Int?
-    /// By a number that no call has.
-    package var formers: OrderedDictionary<Int, FormerJob> = [:]
+    package var formers = FormerJobs()
     var unsettled = UnsettledCalls()
     /// Why it ends as it does. `reason` has this again when it is no longer stuck.
     var cause: String?
@@ -81,7 +80,7 @@ package struct ProcessState: Sendable, Hashable {
     /// When something happens without a report; nil: never.
     package var due: Int? {
         guard !status.isOver else { return nil }
-        var due = formers.values.reduce(deadline ?? .max) { min($0, $1.state.due ?? .max) }
+        var due = min(deadline ?? .max, formers.due)
         let mayBegin = status == .running || outcome != nil
         for step in steps.values {
             if let time = step.job.due, mayBegin || step.job.isActive { due = min(due, time) }
@@ -115,12 +114,12 @@ package struct ProcessState: Sendable, Hashable {
             let items = step.items.search(limit: 1) { $0.firstCall <= call && call <= $0.lastCall }
             if let item = items.first { return Job(name, item: item) }
         }
-        return formerJobs.first { self[$0].awaitedCall == call }
+        return formers.current.first { self[$0].awaitedCall == call }
     }
 
     /// The calls without a report. For those that are late, the process has stopped waiting.
     package var openCalls: [(call: Int, isLate: Bool)] {
-        let jobs = steps.keys.flatMap(jobs(of:)) + formerJobs
+        let jobs = steps.keys.flatMap(jobs(of:)) + formers.current
         return jobs.compactMap { self[$0].awaitedCall }.map { ($0, false) }
             + unsettled.all.filter(\.attempt.isInDoubt).map { ($0.call, true) }
     }
@@ -130,6 +129,4 @@ package struct ProcessState: Sendable, Hashable {
         guard let items = steps[step]?.items, !items.isEmpty else { return [Job(step)] }
         return items.indices.map { Job(step, item: $0) }
     }
-
-    var formerJobs: [Job] { formers.map { Job($1.job.step, item: $1.job.item, former: $0) } }
 }

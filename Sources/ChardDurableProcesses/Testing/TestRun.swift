@@ -154,6 +154,9 @@ struct TestRun {
         let due = machine.state.due.map { max($0, now) }
         if let due, due != processes[place].timer { agenda.add(Agenda.Entry(time: due, action: .timer(place))) }
         processes[place].timer = due
+        // A compensation whose arguments cannot be computed fails at once, in every attempt.
+        let undoings = machine.events.filter { $0.kind == .undoBegan || $0.kind == .undoFailed }
+        if undoings.map(\.kind) == [.undoBegan, .undoFailed] { processes[place].isUndoRepeating = true }
         let begun = machine.events.filter { $0.kind == .began }
         var jobs: [Int: Job] = [:]
         for event in begun { jobs[event.call ?? 0] = event.job }

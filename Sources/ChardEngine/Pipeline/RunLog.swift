@@ -55,8 +55,10 @@ package final class RunLog: WorkerPart {
         switch outcome {
         case .succeeded(let value):
             let runtime = Double(run.elapsed(at: .now)) / 1e9
+            // The replies of durable processes repeat their input, which may contain secrets.
+            let isShown = { !run.message.task.hasPrefix("chard.process.") }
             logger.info(
-                "\(task) succeeded in \(runtime)s: \(LogText.line(PythonRepr.repr(json: value)))",
+                "\(task) succeeded in \(runtime)s: \(isShown() ? LogText.line(PythonRepr.repr(json: value)) : "...")",
                 metadata: details
             )
         case .failed(let exception, let traceback):

@@ -38,7 +38,7 @@ struct ProcessTransition {
             let known = batch.versions[start.name]?.sorted().suffix(10).map(\.description).joined(separator: ", ")
             throw ProcessRefusal(
                 known.map { "no version of \(start.name) matches \((start.version ?? .any).text); there are \($0)" }
-                    ?? "there is no process \(start.name); publish it with `chard process publish`"
+                    ?? "there is no process \(start.name), or all its versions are retired; publish one with `chard process publish`"
             )
         }
         var process = StoredProcess(key: request.key, id: request.id, name: start.name, version: version)
@@ -71,7 +71,12 @@ struct ProcessTransition {
         if machine.state.hasLostItsStart, machine.state.status == .queued {
             let waits = hasQuota && start.parent == nil
             let input = try definition.checked(start.input(for: definition))
-            machine.start(input, parent: start.parent, isQueued: waits || isStopped)
+            machine.start(
+                input,
+                parent: start.parent,
+                isQueued: waits || isStopped,
+                hasOwnID: process.displayID != process.key
+            )
             isHeldBack = isStopped && !waits
         } else if start.signal == nil, let event = firstEvent ?? machine.events.first, event.kind == .started {
             let original = event.artifact.map(desk.value) ?? event.value
