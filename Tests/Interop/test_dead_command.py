@@ -74,7 +74,8 @@ def test_whose_queue_is_gone_stays(chard: Command, bare: Bare, queue: str) -> No
     bare.declare(f"{queue}.dead")
     dead_letter(bare, queue)
     _, err = chard("dead", "requeue", "-Q", queue, "-f", status=1)
-    assert "1 of" in err and "does not exist" in err and bare.ready(f"{queue}.dead") == 1
+    assert f"1 message(s) remain in {queue}.dead" in err and "does not exist" in err
+    assert bare.ready(f"{queue}.dead") == 1
     assert f'no queue "{queue}x.dead"' in chard("dead", "list", "-Q", f"{queue}x", status=1)[1]
 
 

@@ -429,7 +429,7 @@ def test_where_is_a_task(watch, worker, new_queue, make_app, bare, redis):
     held = app.send_task("examples.add", (1, 2))
     where(held.id, f"reserved by {process.name}")
     later = app.send_task("examples.add", (1, 2), countdown=300)
-    where(later.id, "waits")
+    where(later.id, "is waiting")
     waiting = app.send_task("examples.add", (1, 2), queue=idle)
     found = where(waiting.id, f"queue {idle}, which has no consumer")
     assert any(one["source"] == f"queue {idle}" and "1 message ready" in one["text"] for one in found["evidence"])

@@ -259,7 +259,7 @@ def test_started_by_its_name_from_anywhere(tmp_path: Path, broker_url: str) -> N
                                 tmp_path / name / "log", environment)
         try:
             process.wait_for_log("The monitor is at")
-            said.append(process.wait_for_log(re.compile(r"the history is (\S+)"))[0][1])
+            said.append(process.wait_for_log(re.compile(r"using the history file (\S+)"))[0][1])
         finally:
             process.stop()
         assert not (tmp_path / name / ".chard").exists()

@@ -86,7 +86,7 @@ FIRING, SILENCES = "section:has(h2:text-is('Firing')) table", "section:has(h2:te
 
 def test_what_fires_is_shown_and_told(house, firing, told, operator):
     operator.open(f"{house.url}/alerts")
-    operator.wait_text(".verdict.critical h2", "2 alerts fire")
+    operator.wait_text(".verdict.critical h2", "2 alerts firing")
     assert {tuple(row[:2]) for row in operator.rows(FIRING)} == {("no-consumer", "critical")}
     keys = "[...document.querySelectorAll('tr[data-key^=\"no-consumer \"]')].map(one => one.dataset.key.split(' ')[1])"
     assert set(operator.evaluate(keys)) == {IDLE, QUIET} == set(alerts(house))

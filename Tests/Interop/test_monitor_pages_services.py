@@ -102,7 +102,7 @@ def test_instances_are_what_consul_says(house, agent, settled, browser):
 def test_where_consul_and_the_workers_disagree_it_says_so(house, settled, browser):
     browser.wait_text(".findings", f"{house.lost} is running, but its Consul health check is critical.")
     browser.wait_text(".findings", "refused")                   # before its first check Consul knows no reason
-    browser.wait_text(".findings", f"{house.node} works and is not registered in Consul.")
+    browser.wait_text(".findings", f"{house.node} is running but not registered in Consul.")
     browser.open(f"{house.url}/")
     browser.wait_text(".verdict", f"{house.lost} is running, but its Consul health check is critical")
 

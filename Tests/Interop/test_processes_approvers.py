@@ -53,7 +53,7 @@ def test_only_those_decide_who_are_named(processes: Processes, new_monitor: obje
     script, robot = (monitor.client(bearer=TOKENS[name]["token"]) for name in ("script", "robot"))
     program = {"Accept": "application/json"}
     no = {"process": second, "step": "allow", "decision": "reject"}
-    assert "needs a manager" in script.post("/actions/process-decide", no, 403, program).text
+    assert "requires the manager role" in script.post("/actions/process-decide", no, 403, program).text
     robot.post("/actions/process-decide", no, 200, program)
     processes.stuck(second)
     oscar.act("process-skip", status=403, process=second, step="allow")

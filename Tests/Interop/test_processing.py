@@ -147,7 +147,7 @@ AGENT = "7b0ff3a2-6d2c-4a52-9b61-6d8d2a8f0c11"
     ("query", {"tenant_id": 7, "since": HOSTILE}, "ValueError", "since must be an ISO 8601"),
     ("search", {"tenant_id": 7, "collection": "nothing-here", "text": "x"}, "LookupError", "there is no collection"),
     ("search", {"tenant_id": 7, "collection": HOSTILE, "text": "x"}, "ValueError", "is not a valid collection name"),
-    ("search", {"tenant_id": 7, "collection": "dimension", "vector": [1.0, 2.0]}, "ValueError", "vectors of 384 elements"),
+    ("search", {"tenant_id": 7, "collection": "dimension", "vector": [1.0, 2.0]}, "ValueError", "vectors of 384 dimensions"),
     ("search", {"tenant_id": 7, "collection": "dimension", "vector": [1.0, "x"]}, "TypeError", "vector"),
     ("search", {"tenant_id": 7, "collection": "dimension", "vector": []}, "ValueError", "elements"),
     ("search", {"tenant_id": 7, "collection": "dimension"}, "ValueError", "either text or vector"),
