@@ -76,7 +76,7 @@ def test_whose_queue_is_gone_stays(chard: Command, bare: Bare, queue: str) -> No
     _, err = chard("dead", "requeue", "-Q", queue, "-f", status=1)
     assert f"1 message(s) remain in {queue}.dead" in err and "does not exist" in err
     assert bare.ready(f"{queue}.dead") == 1
-    assert f'no queue "{queue}x.dead"' in chard("dead", "list", "-Q", f"{queue}x", status=1)[1]
+    assert f'no dead-letter queue "{queue}x.dead"' in chard("dead", "list", "-Q", f"{queue}x", status=1)[1]
 
 
 def test_sigkill_in_the_middle_loses_nothing(bare: Bare, new_queue: Callable[[], str], broker_url: str) -> None:

@@ -60,7 +60,7 @@ def test_rows_are_where_postgresql_has_them(house, sections, browser):
     browser.open(f"{house.url}/")
     browser.click(".menu a:text-is('Shards')")
     browser.wait_text("h1", "Shards")
-    shown = {(row[0], row[1]): row for row in browser.rows("section:has(h2:text-matches('^Partitions')) table")}
+    shown = {(row[0], row[1]): row for row in browser.rows("section:has(h2:text-is('Tenant table partitions')) table")}
     for server, tenant in zip("ab", house.tenants):
         url = sections["shards"]["servers"][server]["url"]
         partitions = {name for [name] in sql(url, "SELECT relname FROM pg_inherits JOIN pg_class ON oid = inhrelid "
