@@ -18,7 +18,7 @@ def definition(name: str, queue: str, folder: Path, wait: float) -> dict[str, An
 
     steps: dict[str, Any] = {}
     for before, step in zip([None, *STEPS], STEPS, strict=False):
-        steps[step] = {**write(step), "retries": 8, "undo": write(f"undo-{step}")}
+        steps[step] = {**write(step), "retries": 8, "idempotent": True, "undo": write(f"undo-{step}")}
         if before:
             steps[step]["after"] = before
     steps["rest"] = {"wait": f"{wait}s", "after": "s1"}

@@ -138,6 +138,14 @@ class Load:
     def running(self) -> int:
         return self.ask("SELECT count(*) FROM chard.processes WHERE status <> 'completed' AND ended IS NULL")[0][0]
 
+    def show_unfinished(self) -> None:
+        sql = """SELECT id::text, status, wake_at::text, poll_at::text, (
+                   SELECT events::text FROM chard.process_events WHERE process = id ORDER BY number DESC LIMIT 1
+                 ) FROM chard.processes WHERE ended IS NULL LIMIT 5"""
+        print(self.running(), "unfinished;", self.ask("SELECT count(*) FROM chard.process_messages")[0][0], "unsent")
+        for row in self.ask(sql):
+            print(*row, flush=True)
+
     def starts(self, starter: Starter, seconds: float) -> list[float]:
         """From the message until everybody can see the process, in ms; of one after the other."""
         took, end = [], time.monotonic() + seconds
@@ -211,7 +219,11 @@ def measure(arguments: argparse.Namespace, folder: Path, url: str) -> bool:
               f"p99 {steps[int(len(steps) * 0.99)]:.0f} ms", flush=True)
         killed = trouble(load, arguments.trouble, arguments.between)
         starter.end()
-        until(lambda: not load.running(), arguments.patience, "the end of all")
+        try:
+            until(lambda: not load.running(), arguments.patience, "the end of all")
+        except TimeoutError:
+            load.show_unfinished()
+            raise
         found = load.ask("SELECT id::text, status, reason FROM chard.processes")
         ends, reasons = {row[0]: row[1] for row in found}, {row[0]: row[2] for row in found}
         wrong = check(load.ledger, starter.started, ends)

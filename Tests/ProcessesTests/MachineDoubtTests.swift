@@ -39,8 +39,10 @@ struct MachineDoubtTests {
         #expect(process.state.status == .completed && process.state[Job("a")].result == "receipt" && process.isRebuilt)
     }
 
-    private func chargedTwice(_ options: String) throws -> TrialProcess {
+    private func chargedTwice(_ options: String, language: ProcessDefinition.Language = .second) throws -> TrialProcess
+    {
         var process = try TrialProcess("a: {task: charge, within: 4s, retries: 1, \(options)}", head: "output: 7")
+        process.definition.language = language
         let first = try process.take("charge")
         try process.wait(seconds: 4)
         try process.wait(seconds: 1)
@@ -69,6 +71,9 @@ struct MachineDoubtTests {
 
         let idempotent = try chargedTwice("idempotent: true, undo: {task: refund, args: [7]}")
         #expect(idempotent.state.status == .completed && idempotent.waiting.isEmpty)
+        let older = try chargedTwice("undo: {task: refund, args: [7]}", language: .first)
+        #expect(older.state.status == .completed && older.waiting.isEmpty)
+        #expect(older.others.last == .alert("step a succeeded twice. Check whether it took effect twice"))
     }
 
     @Test func anOptionalStepInDoubtIsCompensatedBeforeTheProcessCompletes() throws {

@@ -117,6 +117,10 @@ extension ProcessMachine {
         let isAlike = isResolved || wanted.contains { isCompensatedAlike($0, late) }
         if step.isIdempotent, isAlike || wanted.contains(where: { state[$0].firstCall == state[late].firstCall }) {
             record(ProcessEvent(.dismissed, late))
+        } else if isAlike, definition.language == .first {
+            // Such a definition cannot say `idempotent`, and its processes never waited for an operator here.
+            record(ProcessEvent(.released, late, text: FormerJob.Fate.kept.rawValue))
+            cause(.alert("step \(current) succeeded twice. Check whether it took effect twice"))
         } else if isAlike {
             record(ProcessEvent(.held, late))
             getStuck(explanation(ofHeld: late))

@@ -23,6 +23,9 @@ import Testing
     }
 
     @Test func whatChangesSomethingIsForOperators() {
-        for api in Routes.apis where api.method != .get { #expect(api.role == .operator_ && !api.isPublic) }
+        let changes = Routes.apis.filter { $0.method != .get }
+        #expect(changes.allSatisfy { !$0.isPublic })
+        // These check the step's approvers instead, who may be viewers.
+        #expect(changes.filter { $0.role != .operator_ }.map { $0.path }.sorted() == [ProcessApproveAPI.path, ProcessRejectAPI.path])
     }
 }
