@@ -94,7 +94,8 @@ def test_a_viewer_sees_and_changes_nothing(closed):
             continue                                      # they want the token of a form
         status = ask(viewer, method, path)
         assert (status == 403) == (role == "operator"), f"{method} {path} is for {role}: {status}"
-        assert method == "GET" or role != "viewer", f"{method} {path} is for viewers"
+        is_decision = path.endswith(("/approve", "/reject"))      # the approvers of its step are checked instead
+        assert method == "GET" or role != "viewer" or is_decision, f"{method} {path} is for viewers"
 
 
 def test_an_operator_is_refused_nothing(closed):

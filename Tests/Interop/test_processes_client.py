@@ -280,7 +280,8 @@ def test_a_signature_in_a_schedule() -> None:
     app.conf.update(task_queue_max_priority=5, task_create_missing_queues=False)
     app.add_periodic_task(60, Processes(app).signature("double", {"n": 1}), name="nightly")
     found = translate(app)
-    assert not found.beat_notes
+    # Signals are global, so another test in this process may have connected to beat_init.
+    assert not [note for note in found.beat_notes if "beat_init" not in note]
     assert found.settings["beat"]["entries"]["nightly"] == {
         "task": "chard.process.run",
         "schedule": {"every": 60},

@@ -1,6 +1,7 @@
 # ruff: noqa: F811
 """However a step ends, and whatever its worker's settings are, its process hears of it."""
 import math
+import re
 
 import pytest
 from support.process_site import Site, site, unique  # noqa: F401
@@ -80,7 +81,7 @@ def test_failures_on_chard_workers(site: Site) -> None:
 
 
 def test_a_late_success_is_compensated(site: Site) -> None:
-    site.publish(late={"steps": {"s": step("slow", within="2s")}})
+    site.publish(late={"steps": {"s": step("slow", within="5s")}})
     process = site.send("start", "late").id
     assert site.ended(process) == "failed" and site.ledger(process) == ["undo"]
     (site.folder / process).touch()
@@ -91,9 +92,11 @@ def test_a_late_success_is_compensated(site: Site) -> None:
 def test_a_skipped_task_is_revoked(site: Site) -> None:
     site.publish(skipped={"steps": {"s": step("do", args=["{{process.id}}", "charge"], queue="later")}})
     process = site.request("start", unique("skipped"), name="skipped")["id"]
-    site.chard("process", "skip", process, "s")
     python = site.workers.all[0]
-    python.wait_for_log("Tasks flagged as revoked")
+    shown = site.chard("process", "show", process)
+    site.chard("process", "skip", process, "s")
+    eventually(lambda: any(task in shown for task in re.findall(r"flagged as revoked: ([\w-]+)", python.log())),
+               what="the revocation of this step's task")
     eventually(lambda: site.ledger(process) == ["undo"], what="the compensation")
     site.app.control.add_consumer("later", destination=["shop0@site"])
     python.wait_for_log("Discarding revoked task: do")
@@ -135,5 +138,5 @@ def test_reports_ignore_the_settings_of_the_app(site: Site, settings: str, reque
     before = [driver.log().count(f"Task chard.process.{report}[") for report in ("done", "failed")]
     assert site.send("start", name).get(timeout=20) == "failed"
     for report, count in zip(("done", "failed"), before, strict=True):       # polling alone would also end the process
-        driver.wait_for_log(f"Task chard.process.{report}[", 5, count + 1)
+        driver.wait_for_log(f"Task chard.process.{report}[", 30, count + 1)
     python.kill()

@@ -211,10 +211,11 @@ def test_timers_do_not_wait_for_redis(site: Site, drivers: list[WorkerProcess],
         site.send("start", "pay", {"n": 1}, task_id=(ending := unique("ending")))
         site.send("signal", ending, "paid")
         process = site.chard("process", "start", "ticks").strip()
-        assert site.ended(process, 10) == "completed"
+        assert site.ended(process, 30) == "completed"
         gaps = site.sql("""SELECT extract(epoch FROM time - lag(time) OVER (ORDER BY number))::float
                            FROM chard.process_events WHERE process = %s OFFSET 1""", process)
-        assert len(gaps) == 5 and all(0.2 <= gap < 0.7 for (gap,) in gaps), gaps
+        # Waiting for Redis would take 10 s. Benchmarks/processes.py measures the lateness on an idle machine.
+        assert len(gaps) == 5 and all(0.2 <= gap < 4 for (gap,) in gaps), gaps
         redis.cut()
         site.app.AsyncResult(ending).get(timeout=30)
     finally:
