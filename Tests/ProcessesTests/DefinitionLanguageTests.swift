@@ -166,7 +166,7 @@ struct DefinitionLanguageTests {
     func durations(_ text: String, _ milliseconds: Int?) { #expect(TimeSpan.read(text) == milliseconds) }
 
     @Test func theSchemaDescribesEveryKeyOfTheReader() throws {
-        let schema = try JSONParser.parse(Array(DefinitionSchema.json.utf8))
+        let schema = try JSONParser.parse(JSONWriter.bytes(DefinitionSchema.document))
         #expect(schema == DefinitionSchema.document)
         #expect(schema["required"] == ["process", "version", "steps"])
         for kind in StepKind.allCases {

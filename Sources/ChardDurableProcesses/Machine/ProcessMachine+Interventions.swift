@@ -84,7 +84,7 @@ extension ProcessMachine {
         for job in state.jobs(of: step.name) {
             let known = state[job]
             if known.status == .running {
-                cause(step.isProcess ? .cancel(call: known.call) : .revoke(call: known.call))
+                stopCall(of: job)
                 record(ProcessEvent(.lapsed, job, call: known.call, text: "abandoned by an operator"))
             } else if known.status == .resting, job.item != nil {
                 record(ProcessEvent(.failed, job, text: known.error, type: known.errorType))

@@ -59,9 +59,14 @@ extension ProcessMachine {
 
     /// Stops waiting for a task or subprocess, which leaves it in doubt.
     mutating func abandon(_ job: Job, _ error: String, type: String? = nil, isFinal: Bool = true) {
+        stopCall(of: job)
+        fail(job, error, type: type, isFinal: isFinal, isDoubtful: true)
+    }
+
+    /// Cancels a job's subprocess, or revokes its task.
+    mutating func stopCall(of job: Job) {
         let call = state[job].call
         cause(definition[job.step]?.isProcess == true ? .cancel(call: call) : .revoke(call: call))
-        fail(job, error, type: type, isFinal: isFinal, isDoubtful: true)
     }
 
     /// Handles everything that is due, the earliest first.

@@ -79,7 +79,7 @@ extension ProcessMachine {
                 ?? (state.ending == nil ? "it is being compensated already" : "only the steps of finally are left")
             throw refusal("cannot cancel it: \(why)")
         }
-        let by = "cancelled by \(who ?? (state.parent == nil ? "a client" : "its parent process"))"
+        let by = "cancelled by \(who ?? "its parent process")"
         beginUndoing(.cancelled, by + (reason.map { ": \($0)" } ?? ""))
     }
 }

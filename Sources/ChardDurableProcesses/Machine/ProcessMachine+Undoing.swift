@@ -11,7 +11,7 @@ extension ProcessMachine {
         record(ProcessEvent(.undoing, text: reason, type: type, status: outcome))
         for step in definition.steps where step.isProcess {
             for job in state.jobs(of: step.name) where state[job].status == .running {
-                cause(.cancel(call: state[job].call))
+                stopCall(of: job)
             }
         }
     }

@@ -5,9 +5,6 @@ import OrderedCollections
 ///
 /// It covers keys and types. Expressions and references between steps are checked only by `DefinitionFile.read`.
 package enum DefinitionSchema {
-    /// The schema as indented JSON, with a final newline.
-    package static var json: String { text(document, indent: "") + "\n" }
-
     package static var document: CeleryValue {
         var document: CeleryMap = [
             "$schema": "http://json-schema.org/draft-07/schema#", "title": "Chard durable process",
@@ -65,16 +62,4 @@ package enum DefinitionSchema {
     }
 
     private static func strings(_ texts: [String]) -> CeleryValue { .array(texts.map(CeleryValue.string)) }
-
-    private static func text(_ value: CeleryValue, indent: String) -> String {
-        let inner = indent + "  "
-        switch value {
-        case .map(let map) where !map.isEmpty:
-            let lines = map.map { "\(inner)\(text(.string($0.key), indent: "")): \(text($0.value, indent: inner))" }
-            return "{\n\(lines.joined(separator: ",\n"))\n\(indent)}"
-        case .array(let items) where items.contains { $0.mapValue != nil }:
-            return "[\n\(items.map { inner + text($0, indent: inner) }.joined(separator: ",\n"))\n\(indent)]"
-        default: return String(decoding: JSONWriter.bytes(value), as: UTF8.self)
-        }
-    }
 }
