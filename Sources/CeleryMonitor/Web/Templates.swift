@@ -5,9 +5,25 @@ import Mustache
 struct Templates: Sendable {
     private let library: MustacheLibrary
 
-    /// - Throws: `MustacheLibrary.ParserError` with the file's name.
     init(_ assets: WebAssets) async throws {
-        library = try await MustacheLibrary(directory: assets.pages, withExtension: "html")
+        var library = MustacheLibrary()
+        for (name, source) in try Self.sources(in: assets.pages) {
+            do {
+                try library.register(TemplateSource.joined(source), named: name)
+            } catch let error as MustacheTemplate.ParserError {
+                throw MonitorError("cannot start the monitor: \(assets.pages)/\(name).html is invalid: \(error.error)")
+            }
+        }
+        self.library = library
+    }
+
+    /// The text of each template, by its name.
+    static func sources(in folder: String) throws -> [String: String] {
+        var sources: [String: String] = [:]
+        for file in try FileManager.default.contentsOfDirectory(atPath: folder) where file.hasSuffix(".html") {
+            sources[String(file.dropLast(".html".count))] = try String(contentsOfFile: "\(folder)/\(file)", encoding: .utf8)
+        }
+        return sources
     }
 
     /// What the page shows, as it lies in `<main>`.

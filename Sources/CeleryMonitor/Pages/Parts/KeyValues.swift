@@ -1,0 +1,121 @@
+import CeleryProtocol
+
+/// Arguments, an input or a result as key-value pairs, for the partial `values.html`. Callers redact first.
+struct KeyValues: Sendable {
+    struct Pair: Sendable {
+        /// A path such as `customer.name` or `lines[0]`. Nil for a value that stands alone.
+        var valueKey: String?
+        var valueText: String
+        var isString: Bool
+    }
+
+    private(set) var valuePairs: [Pair] = []
+    /// `12 more values are not shown`.
+    private(set) var valuesOmitted: String?
+
+    private static let maxPairs = 100
+    private static let maxValueLength = 8000
+    private static let maxTotalBytes = 32_000
+    /// Values below this level are written on one line.
+    private static let maxDepth = 4
+    /// Lists and their elements stay on one line up to this length.
+    private static let inlineLength = 80
+    private static let lineLength = 120
+
+    /// From the reprs that events carry.
+    init?(args: String?, kwargs: String?) { self.init(Self.entries(args: args, kwargs: kwargs)) }
+
+    /// From a Python repr or JSON.
+    init?(text: String?) { self.init(Self.entries(text.map(LiteralText.init(parsing:)))) }
+
+    init?(value: CeleryValue?) { self.init(Self.entries(value.map { LiteralText($0) })) }
+
+    private init?(_ entries: [Entry]) {
+        guard !entries.isEmpty else { return nil }
+        var (bytes, omitted) = (0, 0)
+        var pending = entries.reversed().map { (entry: $0, depth: 1) }
+        while let (entry, depth) = pending.popLast() {
+            guard valuePairs.count < Self.maxPairs, bytes < Self.maxTotalBytes else {
+                omitted = pending.count + 1
+                break
+            }
+            if depth < Self.maxDepth, let children = entry.children {
+                pending += children.reversed().map { ($0, depth + 1) }
+                continue
+            }
+            let text = entry.value.inline(limit: Self.maxValueLength)
+            bytes += text.utf8.count
+            let key = entry.key.isEmpty ? nil : Format.short(entry.key, 200)
+            valuePairs.append(Pair(valueKey: key, valueText: text, isString: entry.isString))
+        }
+        if omitted > 0 { valuesOmitted = Format.number(omitted, "more value is", "more values are") + " not shown" }
+    }
+
+    // MARK: One line of HTML, for table cells
+
+    static func line(args: String?, kwargs: String?) -> String { line(entries(args: args, kwargs: kwargs)) }
+
+    static func line(text: String?) -> String { line(entries(text.map(LiteralText.init(parsing:)))) }
+
+    static func line(value: CeleryValue?) -> String { line(entries(value.map { LiteralText($0) })) }
+
+    private static func line(_ entries: [Entry]) -> String {
+        var parts: [String] = []
+        var room = lineLength
+        for entry in entries {
+            guard room > 0 else {
+                parts.append("…")
+                break
+            }
+            let key = entry.isPositional ? "" : Format.short(entry.key, 40)
+            let text = entry.value.inline(limit: entries.count == 1 ? lineLength : 48)
+            room -= key.count + text.count + 2
+            let label = key.isEmpty ? "" : "<i>\(Sparkline.escape(key))</i> "
+            parts.append("<span class=\"pair\">\(label)\(Sparkline.escape(text))</span>")
+        }
+        return parts.joined(separator: " ")
+    }
+
+    // MARK: Entries
+
+    private struct Entry {
+        var key: String
+        var value: LiteralText
+        var isPositional = false
+
+        var isString: Bool { if case .string = value { true } else { false } }
+
+        /// Nil if the value is shown in one row.
+        var children: [Entry]? {
+            let path = Format.short(key, 200)
+            var isShort: Bool { value.inline(limit: inlineLength + 1).count <= inlineLength }
+            switch value {
+            case .map(let pairs) where !pairs.isEmpty && !(path.hasSuffix("]") && isShort):
+                return pairs.map { Entry(key: path.isEmpty ? $0.key : "\(path).\($0.key)", value: $0.value) }
+            case .list(let items) where !isShort:
+                return items.enumerated().map { Entry(key: "\(path)[\($0.offset)]", value: $0.element) }
+            default: return nil
+            }
+        }
+    }
+
+    private static func entries(args: String?, kwargs: String?) -> [Entry] {
+        let parsed = args.map(LiteralText.init(parsing:))
+        var positional = entries(parsed)
+        if case .list(let items) = parsed {
+            positional = items.enumerated().map {
+                Entry(key: "arg \($0.offset + 1)", value: $0.element, isPositional: true)
+            }
+        }
+        return positional + entries(kwargs.map(LiteralText.init(parsing:)))
+    }
+
+    private static func entries(_ value: LiteralText?) -> [Entry] {
+        switch value {
+        case nil, .word(""): []
+        case .list(let items) where items.isEmpty: []
+        case .map(let pairs): pairs.map { Entry(key: $0.key, value: $0.value) }
+        case let value?: [Entry(key: "", value: value)]
+        }
+    }
+}
