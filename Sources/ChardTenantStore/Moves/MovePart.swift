@@ -84,7 +84,7 @@ struct MovePart: Sendable {
     /// Stops writes, copies and compares the rest, and gives the range away. False: the fence did not stand long enough.
     private func fenceAndSwitch(_ copy: MoveCopy, prefix: Int) async throws -> Bool {
         guard try await fence(copy.token, again: false) else { throw takenOver }
-        guard let settled = try await source.settledID(of: range, within: .seconds(10)) else {
+        guard let settled = try await source.finalID(ofFenced: range, within: .seconds(10)) else {
             _ = try await source.pool.query("SELECT chard.move_unfence($1, $2)", [.text(record.id), .int(copy.token)])
             try await Task.sleep(for: .seconds(1))
             return false
@@ -92,6 +92,8 @@ struct MovePart: Sendable {
         try await copy.rest(through: settled)
         try await copy.verify(after: prefix, through: settled)
         guard try await fence(copy.token, again: true) else { return false }
+        // The source's rows are deleted after the switch, so prove that none was left out.
+        try await copy.verify(after: settled, through: .max)
         try await copy.repeatDeletions(through: settled)
         // New ids on the target follow those that came with the range.
         _ = try await target.pool.query("SELECT chard.advance_ids($1)", [.int(settled)])

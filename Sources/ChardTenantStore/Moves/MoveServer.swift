@@ -64,14 +64,26 @@ struct MoveServer: Sendable {
     /// - Returns: nil when they did not end within `limit`.
     func settledID(of range: TenantRange, within limit: Duration) async throws -> Int? {
         let id = try await lastID()
+        return try await waitForWriters(of: range, within: limit) ? id : nil
+    }
+
+    /// An id above which a fenced range has no rows. A write that passed the guard before the fence keeps taking ids
+    /// until it ends, so the sequence is read after the wait.
+    ///
+    /// - Returns: nil when the writes did not end within `limit`.
+    func finalID(ofFenced range: TenantRange, within limit: Duration) async throws -> Int? {
+        try await waitForWriters(of: range, within: limit) ? try await lastID() : nil
+    }
+
+    private func waitForWriters(of range: TenantRange, within limit: Duration) async throws -> Bool {
         var running = try await writers(of: range)
         let deadline = ContinuousClock.now + limit
         while !running.isEmpty {
-            guard ContinuousClock.now < deadline else { return nil }
+            guard ContinuousClock.now < deadline else { return false }
             try await Task.sleep(for: .milliseconds(5))
             running.formIntersection(try await writers(of: range))
         }
-        return id
+        return true
     }
 
     /// Tenants of `range` of which rows were deleted since the move began.
