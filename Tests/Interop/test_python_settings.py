@@ -1,5 +1,6 @@
 """The translation of a Celery app's settings. No server is needed: Chard only has to parse each result."""
 
+import gc
 import json
 import re
 import socket
@@ -9,6 +10,7 @@ import sys
 from collections.abc import Callable, Iterator
 from datetime import datetime, timedelta
 from pathlib import Path
+from threading import current_thread
 from types import SimpleNamespace
 from typing import Any
 
@@ -71,12 +73,15 @@ def mentions(notes: list[str], *words: str) -> bool:
 def isolated(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     """No connections, and no receivers that other tests left in Celery's global signals."""
     attempts: list[object] = []
-    monkeypatch.setattr(socket.socket, "connect", lambda _, address: attempts.append(address))
+    monkeypatch.setattr(socket.socket, "connect", lambda _, address: attempts.append((current_thread(), address)))
+    # Results that other tests left behind connect to Redis when they are collected.
+    gc.disable()
     for signal in (signals.before_task_publish, signals.after_task_publish, signals.beat_init):
         monkeypatch.setattr(signal, "receivers", [])
         monkeypatch.setattr(signal, "sender_receivers_cache", {})
     yield
-    assert not attempts
+    gc.enable()
+    assert not [address for thread, address in attempts if thread is current_thread()]
 
 
 @pytest.fixture
