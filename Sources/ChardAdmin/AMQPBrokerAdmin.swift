@@ -73,7 +73,7 @@ package final class AMQPBrokerAdmin: BrokerAdmin {
 
     package func delayedMessages() async throws -> Int {
         var count = 0
-        for level in DelayQueue.levels { count += try await status(ofQueue: DelayQueue(level: level).name)?.messages ?? 0 }
+        for queue in DelayQueue.all { count += try await status(ofQueue: queue.name)?.messages ?? 0 }
         return count
     }
 

@@ -172,7 +172,9 @@ package struct SettingsCheck: Sendable, Hashable {
         hasPolicies: Bool
     ) -> [Finding] {
         queues.compactMap { queue in
-            guard let needed = TopologyPlan.consumerTimeout(of: queue) else { return nil }
+            guard let needed = TopologyPlan.consumerTimeout(of: queue),
+                queue.kind == .quorum || version?.hasClassicConsumerTimeouts ?? true
+            else { return nil }
             let milliseconds = Int(needed / .milliseconds(1))
             if hasPolicies, version?.hasConsumerTimeoutPolicy ?? false {
                 return Finding(

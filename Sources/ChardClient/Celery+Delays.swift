@@ -34,9 +34,12 @@ extension Celery {
         let target = message.routingKey
         guard let level = chosen, !QueueSettings.isOfOneWorker(target), !configuration.catalogue.broadcasts.contains(target)
         else { return try await publish([message]) }
-        let delay = DelayQueue(level: level)
+        let gate = DelayGate(target: target)
+        let version = try await ensure(gate)
+        let priority = (try? BasicProperties(decoding: message.properties))?.priority
+        let delay = DelayQueue(level: level, priority: priority, version)
         message.exchange = delay.name
-        message.routingKey = try await gate(to: message.routingKey).name
+        message.routingKey = gate.name
         do throws(AMQPError) {
             try await publisher.publish(message, timeout: configuration.broker.publishTimeout)
         } catch {
@@ -51,20 +54,20 @@ extension Celery {
         }
     }
 
-    /// The gate to a queue, which is there.
-    private func gate(to target: String) async throws(AMQPError) -> DelayGate {
-        let gate = DelayGate(target: target)
+    /// Declares the gate unless that was done recently, and returns the version of the broker that has it.
+    private func ensure(_ gate: DelayGate) async throws(AMQPError) -> RabbitMQVersion? {
         let now = MonotonicTime.now
-        if let end = gates.withLock({ $0[target] }), now < end { return gate }
-        try await publisher.perform { (connection, channel) throws(AMQPError) in
+        if let known = gates.withLock({ $0[gate.target] }), now < known.until { return known.version }
+        let version = try await publisher.perform { (connection, channel) throws(AMQPError) in
             try connection.ensure(gate, channel: channel)
+            return RabbitMQVersion(connection.brokerVersion)
         }
         gates.withLock { gates in
             // Whoever names queues after customers has no end of them.
             if gates.count >= 10_000 { gates.removeAll() }
-            gates[target] = now.advanced(by: Self.gateTrust)
+            gates[gate.target] = (now.advanced(by: Self.gateTrust), version)
         }
-        return gate
+        return version
     }
 
     /// The largest power of two seconds that fits into the delay; nil when it is short enough to be held.

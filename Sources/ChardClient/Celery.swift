@@ -30,7 +30,7 @@ public final class Celery: Sendable {
     private let publisherBox = Mutex<AMQPPublisher?>(nil)
     private let mailboxBox = Mutex<ControlMailbox?>(nil)
     /// Queues whose ``DelayGate`` is there, and until when that is believed.
-    let gates = Mutex<[String: MonotonicTime]>([:])
+    let gates = Mutex<[String: (until: MonotonicTime, version: RabbitMQVersion?)]>([:])
     let origin: String
     let hasDeclaredEvents = Atomic<Bool>(false)
     package let replyTo = TaskID.make()
@@ -279,7 +279,7 @@ public final class Celery: Sendable {
 
 extension TaskMessage {
     /// The properties of a message that was sent before and may have arrived: its worker looks whether the task has run.
-    fileprivate static func markedAsRepeat(_ bytes: [UInt8]) -> [UInt8] {
+    package static func markedAsRepeat(_ bytes: [UInt8]) -> [UInt8] {
         guard var properties = try? BasicProperties(decoding: bytes) else { return bytes }
         properties.headers = (properties.headers ?? [:]).merging([againHeader: true]) { $1 }
         return (try? properties.encoded()) ?? bytes

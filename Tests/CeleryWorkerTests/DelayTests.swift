@@ -16,6 +16,14 @@ struct DelayTests {
         #expect(Celery.level(of: .seconds(seconds)) == level)
     }
 
+    @Test func highPrioritiesWaitApartWhereQuorumQueuesHavePriorities() {
+        func name(_ priority: UInt8?, _ version: String) -> String {
+            DelayQueue(level: 3, priority: priority, RabbitMQVersion(version)).name
+        }
+        #expect([name(5, "4.0"), name(255, "4.3")].allSatisfy { $0 == "chard.delay.level.3.high" })
+        #expect([name(4, "4.2"), name(nil, "4.2"), name(9, "3.13")].allSatisfy { $0 == "chard.delay.level.3" })
+    }
+
     @Test func whatWaitsIsKeptUntilTheNextQueueHasIt() {
         #expect(DelayQueue(level: 3).name == "chard.delay.level.3")
         #expect(DelayQueue(level: -1).name == "chard.delay.level.500ms")

@@ -82,7 +82,7 @@ def test_asked_for_it_is_there_for_classic_queues(worker, queue, vhost, make_app
 
 
 @pytest.mark.parametrize("kind", ["classic", "quorum"])
-def test_tasks_for_a_deleted_queue_hold_up_no_others(worker, new_queue, vhost, make_app, kind):
+def test_tasks_for_a_deleted_queue_hold_up_no_others(worker, new_queue, vhost, make_app, chard, new_monitor, kind):
     """More of them than RabbitMQ keeps in hand when it can't deliver; they come when their queue is there again."""
     good, gone = new_queue("good"), new_queue("gone")
     settings = {good: catalogue.queue(["examples.*"], type=kind), gone: catalogue.queue(type=kind)}
@@ -95,26 +95,48 @@ def test_tasks_for_a_deleted_queue_hold_up_no_others(worker, new_queue, vhost, m
     begin = time.monotonic()
     assert app.AsyncResult(bare.send_task(good, "examples.retry", (1, 8))).get(timeout=WAIT) == 2
     assert time.monotonic() - begin < 12
-    assert bare.ready(good) == 0 and len(late) == 40
+    assert bare.ready(good) == 0
+    if kind == "classic":
+        monitor, stuck = new_monitor(broker=vhost), f"40 delayed tasks are due but stuck in chard.delay.to.{gone}"
+        eventually(lambda: stuck in chard("check", broker=vhost, status=None)[0], WAIT, what="the finding of chard check")
+        eventually(lambda: stuck in monitor.get("/").text, WAIT, 1, what="the finding on the Overview")
+    worker(settings, broker=vhost)
+    assert [app.AsyncResult(task_id).get(timeout=WAIT) for task_id in late] == [2] * 40
     bare.close()
 
 
-def test_what_expires_while_the_broker_starts_arrives(worker, queue, services, make_app, alone):
-    """Classic queues are up one after the other, and each sends on at once what has expired."""
-    process = worker(queue)
-    app = make_app(queue)
-    due = time.monotonic() + 12
-    results = [app.send_task("examples.add", (number, 1), countdown=12) for number in range(100)]
-    bare = Bare(services.broker)
-    # The first level, for eight seconds.
-    eventually(lambda: (bare.ready("chard.delay.level.3") or 0) >= 100, WAIT, what="all of them in the broker")
-    bare.close()
+def test_what_expires_while_the_broker_starts_arrives(worker, queue, services, vhost, make_app, alone):
+    """Queues start one after the other, and each sends on at once what has expired."""
+    process, bare = worker(queue, broker=vhost), Bare(vhost)
+    # A retry declares the level of eight seconds and the gate.
+    first = bare.send_task(queue, "examples.retry", (1, 8.5))
+    eventually(lambda: bare.ready("chard.delay.level.3") is not None, WAIT, what="the delay queue")
     process.stop()
+    ids = [messages.new_id() for _ in range(100)]
+    for task_id in ids:
+        bare.publish(f"chard.delay.to.{queue}", messages.body(), messages.headers(task_id), exchange="chard.delay.level.3",
+                     content_type="application/json", content_encoding="utf-8", delivery_mode=2)
+    due = time.monotonic() + 8
+    bare.close()
     services("stop", "rabbit")
     time.sleep(max(0, due - time.monotonic()))                          # their time comes while nobody is there
     services("start", "rabbit")
-    worker(queue)
-    assert [result.get(timeout=WAIT) for result in results] == [number + 1 for number in range(100)]
+    worker(queue, broker=vhost)
+    app = make_app(queue, broker=vhost)
+    assert [app.AsyncResult(task_id).get(timeout=WAIT) for task_id in [first, *ids]] == [2] + [5] * 100
+
+
+def test_a_high_priority_delays_no_other_task(worker, queue, vhost, make_app):
+    """RabbitMQ 4.0 to 4.2 expire only the next message of a quorum queue, and high priorities go first."""
+    worker(queue, broker=vhost)
+    app = make_app(queue, broker=vhost)
+    assert app.send_task("examples.add", (1, 2), countdown=3).get(timeout=WAIT) == 3      # declares the gate
+    sent = datetime.now(timezone.utc)
+    plain = app.send_task("examples.add", (1, 2), countdown=9.9)
+    time.sleep(7)                                          # in one queue, the next task would make it 5 s late
+    urgent = app.send_task("examples.add", (2, 2), countdown=9.9, priority=9)
+    assert plain.get(timeout=WAIT) == 3 and urgent.get(timeout=WAIT) == 4
+    assert 9.9 <= (plain.date_done - sent).total_seconds() < 14.5
 
 
 @pytest.mark.parametrize("former", ["chard.delay.12", "chard.delay.quorum.12"])
@@ -156,7 +178,7 @@ def test_a_long_way_of_hops(worker, queue, make_app):
     assert 7 <= time.monotonic() - begin < 11
 
 
-@pytest.mark.load
+@pytest.mark.slow
 def test_tasks_for_tomorrow_cost_nothing(worker, queue, vhost, management, tell):
     """They pass through the worker once, into the broker; afterwards it holds none and does nothing for them."""
     process = worker({queue: catalogue.queue(["examples.*"], concurrency=16)}, broker=vhost,

@@ -1,6 +1,7 @@
-"""Where RabbitMQ, Redis and PostgreSQL come from: the machine's packages, or the Debian 13 of `scripts/install today`.
+"""Where RabbitMQ, Redis and PostgreSQL come from: the machine's packages, conda-forge, or a Debian 13.
 
-Each server of the latter enters it by chroot, in a mount namespace of its own, so that its mounts end with it.
+`scripts/install today` creates the Debian 13. Each of its servers enters it by chroot, in a mount namespace of its own,
+so that its mounts end with it.
 """
 import os
 import shutil
@@ -11,6 +12,7 @@ from servers.process import Account, Failure, read
 
 HERE = Path(__file__).resolve().parent
 FOLDER = (HERE.parents[1] / ".run" / "debian13").resolve()
+CONDA_RABBITMQ = (HERE.parents[1] / ".run" / "rabbitmq-4.2").resolve()
 
 
 class Machine:
@@ -30,6 +32,26 @@ class Machine:
     def find(self, pattern: str) -> list[Path]:
         """Paths as the servers see them."""
         return sorted(Path("/").glob(pattern))
+
+    def rabbitmq_scripts(self) -> list[Path]:
+        return self.find("usr/lib/rabbitmq/lib/rabbitmq_server-*/sbin")
+
+    def erlang_path(self) -> str:
+        return os.environ.get("PATH", os.defpath)
+
+
+class RabbitMQ42(Machine):
+    """The machine's servers, but conda-forge's RabbitMQ 4.2."""
+
+    def check(self) -> None:
+        if not (CONDA_RABBITMQ / "complete").exists():
+            raise Failure("there is no RabbitMQ 4.2 in .run/rabbitmq-4.2: run scripts/install rabbitmq-4.2")
+
+    def rabbitmq_scripts(self) -> list[Path]:
+        return [CONDA_RABBITMQ / "lib/rabbitmq/sbin"]
+
+    def erlang_path(self) -> str:
+        return f"{CONDA_RABBITMQ}/lib/erlang/bin:{CONDA_RABBITMQ}/bin:{super().erlang_path()}"
 
 
 class Debian13(Machine):
@@ -70,7 +92,7 @@ class Inside(Account):
         return [str(word) for word in (*enter, options.get("cwd", "/"), *command)], others
 
 
-KINDS = {"12": Machine, "13": Debian13, "13-valkey": Valkey}
+KINDS = {"12": Machine, "13": Debian13, "13-valkey": Valkey, "rabbitmq-4.2": RabbitMQ42}
 
 
 def packages_of(folder: Path, make: bool) -> Machine:

@@ -8,6 +8,9 @@ from servers import certificates
 from servers.ports import LOOPBACK, listening
 from servers.process import Failure, Process, last_lines, read, wait_for
 
+# As docs/delays.md recommends: a delayed message that missed its queue is sent again after 5 s instead of 3 minutes.
+RESEND_DELAYED = " -rabbit dead_letter_worker_publisher_confirm_timeout 5000"
+
 
 class Rabbit:
     """The usual broker, a node by itself."""
@@ -33,7 +36,7 @@ class Rabbit:
         return self.ports[name]
 
     def sbin(self):
-        found = self.instance.packages.find("usr/lib/rabbitmq/lib/rabbitmq_server-*/sbin")
+        found = self.instance.packages.rabbitmq_scripts()
         if not found:
             raise Failure("rabbitmq-server is not installed: run scripts/install")
         return found[-1]
@@ -47,15 +50,16 @@ class Rabbit:
 
     def environment(self):
         folder = str(self.folder)
-        keep = {key: os.environ[key] for key in ("PATH", "TERM") if key in os.environ}
+        keep = {key: os.environ[key] for key in ("TERM",) if key in os.environ}
         return keep | {
+            "PATH": self.instance.packages.erlang_path(),
             "HOME": str(self.home), "LC_ALL": "C.UTF-8",
             "ERL_EPMD_ADDRESS": LOOPBACK, "ERL_EPMD_PORT": str(self.ports["epmd"]),
             "RABBITMQ_NODENAME": f"{self.name}@localhost",
             "RABBITMQ_NODE_PORT": str(self.port("amqp")), "RABBITMQ_DIST_PORT": str(self.port("distribution")),
             "RABBITMQ_CTL_DIST_PORT_MIN": str(self.ports["cli_first"]),
             "RABBITMQ_CTL_DIST_PORT_MAX": str(self.ports["cli_last"]),
-            "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": self.distribution() + self.schedulers,
+            "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": self.distribution() + self.schedulers + RESEND_DELAYED,
             "RABBITMQ_CTL_ERL_ARGS": Rabbit.distribution(self),
             "RABBITMQ_CONF_ENV_FILE": "/dev/null", "RABBITMQ_CONFIG_FILE": f"{folder}/rabbitmq.conf",
             "RABBITMQ_CONFIG_FILES": f"{folder}/conf.d/*.conf", "RABBITMQ_ENABLED_PLUGINS_FILE": f"{folder}/plugins",
@@ -173,12 +177,6 @@ class Member(Rabbit):
 
     def distribution(self):
         return f"{super().distribution()} -kernel inet_dist_connect_options [{{ip,{{{self.address.replace('.', ',')}}}}}]"
-
-    def environment(self):
-        # A delayed message whose way to its queue was cut is sent again after 10 s instead of 3 minutes.
-        environment = super().environment()
-        environment["RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS"] += " -rabbit dead_letter_worker_publisher_confirm_timeout 10000"
-        return environment
 
     def settings(self, account):
         return ["cluster_formation.peer_discovery_backend = classic_config",

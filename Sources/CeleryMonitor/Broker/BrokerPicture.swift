@@ -24,6 +24,7 @@ struct BrokerPicture: Sendable {
     /// In force: memory, disk.
     var alarms: [String] = []
     var queues: [QueuePicture] = []
+    var stuckDelays: [StuckDelays.Queue] = []
     /// Names of those that have come since the monitor began, in the last ten minutes.
     var newQueues: Set<String> = []
 

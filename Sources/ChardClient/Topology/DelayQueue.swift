@@ -8,15 +8,27 @@ package struct DelayQueue: Sendable, Hashable {
 
     /// The power of two of seconds.
     package let level: Int
+    /// RabbitMQ 4.0 to 4.2 sort a quorum queue's messages into two priority classes, and expire only the message that
+    /// is next in line. Each class therefore has its own queue, so that both stay first in, first out.
+    package let isHighPriority: Bool
 
-    package init(level: Int) {
+    package init(level: Int, isHighPriority: Bool = false) {
         self.level = level
+        self.isHighPriority = isHighPriority
+    }
+
+    package init(level: Int, priority: UInt8?, _ version: RabbitMQVersion?) {
+        self.init(level: level, isHighPriority: (version?.hasQuorumPriorities ?? false) && (priority ?? 0) > 4)
+    }
+
+    package static let all = levels.flatMap { level in
+        [DelayQueue(level: level), DelayQueue(level: level, isHighPriority: true)]
     }
 
     /// How long messages stay in a queue of a level.
     static func milliseconds(_ level: Int) -> Int32 { level < 0 ? 1000 >> Int32(-level) : 1000 << Int32(level) }
 
-    package var name: String { "chard.delay.level.\(Self.suffix(level))" }
+    package var name: String { "chard.delay.level.\(Self.suffix(level))\(isHighPriority ? ".high" : "")" }
 
     package static func suffix(_ level: Int) -> String { level < 0 ? "\(milliseconds(level))ms" : "\(level)" }
 
@@ -52,7 +64,9 @@ package struct DelayGate: Sendable, Hashable {
         self.target = target
     }
 
-    package var name: String { QueueNames.fitting("chard.delay.to.", target) }
+    package static let prefix = "chard.delay.to."
+
+    package var name: String { QueueNames.fitting(Self.prefix, target) }
 
     package func arguments(_ version: RabbitMQVersion?) -> [String: AMQPArgument] {
         DelayQueue.arguments(expiry: 0, version).merging(["x-dead-letter-routing-key": .string(target)]) { $1 }

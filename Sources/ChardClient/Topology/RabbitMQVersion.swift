@@ -27,6 +27,10 @@ package struct RabbitMQVersion: Sendable, Hashable, Comparable, CustomStringConv
     package var hasMirroring: Bool { self < RabbitMQVersion(4, 0) }
     /// A policy can set `consumer-timeout`.
     package var hasConsumerTimeoutPolicy: Bool { self >= RabbitMQVersion(3, 12) }
+    /// Classic queues close a consumer's channel after `consumer_timeout`; from 4.3 on, only quorum queues do.
+    package var hasClassicConsumerTimeouts: Bool { self < RabbitMQVersion(4, 3) }
+    /// Quorum queues order their messages by priority.
+    package var hasQuorumPriorities: Bool { self >= RabbitMQVersion(4, 0) }
     /// Quorum queues can dead-letter at least once.
     package var hasSafeDeadLettering: Bool { self >= RabbitMQVersion(3, 10) }
     /// They go on doing so while a node is down: until 3.12.5 the sender of dead letters asked that node first, and in vain

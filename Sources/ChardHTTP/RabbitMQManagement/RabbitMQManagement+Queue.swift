@@ -14,6 +14,8 @@ extension RabbitMQManagement {
         public var messages: Int?
         public var messagesReady: Int?
         public var messagesUnacknowledged: Int?
+        /// Messages that a quorum queue has dead-lettered, and that their next queue has not confirmed yet.
+        package var messagesInTransit: Int?
         public var consumers: Int?
         /// `running`, `idle`, `down`, `minority`, …
         public var state: String?
@@ -48,6 +50,7 @@ extension RabbitMQManagement {
             case effectivePolicy = "effective_policy_definition"
             case messagesReady = "messages_ready"
             case messagesUnacknowledged = "messages_unacknowledged"
+            case messagesInTransit = "messages_dlx"
             case messageBytes = "message_bytes"
             case headMessageTimestamp = "head_message_timestamp"
             case statistics = "message_stats"
@@ -98,6 +101,7 @@ extension RabbitMQManagement {
             state = try values.decodeIfPresent(String.self, forKey: .state)
             // What follows is for those who look; in a form that is not known it counts as missing.
             messageBytes = try? values.decodeIfPresent(Int.self, forKey: .messageBytes)
+            messagesInTransit = try? values.decodeIfPresent(Int.self, forKey: .messagesInTransit)
             headMessageTimestamp = try? values.decodeIfPresent(Int.self, forKey: .headMessageTimestamp)
             rates = (try? values.decodeIfPresent(Statistics.self, forKey: .statistics)).flatMap { $0 }.map(Rates.init)
             let home = try? values.decodeIfPresent(String.self, forKey: .node)

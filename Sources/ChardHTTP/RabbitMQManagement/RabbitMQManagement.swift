@@ -29,7 +29,7 @@ public struct RabbitMQManagement: Sendable {
         let columns =
             "name,type,durable,auto_delete,exclusive,arguments,policy,effective_policy_definition,messages,"
             + "messages_ready,messages_unacknowledged,consumers,state,message_bytes,head_message_timestamp,"
-            + "message_stats,node,leader,members,online,slave_nodes,synchronised_slave_nodes"
+            + "messages_dlx,message_stats,node,leader,members,online,slave_nodes,synchronised_slave_nodes"
         return try await get(
             "queues/\(Self.encoded(virtualHost))?columns=\(columns)&\(Self.rates)",
             attempt: "listing the queues of \"\(virtualHost)\""

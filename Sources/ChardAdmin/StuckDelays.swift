@@ -1,0 +1,75 @@
+import ChardHTTP
+
+/// Finds delayed tasks that are due, but that RabbitMQ does not pass on from their delay queue.
+///
+/// Every delayed task is in transit for a moment, so one reading proves nothing. A queue counts as stuck once its
+/// number of messages in transit has stood still for a while.
+package struct StuckDelays: Sendable {
+    package struct Queue: Sendable, Hashable {
+        package var name: String
+        package var messages: Int
+        /// The first reading since which nothing has left.
+        var since: Double
+
+        package var text: String {
+            "\(messages) delayed \(messages == 1 ? "task is" : "tasks are") due but stuck in \(name)"
+        }
+
+        package var advice: String {
+            let setting = "set dead_letter_worker_publisher_confirm_timeout to 5000 in its advanced.config"
+            let retry = "RabbitMQ retries only every 3 minutes unless you \(setting)"
+            guard name.hasPrefix(DelayGate.prefix) else {
+                return "the next queue was unavailable, usually during a broker restart. \(retry)"
+            }
+            let target = name.dropFirst(DelayGate.prefix.count)
+            return "check that queue \(target) exists, is running and is not full. \(retry)"
+        }
+    }
+
+    /// RabbitMQ forwards this many at a time. Once they are all stuck, further ones pile up behind them.
+    private static let window = 32
+    private var queues: [String: Queue] = [:]
+
+    package init() {}
+
+    /// Whether any message was in transit at the last reading.
+    package var hasSuspects: Bool { !queues.isEmpty }
+
+    /// - Parameter now: Seconds on any clock.
+    package mutating func observe(_ reading: [RabbitMQManagement.Queue], now: Double) {
+        let before = queues
+        queues = [:]
+        for queue in reading where queue.name.hasPrefix("chard.delay.") || queue.name.hasPrefix("celery_delayed_") {
+            guard let count = queue.messagesInTransit, count > 0 else { continue }
+            let stood = before[queue.name].flatMap { known in
+                count == known.messages || count > known.messages && known.messages >= Self.window ? known.since : nil
+            }
+            queues[queue.name] = Queue(name: queue.name, messages: count, since: stood ?? now)
+        }
+    }
+
+    /// The queues from which nothing has left for `seconds`.
+    package func stuck(for seconds: Double, now: Double) -> [Queue] {
+        queues.values.filter { now - $0.since >= seconds }.sorted { $0.name < $1.name }
+    }
+}
+
+extension StuckDelays {
+    /// For `chard check`. While messages are in transit it reads twice more, as RabbitMQ counts them every 5 s.
+    package static func findings(
+        _ first: [RabbitMQManagement.Queue],
+        management: RabbitMQManagement,
+        virtualHost: String
+    ) async throws -> [SettingsCheck.Finding] {
+        let pause = 5.5
+        var delays = StuckDelays()
+        delays.observe(first, now: 0)
+        for time in [pause, 2 * pause] where delays.hasSuspects {
+            try await Task.sleep(for: .seconds(pause))
+            delays.observe(try await management.queues(virtualHost: virtualHost), now: time)
+        }
+        return delays.stuck(for: 2 * pause, now: 2 * pause).map {
+            SettingsCheck.Finding(.problem, "delays", "\($0.text); \($0.advice)")
+        }
+    }
+}
