@@ -44,7 +44,7 @@ x-one: &one
   update_config: {order: stop-first}
 
 x-rabbitmq: &rabbitmq
-  image: ${RABBITMQ_IMAGE:-rabbitmq:4.0-management}
+  image: ${RABBITMQ_IMAGE:-rabbitmq:4.2-management}
   networks: [net]
   environment: {RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: "+sbwt none +sbwtdcpu none +sbwtdio none"}
   entrypoint: [bash, /start.sh]
@@ -305,7 +305,7 @@ configs:
   haproxy: {file: deploy/haproxy.cfg, name: "${STACK:-chard}-haproxy-7ede71ca", template_driver: golang}
   rabbitmq: {file: deploy/rabbitmq/rabbitmq.conf, name: "${STACK:-chard}-rabbitmq-c3609952", template_driver: golang}
   rabbitmq_start: {file: deploy/rabbitmq/start.sh, name: "${STACK:-chard}-rabbitmq-start-c08d4f3d"}
-  rabbitmq_advanced: {file: deploy/rabbitmq/advanced.config, name: "${STACK:-chard}-rabbitmq-advanced-8842406f"}
+  rabbitmq_advanced: {file: deploy/rabbitmq/advanced.config, name: "${STACK:-chard}-rabbitmq-advanced-64a64578"}
   rabbitmq_plugins: {file: deploy/rabbitmq/enabled_plugins, name: "${STACK:-chard}-rabbitmq-plugins-6193792c"}
   redis: {file: deploy/redis/redis.conf, name: "${STACK:-chard}-redis-bd8e8581", template_driver: golang}
   redis_node: {file: deploy/redis/node.sh, name: "${STACK:-chard}-redis-node-7fc56074"}

@@ -14,7 +14,7 @@ globals().update({name: value for name, value in vars(_fixtures).items() if not 
 
 
 def pytest_addoption(parser):
-    parser.addoption("--short", action="store_true", help="only the tests marked `short`: what CI has time for")
+    parser.addoption("--short", action="store_true", help="only the tests marked `short`, which take about five minutes")
 
 
 def pytest_collection_modifyitems(config, items):

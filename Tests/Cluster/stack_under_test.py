@@ -12,6 +12,7 @@ from engines import images
 from engines.engine import Engine
 from interop_fixtures import CHARD
 from servers import ports
+from servers.debian13 import RabbitMQ42
 from servers.process import Failure
 from support.services import ROOT
 from support.waiting import eventually
@@ -155,6 +156,7 @@ def running_engine():
     engine = Engine(os.environ.get("CHARD_SWARM") or ROOT / ".run" / "swarm")
     was_running = engine.process.pid
     try:
+        RabbitMQ42().check()
         engine.up()
     except Failure as failure:
         pytest.skip(str(failure))

@@ -7,20 +7,23 @@ import subprocess
 import tempfile
 import time
 
+from engines.engine import Engine
+from servers.debian13 import CONDA_RABBITMQ, RabbitMQ42
 from servers.process import Failure, say
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 BASE, CHARD = "debian:bookworm-slim", "chard:latest"
-#: Image -> Debian's release. RabbitMQ 4 is in Debian 13 alone.
+#: Image -> Debian's release.
 BASES = {BASE: "bookworm", "debian:trixie-slim": "trixie"}
 STAND_INS = HERE / "stand-ins"
 #: Official name -> stage of stand-ins/Dockerfile. The names are swarm-stack.yml's defaults.
 SERVERS = {
-    "chard-stand-ins": "servers", "rabbitmq:4.0-management": "rabbitmq", "redis:7": "redis", "postgres:15": "postgres",
+    "chard-stand-ins": "servers", "redis:7": "redis", "postgres:15": "postgres",
     "haproxy:2.8": "haproxy", "hashicorp/consul:1.19": "consul", "prom/prometheus:v2.53.5": "prometheus",
     "grafana/grafana:11.1.0": "grafana", "jaegertracing/jaeger:2.5.0": "jaeger",
 }
+RABBITMQ = "rabbitmq:4.2-management"
 #: The same of stand-ins/python.Dockerfile.
 PYTHON = {"chromadb/chroma:1.5.9": "chroma", "ollama/ollama:0.11.4": "ollama"}
 APT = """Acquire::Check-Valid-Until "false";
@@ -85,6 +88,13 @@ def build_stand_in(engine, tag):
     docker_build(engine, tag, STAND_INS / "Dockerfile", STAND_INS, "--target", SERVERS[tag])
 
 
+def build_rabbitmq(engine: Engine, tag: str) -> None:
+    """conda-forge's programs work only at the path where they were installed."""
+    RabbitMQ42().check()
+    docker_build(engine, tag, STAND_INS / "rabbitmq.Dockerfile", CONDA_RABBITMQ, "--build-arg", f"PREFIX={CONDA_RABBITMQ}",
+                 "--build-arg", f"ENTRYPOINT={(STAND_INS / 'rabbitmq.sh').read_text()}")
+
+
 def build_python(engine, tag):
     for folder in (".run/stores-venv", ".run/models"):
         if not (ROOT / folder).exists():
@@ -110,7 +120,7 @@ def build_chard(engine, tag):
 
 BUILDERS = {
     **dict.fromkeys(BASES, build_base), **dict.fromkeys(SERVERS, build_stand_in), **dict.fromkeys(PYTHON, build_python),
-    CHARD: build_chard,
+    RABBITMQ: build_rabbitmq, CHARD: build_chard,
 }
 
 

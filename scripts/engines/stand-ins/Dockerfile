@@ -16,19 +16,6 @@ RUN sed -n 's/ bookworm / bullseye /p;T;q' /etc/apt/sources.list >/etc/apt/sourc
  && rm -rf /tmp/* /etc/apt/sources.list.d/bullseye.list /var/lib/apt/lists/*
 COPY lib.sh /usr/local/lib/stand-in.sh
 
-FROM debian:trixie-slim AS rabbitmq
-RUN apt-get update && apt-get install -y -o Dpkg::Options::=--force-confold rabbitmq-server \
- && rm -rf /var/lib/apt/lists/* /var/lib/rabbitmq/* /etc/rabbitmq/rabbitmq-env.conf \
- && usermod -o -u 999 rabbitmq && groupmod -o -g 999 rabbitmq && usermod -g 999 rabbitmq \
- && mkdir -p /etc/rabbitmq/conf.d && rabbitmq-plugins --offline enable rabbitmq_management rabbitmq_prometheus \
- && chown -R rabbitmq:rabbitmq /var/lib/rabbitmq /var/log/rabbitmq /etc/rabbitmq
-ENV RABBITMQ_LOGS=- HOME=/var/lib/rabbitmq LANG=C.UTF-8
-COPY lib.sh /usr/local/lib/stand-in.sh
-COPY rabbitmq.sh /usr/local/bin/docker-entrypoint.sh
-VOLUME /var/lib/rabbitmq
-ENTRYPOINT ["docker-entrypoint.sh"]
-CMD ["rabbitmq-server"]
-
 FROM servers AS redis
 RUN usermod -o -u 999 redis && groupmod -o -g 999 redis && usermod -g 999 redis && install -d -o redis -g redis /data
 COPY redis.sh /usr/local/bin/docker-entrypoint.sh
