@@ -1,11 +1,14 @@
 """`chard relay`: how many tasks a second leave a filled outbox, and how long one takes from its commit into its queue.
 
     eval "$(scripts/services dev env)"; .run/venv/bin/python Benchmarks/outbox.py --tasks 400000 --runs 3
+
+Each run also drains an outbox in which one row in a hundred is bad, and the ratio of the two rates is printed.
 """
 import argparse
 import json
 import os
 import subprocess
+import tempfile
 import threading
 import time
 import uuid
@@ -19,24 +22,44 @@ from observe import cpu_seconds
 ROOT = Path(__file__).resolve().parent.parent
 CHARD = os.environ.get("CHARD") or str(ROOT / ".build/release/chard")
 
+#: Every hundredth row is bad if `bad` is set, in one of four ways that `chard.enqueue` of 0.1.0 accepted.
+FILL = """
+    INSERT INTO chard.outbox (task_id, name, args, kwargs, queue, eta, expires, priority, headers, created)
+    SELECT gen_random_uuid(), 'mail.send', '[]', '{"to": 7, "template": "welcome"}',
+      CASE fault WHEN 0 THEN 'amq.reserved' ELSE %(queue)s END, CASE fault WHEN 100 THEN timestamptz 'infinity' END,
+      CASE fault WHEN 200 THEN now() + interval '57 years' END, 0,
+      CASE fault WHEN 300 THEN '{"CC": "x"}' ELSE '{}' END::json, clock_timestamp()
+    FROM (SELECT CASE WHEN %(bad)s THEN mod(n, 400) END AS fault FROM generate_series(1, %(tasks)s) n) numbered
+"""
 
-def throughput(database: psycopg.Connection, relay: list[str], environment: dict[str, str], options: str,
-               tasks: int) -> str:
-    """One transaction fills the outbox, and the relay empties it."""
-    process = subprocess.Popen(relay, env=environment, stderr=subprocess.PIPE, text=True)
-    while "Leading" not in (line := process.stderr.readline()):
-        assert line, "the relay has ended"
-    with database.transaction():
-        database.execute("SELECT chard.enqueue('mail.send', '{\"to\": 7, \"template\": \"welcome\"}', options => %s) "
-                         "FROM generate_series(1, %s)", [options, tasks])
-    began, before = time.monotonic(), cpu_seconds(process.pid)
-    while database.execute("SELECT EXISTS (SELECT 1 FROM chard.outbox)").fetchone()[0]:
-        time.sleep(0.02)
-    seconds = time.monotonic() - began
-    used = cpu_seconds(process.pid) - before
-    process.terminate()
-    process.wait(20)
-    return f"{tasks / seconds:,.0f} tasks/s, {used / tasks * 1e6:.1f} µs of CPU each in the relay"
+
+def throughput(database: psycopg.Connection, environment: dict[str, str], broker: str, queue: str, tasks: int,
+               bad: bool) -> float:
+    """One transaction fills the outbox, and the relay empties it. Returns the good tasks per second."""
+    database.execute("TRUNCATE chard.outbox, chard.outbox_refused")
+    # A file, because the relay logs each bad row and would block on a pipe.
+    with tempfile.NamedTemporaryFile() as log, subprocess.Popen([CHARD, "relay"], env=environment, stderr=log) as relay:
+        try:
+            while "Leading" not in Path(log.name).read_text():
+                assert relay.poll() is None, "the relay has ended"
+                time.sleep(0.05)
+            # Rows that are older than the leader are marked as repeats, which is slower.
+            time.sleep(0.2)
+            database.execute(FILL, {"queue": queue, "tasks": tasks, "bad": bad})
+            began, before = time.monotonic(), cpu_seconds(relay.pid)
+            while database.execute("SELECT max(id) FROM chard.outbox").fetchone()[0] is not None:
+                time.sleep(0.02)
+            seconds, used = time.monotonic() - began, cpu_seconds(relay.pid) - before
+        finally:
+            relay.terminate()
+    good = tasks - tasks // 100 if bad else tasks
+    refused = database.execute("SELECT count(*) FROM chard.outbox_refused").fetchone()[0]
+    with pika.BlockingConnection(pika.URLParameters(broker)) as connection:
+        arrived = connection.channel().queue_purge(queue).method.message_count
+    assert (arrived, refused) == (good, tasks - good), f"{arrived} of {good} good rows arrived, {refused} refused"
+    print(f"{'1 % bad' if bad else 'all good'}: {good / seconds:,.0f} tasks/s, "
+          f"{used / tasks * 1e6:.1f} µs of CPU each in the relay", flush=True)
+    return good / seconds
 
 
 def latency(database: psycopg.Connection, queue: str, options: str, url: str, seconds: float, rate: float) -> str:
@@ -86,19 +109,23 @@ def main() -> None:
         try:
             subprocess.run([CHARD, "relay", "install"], env=environment, check=True)
             options = json.dumps({"queue": name})
-            connection = pika.BlockingConnection(pika.URLParameters(broker))
-            connection.channel().queue_declare(name, durable=True, arguments={"x-queue-type": arguments.queue_type})
+            with pika.BlockingConnection(pika.URLParameters(broker)) as connection:
+                connection.channel().queue_declare(name, durable=True, arguments={"x-queue-type": arguments.queue_type})
             with psycopg.connect(database_url, autocommit=True) as database:
-                for _ in range(arguments.runs):
-                    print(throughput(database, [CHARD, "relay"], environment, options, arguments.tasks), flush=True)
-                    connection.channel().queue_purge(name)
+                ratios = []
+                for run in range(arguments.runs):
+                    rates = {bad: throughput(database, environment, broker, name, arguments.tasks, bad)
+                             for bad in ((False, True) if run % 2 == 0 else (True, False))}
+                    ratios.append(rates[True] / rates[False])
+                print(f"rate with one bad row in a hundred: {median(ratios):.1%} of the rate without "
+                      f"(runs: {', '.join(f'{ratio:.1%}' for ratio in ratios)})", flush=True)
                 relay = subprocess.Popen([CHARD, "relay"], env=environment, stderr=subprocess.DEVNULL)
                 time.sleep(1)
                 print(latency(database, name, options, broker, arguments.seconds, arguments.rate))
                 relay.terminate()
                 relay.wait(20)
-            connection.channel().queue_delete(name)
-            connection.close()
+            with pika.BlockingConnection(pika.URLParameters(broker)) as connection:
+                connection.channel().queue_delete(name)
         finally:
             server.execute(f"DROP DATABASE {name} WITH (FORCE)")
 

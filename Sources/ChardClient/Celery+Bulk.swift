@@ -35,28 +35,18 @@ extension Celery {
         return try await send(drafts, to: queues, timeout: calls.lazy.compactMap(\.options.confirmTimeout).first)
     }
 
-    /// Encodes tasks, for who sends them without waiting for those before.
-    ///
-    /// - Throws: What is wrong with one of them.
-    package func outgoing(_ calls: [TaskCall]) throws -> OutgoingTasks {
-        let (drafts, queues) = try drafts(of: calls)
-        let now = Timestamp(microsecondsSince1970: now)
-        let messages = try zip(drafts, queues).map { draft, queue in
-            AMQPMessage(try draft.publication(routingKey: queue, now: now))
-        }
-        return OutgoingTasks(drafts: drafts, queues: queues, messages: messages.map(configuration.catalogue.addressed))
+    /// Routes and encodes a task, for a caller that publishes it itself.
+    package func outgoing(_ call: TaskCall) throws -> EncodedTask {
+        let draft = draft(call.name, args: call.args, kwargs: call.kwargs, call.options)
+        let queue = try queue(for: draft, task: call.name, call.options)
+        let message = AMQPMessage(try draft.publication(routingKey: queue, now: Timestamp(microsecondsSince1970: now)))
+        return EncodedTask(draft: draft, queue: queue, message: configuration.catalogue.addressed(message))
     }
 
-    /// Begins to publish: what is begun first arrives first.
-    package func begin(_ tasks: OutgoingTasks) -> AMQPConfirms {
-        publisher.begin(tasks.messages, timeout: configuration.broker.publishTimeout)
-    }
-
-    /// By its place among them why one was not taken.
-    package func failures(of tasks: OutgoingTasks, _ confirms: AMQPConfirms) async -> [Int: AMQPError] {
-        let failures = Dictionary(await confirms.failures.map { ($0.index, $0.error) }) { first, _ in first }
-        await announce(tasks.drafts, queues: tasks.queues)
-        return failures
+    /// Emits `task-sent` events for published tasks, if `send_sent_event` is set.
+    package func announce(_ tasks: some Collection<EncodedTask>) async {
+        guard configuration.broker.sendSentEvent, !tasks.isEmpty else { return }
+        await announce(tasks.map(\.draft), queues: tasks.map(\.queue))
     }
 
     private func drafts(of calls: [TaskCall]) throws -> ([TaskMessage.Draft], queues: [String]) {
@@ -67,10 +57,9 @@ extension Celery {
     }
 }
 
-/// Tasks as they go over the wire.
-package struct OutgoingTasks: Sendable {
-    fileprivate let drafts: [TaskMessage.Draft]
-    /// Where each goes.
-    package let queues: [String]
-    fileprivate let messages: [AMQPMessage]
+/// A task that is ready to be published.
+package struct EncodedTask: Sendable {
+    fileprivate let draft: TaskMessage.Draft
+    package let queue: String
+    package let message: AMQPMessage
 }

@@ -147,7 +147,7 @@ extension SettingsReader {
 }
 
 extension AMQPArgument {
-    fileprivate init?(_ value: CeleryValue) {
+    package init?(_ value: CeleryValue) {
         switch value {
         case .bool(let flag): self = .bool(flag)
         case .int(let number): self = .long(Int64(number))

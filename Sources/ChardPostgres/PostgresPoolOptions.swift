@@ -15,6 +15,8 @@ package struct PostgresPoolOptions: Sendable {
     package var idleTimeout: Duration = .seconds(300)
     /// How many calls may wait for their turn; more throw `.poolExhausted` at once. Default 100,000.
     package var maxWaitingCalls = 100_000
+    /// Whether statements that repeat are prepared. A transaction pooler such as PgBouncer may need `false`. Default true.
+    package var preparesStatements = true
     /// Server settings of every connection, such as `search_path` or `synchronous_commit`.
     package var settings: [String: String]
 

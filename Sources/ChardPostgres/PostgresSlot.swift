@@ -27,7 +27,7 @@ final class PostgresSlot: ReactorSource {
     unowned var dispatcher: PostgresDispatcher!
 
     var phase = Phase.closed
-    var cache = PostgresStatementCache()
+    var cache: PostgresStatementCache
     /// Whose turn it is, while it is somebody's.
     var turn: PostgresTurn?
     private var lastTurn: UInt64 = 0
@@ -49,6 +49,7 @@ final class PostgresSlot: ReactorSource {
         self.logger = logger
         self.waker = waker
         resolver = HostResolver(waker: waker)
+        cache = PostgresStatementCache(isEnabled: options.preparesStatements)
     }
 
     /// Asks anew where the server is, which may have moved.
@@ -163,7 +164,7 @@ final class PostgresSlot: ReactorSource {
     /// Gives up the connection, whatever it does.
     func drop() {
         phase = .closed
-        cache = PostgresStatementCache()
+        cache = PostgresStatementCache(isEnabled: options.preparesStatements)
         canceller = nil
         hasChanged = true
     }

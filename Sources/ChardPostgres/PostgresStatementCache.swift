@@ -5,6 +5,7 @@
 struct PostgresStatementCache {
     static let capacity = 256
 
+    private let isEnabled: Bool
     private var names: [PostgresEncodedStatement.Key: String] = [:]
     private var seenOnce: Set<PostgresEncodedStatement.Key> = []
     private var lastNumber = 0
@@ -18,7 +19,10 @@ struct PostgresStatementCache {
         case once
     }
 
+    init(isEnabled: Bool = true) { self.isEnabled = isEnabled }
+
     mutating func way(for key: PostgresEncodedStatement.Key) -> Way {
+        guard isEnabled else { return .once }
         if let name = names[key] { return .prepared(name: name) }
         guard seenOnce.contains(key) else {
             if seenOnce.count >= Self.capacity { seenOnce.removeAll() }

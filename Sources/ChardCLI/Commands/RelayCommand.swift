@@ -11,7 +11,7 @@ struct RelayCommand: AsyncParsableCommand {
         discussion: """
             Run SELECT chard.enqueue('mail.send', '{"to": 7}') in any transaction. The task is sent only if the \
             transaction commits. You can run several relays against one database. Only one is active, and another \
-            takes over if it dies.
+            takes over if it dies or freezes.
             """,
         subcommands: [RelayRunCommand.self, RelayInstallCommand.self],
         defaultSubcommand: RelayRunCommand.self
@@ -60,7 +60,7 @@ struct RelayRunCommand: AsyncParsableCommand {
 struct RelayInstallCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "install",
-        abstract: "Create the outbox and the chard.enqueue function in the database."
+        abstract: "Create or upgrade the outbox and the chard.enqueue function in the database."
     )
 
     @OptionGroup var database: RelayDatabase

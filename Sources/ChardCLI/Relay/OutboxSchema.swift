@@ -1,14 +1,17 @@
-/// What an outbox needs in its database. All of it may be run again.
+/// The tables and functions of the outbox. Running the SQL again is safe, and upgrades an outbox of 0.1.0.
+///
+/// Relays and callers of 0.1.0 depend on the columns, their order and types, and the signature of `chard.enqueue`.
 enum OutboxSchema {
-    /// Whatever could not become a message is refused by `enqueue`, in the transaction that asks for it.
-    static let sql = """
+    static let sql = ([tables, enqueue] + jsonbOverloads + [enqueueMessages, retryRefused]).joined(separator: "\n\n")
+
+    private static let tables = """
         CREATE SCHEMA IF NOT EXISTS chard;
 
         CREATE TABLE IF NOT EXISTS chard.outbox (
           id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
           task_id uuid NOT NULL,
           name text NOT NULL,
-          args json NOT NULL,
+          args json, -- NULL if kwargs holds a complete message from Python
           kwargs json NOT NULL,
           queue text,
           eta timestamptz,
@@ -20,44 +23,59 @@ enum OutboxSchema {
 
         CREATE TABLE IF NOT EXISTS chard.outbox_refused (LIKE chard.outbox, reason text NOT NULL);
 
-        CREATE OR REPLACE FUNCTION chard.enqueue(
-          task text, kwargs json DEFAULT '{}', args json DEFAULT '[]', options json DEFAULT '{}'
-        ) RETURNS uuid LANGUAGE plpgsql AS $function$
+        DO $upgrade$
         DECLARE
-          id uuid := coalesce((options->>'task_id')::uuid, gen_random_uuid());
-          unknown text;
+          usual_timeout text := current_setting('lock_timeout');
         BEGIN
-          IF coalesce(task, '') = '' THEN
-            RAISE 'chard.enqueue: the name of a task is missing' USING ERRCODE = '22023';
-          ELSIF json_typeof(kwargs) IS DISTINCT FROM 'object' THEN
-            RAISE 'chard.enqueue(%): kwargs must be an object, e.g. {"to": 7}', task USING ERRCODE = '22023';
-          ELSIF json_typeof(args) IS DISTINCT FROM 'array' THEN
-            RAISE 'chard.enqueue(%): args must be an array, e.g. [7]', task USING ERRCODE = '22023';
-          ELSIF json_typeof(options) IS DISTINCT FROM 'object' THEN
-            RAISE 'chard.enqueue(%): options must be an object, e.g. {"queue": "mail"}', task USING ERRCODE = '22023';
+          IF (SELECT attnotnull FROM pg_attribute WHERE attrelid = 'chard.outbox'::regclass AND attname = 'args') THEN
+            -- New transactions wait behind this lock, so it must not wait long for an old one.
+            PERFORM set_config('lock_timeout', '3s', true);
+            ALTER TABLE chard.outbox ALTER args DROP NOT NULL;
+            ALTER TABLE chard.outbox_refused ALTER args DROP NOT NULL;
+            PERFORM set_config('lock_timeout', usual_timeout, true);
           END IF;
-          IF options::text <> '{}' THEN
-            SELECT key INTO unknown FROM json_object_keys(options) key
-            WHERE key <> ALL (ARRAY['queue', 'countdown', 'eta', 'expires', 'priority', 'headers', 'task_id']);
-            IF unknown IS NOT NULL THEN
-              RAISE 'chard.enqueue(%): unknown option %', task, unknown USING ERRCODE = '22023',
-                HINT = 'known: queue, countdown, eta, expires, priority, headers, task_id';
-            ELSIF json_typeof(options->'headers') <> 'object' OR (options->>'priority')::int NOT BETWEEN 0 AND 255
-              OR length(options->>'queue') NOT BETWEEN 1 AND 255 THEN
-              RAISE 'chard.enqueue(%): headers must be an object, priority 0 to 255, and queue a name', task
-                USING ERRCODE = '22023';
-            END IF;
+          IF to_regtype('chard.task_name') IS NULL THEN
+            CREATE DOMAIN chard.task_name AS text;
+            CREATE DOMAIN chard.json_argument AS json;
+            CREATE DOMAIN chard.jsonb_argument AS jsonb;
           END IF;
-          INSERT INTO chard.outbox (task_id, name, args, kwargs, queue, eta, expires, priority, headers, created) VALUES (
-            id, task, args, kwargs, options->>'queue',
-            coalesce((options->>'eta')::timestamptz, clock_timestamp() + (options->>'countdown')::float * interval '1 s'),
-            clock_timestamp() + (options->>'expires')::float * interval '1 s',
-            coalesce((options->>'priority')::smallint, 0), coalesce(options->'headers', '{}'), clock_timestamp()
-          );
-          RETURN id;
+        EXCEPTION WHEN lock_not_available THEN
+          RAISE 'cannot upgrade chard.outbox while a long transaction uses it' USING ERRCODE = '55P03',
+            HINT = 'run the upgrade again';
         END
-        $function$;
+        $upgrade$;
+        """
 
+    /// PostgreSQL does not convert jsonb arguments to json, so each combination needs a function. Omitted arguments and
+    /// untyped literals fit several of them, and the domains break the tie: a domain is never an exact match. The winner
+    /// is the json function if it fits, and otherwise the one with the most jsonb parameters.
+    private static let jsonbOverloads = [
+        ("jsonb", "jsonb", "jsonb"),
+        ("json", "chard.jsonb_argument", "chard.jsonb_argument"),
+        ("chard.jsonb_argument", "json", "chard.jsonb_argument"),
+        ("chard.jsonb_argument", "chard.jsonb_argument", "json"),
+        ("chard.jsonb_argument", "chard.json_argument", "chard.json_argument"),
+        ("chard.json_argument", "chard.jsonb_argument", "chard.json_argument"),
+        ("chard.json_argument", "chard.json_argument", "chard.jsonb_argument"),
+    ].map { kwargs, args, options in
+        """
+        CREATE OR REPLACE FUNCTION chard.enqueue(
+          task chard.task_name, kwargs \(kwargs) DEFAULT NULL,
+          args \(args) DEFAULT NULL, options \(options) DEFAULT NULL
+        ) RETURNS uuid LANGUAGE sql AS 'SELECT chard.enqueue(task::text, kwargs::json, args::json, options::json)';
+        """
+    }
+
+    /// For `chard_worker.outbox`, which validates the messages.
+    private static let enqueueMessages = """
+        CREATE OR REPLACE FUNCTION chard.enqueue_messages(messages text) RETURNS void LANGUAGE sql AS $function$
+          INSERT INTO chard.outbox (task_id, name, kwargs, queue, expires, priority, headers, created)
+          SELECT task_id, name, envelope, queue, clock_timestamp() + ttl * interval '1 s', 0, '{}', clock_timestamp()
+          FROM json_to_recordset(messages::json) message (task_id uuid, name text, envelope json, queue text, ttl float)
+        $function$;
+        """
+
+    private static let retryRefused = """
         CREATE OR REPLACE FUNCTION chard.retry_refused() RETURNS bigint LANGUAGE sql AS $function$
           WITH back AS (DELETE FROM chard.outbox_refused RETURNING *), tasks AS (
             INSERT INTO chard.outbox (task_id, name, args, kwargs, queue, eta, expires, priority, headers, created)

@@ -1,44 +1,84 @@
 import CeleryWorker
+import ChardAMQP
 import ChardIO
-import ChardPostgres
 
-/// A row of the outbox.
+/// A row of the outbox as a message.
+///
+/// RabbitMQ closes the channel or the connection for some invalid messages, and the confirms of their neighbours are lost.
+/// Such rows are therefore rejected here, before they are published.
 struct OutboxTask: Sendable {
-    let id: Int
-    let call: TaskCall
-    /// Microseconds since 1970.
-    let created: Int
+    struct Invalid: Error, CustomStringConvertible {
+        let description: String
 
-    /// `name[id]`, as logs have it.
-    var label: String { "\(call.name)[\(call.options.id ?? "")]" }
-
-    static let select = """
-        SELECT id, task_id::text, name, args::text, kwargs::text, queue, (extract(epoch FROM eta) * 1000000)::bigint,
-          (extract(epoch FROM expires) * 1000000)::bigint, priority, headers::text,
-          (extract(epoch FROM created) * 1000000)::bigint
-        FROM chard.outbox WHERE id > $1 ORDER BY id LIMIT $2
-        """
-
-    /// - Parameter doubtful: What was there then may have been sent: its worker looks whether it has run. As `created`.
-    init(_ row: PostgresRow, doubtful: Int) throws {
-        (id, created) = (try row.int(0), try row.int(10))
-        var options = SendOptions()
-        options.id = try row.text(1)
-        options.queue = try row.nullableText(5)
-        options.eta = try row.nullableInt(6).map { Timestamp(microsecondsSince1970: Int64($0)) }
-        options.expires = try row.nullableInt(7).map { .microseconds(max(0, Int64($0) - WallClock.microseconds)) }
-        options.priority = UInt8(clamping: try row.int(8))
-        options.headers = try Self.json(row, 9).mapValue ?? [:]
-        if created <= doubtful { options.headers[TaskMessage.againHeader] = true }
-        call = TaskCall(
-            try row.text(2),
-            args: try Self.json(row, 3).arrayValue ?? [],
-            kwargs: try Self.json(row, 4).mapValue ?? [:],
-            options
-        )
+        init(_ description: String) { self.description = description }
     }
 
-    private static func json(_ row: PostgresRow, _ column: Int) throws -> CeleryValue {
-        try JSONParser.parse(try row.bytes(.number(column)))
+    /// RabbitMQ's longest TTL: ten years.
+    private static let longestExpiry = 315_360_000.0
+    /// The years 1 to 9999, which Python can represent.
+    private static let validTimes = -62_135_596_800.0..<253_402_300_800.0
+    /// The properties must fit into one frame of 128 KiB, with room for the repeat header.
+    private static let largestProperties = 131_000
+
+    let row: OutboxRow
+    let topology: OutboxTopology
+    /// For the `task-sent` event. Python apps put their own events into the outbox.
+    let outgoing: EncodedTask?
+    private(set) var message: AMQPMessage
+
+    init(_ row: OutboxRow, _ celery: Celery) throws {
+        self.row = row
+        let ttl = try Self.timeToLive(row)
+        if let args = row.args {
+            let outgoing = try celery.outgoing(try Self.call(row, args: args, ttl: ttl))
+            (message, topology, self.outgoing) = (outgoing.message, .configured(queue: outgoing.queue), outgoing)
+        } else {
+            let envelope = try OutboxEnvelope(row.kwargs, ttl: ttl)
+            (message, topology, outgoing) = (envelope.message, envelope.topology, nil)
+        }
+        guard message.routingKey.utf8.count < 256, message.exchange.utf8.count < 256 else {
+            throw Invalid("the name of the queue or exchange is longer than 255 bytes")
+        }
+        guard message.properties.count <= Self.largestProperties else {
+            throw Invalid("the headers are larger than 128 KiB; pass large values as arguments")
+        }
+    }
+
+    /// Makes Chard's workers check whether the task has already run.
+    mutating func markAsRepeat() { message.properties = TaskMessage.markedAsRepeat(message.properties) }
+
+    func refusal(_ reason: any Error) -> OutboxTable.Refusal {
+        .init(id: row.id, label: row.label, reason: "\(reason)")
+    }
+
+    private static func timeToLive(_ row: OutboxRow) throws -> Duration? {
+        guard let expires = row.expires else { return nil }
+        let seconds = max(0, expires - WallClock.seconds)
+        guard seconds <= longestExpiry else {
+            throw Invalid("expires is more than ten years away, which is RabbitMQ's limit")
+        }
+        return .microseconds(Int64(seconds * 1e6))
+    }
+
+    private static func call(_ row: OutboxRow, args: [UInt8], ttl: Duration?) throws -> TaskCall {
+        guard let args = try JSONParser.parse(args).arrayValue, let kwargs = try JSONParser.parse(row.kwargs).mapValue
+        else { throw Invalid("args must be an array, and kwargs an object") }
+        var options = SendOptions()
+        options.headers = try JSONParser.parse(row.headers).mapValue ?? [:]
+        for name in ["CC", "BCC"] {
+            guard let keys = options.headers[name], keys.arrayValue?.allSatisfy({ $0.stringValue != nil }) != true
+            else { continue }
+            throw Invalid("RabbitMQ routes by the header \(name), so it must be an array of strings")
+        }
+        // The column task_id can only hold a UUID.
+        options.id = options.headers["id"]?.stringValue ?? row.taskID
+        options.queue = row.queue
+        if let eta = row.eta {
+            guard validTimes.contains(eta) else { throw Invalid("eta must be between the years 1 and 9999") }
+            options.eta = Timestamp(microsecondsSince1970: Int64((eta * 1e6).rounded()))
+        }
+        options.expires = ttl
+        options.priority = UInt8(clamping: row.priority)
+        return TaskCall(row.name, args: args, kwargs: kwargs, options)
     }
 }

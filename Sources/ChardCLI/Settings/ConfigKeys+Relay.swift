@@ -4,8 +4,7 @@ extension ConfigKeys {
     enum Relay {
         static let url = ConfigKey(
             "url",
-            "The PostgreSQL database with the transactional outbox: postgres://user@host:5432/database. Prefer a "
-                + "direct connection to PgBouncer."
+            "The PostgreSQL database with the transactional outbox: postgres://user@host:5432/database."
         )
         static let interval = ConfigKey(
             "interval",

@@ -1,0 +1,204 @@
+import CeleryWorker
+import ChardAMQP
+import ChardIO
+import Logging
+
+/// The leader's work: publishes rows in order, and deletes each one after the broker's confirm.
+///
+/// A row that fails affects only itself or its lane. It is set aside only for an error that is certainly its own.
+final class OutboxDrain {
+    private struct Batch {
+        let tasks: [OutboxTask]
+        /// Rows that could not become messages.
+        let invalid: [OutboxTable.Refusal]
+        let confirms: AMQPConfirms
+    }
+
+    /// A slow transaction commits rows with lower IDs than those already read, so the scan restarts this often.
+    private static let batchesPerScan = 20
+
+    private let celery: Celery
+    private let table: OutboxTable
+    private let lock: RelayLock
+    private let status: RelayStatus
+    private let interval: Duration
+    private let declarations: OutboxDeclarations
+    /// Batches that are published but not settled, oldest first.
+    private var inFlight: [Batch] = []
+    /// The previous leader may have published the rows that were created before this time.
+    private var takeover = 0.0
+    /// Rows that failed, but may have arrived.
+    private var doubtful: Set<Int> = []
+    /// Rows that reached no queue. They get one more attempt after a new declaration.
+    private var returned: Set<Int> = []
+    /// Rows that were unconfirmed when the broker closed the channel because of one of them.
+    private var suspects: [OutboxTask] = []
+    private var needsNewScan = false
+
+    init(_ celery: Celery, _ table: OutboxTable, _ lock: RelayLock, _ status: RelayStatus, interval: Duration) {
+        (self.celery, self.table, self.lock, self.status, self.interval) = (celery, table, lock, status, interval)
+        declarations = OutboxDeclarations(celery)
+    }
+
+    func run() async throws {
+        takeover = try await table.takeOver()
+        do {
+            while true {
+                let start = ContinuousClock.now
+                if try await scan() { continue }
+                status.recover()
+                // Each scan reads past the rows of held lanes. This bounds the load that many of them cause.
+                let pause = status.holds.lanes.isEmpty ? .zero : min(start.duration(to: .now) * 4, .seconds(5))
+                try await Task.sleep(for: max(interval, pause))
+            }
+        } catch {
+            // The next leader would send these rows again.
+            while !inFlight.isEmpty { try? await settle(inFlight.removeFirst()) }
+            throw error
+        }
+    }
+
+    /// Publishes from the oldest row on. Returns whether there were any rows.
+    private func scan() async throws -> Bool {
+        var cursor: Int?
+        var held = status.holds.lanes
+        needsNewScan = false
+        for _ in 0..<Self.batchesPerScan {
+            try Task.checkCancellation()
+            let rows = try await table.rows(after: cursor ?? .min, except: held)
+            guard let last = rows.last else { break }
+            cursor = last.id
+            // The broker works on this batch while the previous one is deleted and the next one is read.
+            inFlight.append(try await publish(rows))
+            if inFlight.count > 1 { try await settle(inFlight.removeFirst()) }
+            let lanes = status.holds.lanes
+            // A released lane continues with its oldest row.
+            if needsNewScan || !lanes.isSuperset(of: held) { break }
+            held = lanes
+        }
+        while !inFlight.isEmpty { try await settle(inFlight.removeFirst()) }
+        try await resendSuspects()
+        return cursor != nil
+    }
+
+    private func publish(_ rows: [OutboxRow]) async throws -> Batch {
+        var tasks: [OutboxTask] = []
+        var invalid: [OutboxTable.Refusal] = []
+        tasks.reserveCapacity(rows.count)
+        for row in rows {
+            do {
+                var task = try OutboxTask(row, celery)
+                if row.created <= takeover || doubtful.contains(row.id) { task.markAsRepeat() }
+                tasks.append(task)
+            } catch {
+                invalid.append(.init(id: row.id, label: row.label, reason: "\(error)"))
+            }
+        }
+        try await declarations.prepare(tasks)
+        return try publish(tasks, invalid: invalid)
+    }
+
+    private func publish(_ tasks: [OutboxTask], invalid: [OutboxTable.Refusal] = []) throws -> Batch {
+        try lock.check()
+        let timeout = celery.configuration.broker.publishTimeout
+        let confirms = celery.publisher.begin(tasks.map(\.message), timeout: timeout)
+        return Batch(tasks: tasks, invalid: invalid, confirms: confirms)
+    }
+
+    private func resendSuspects() async throws {
+        let tasks = suspects
+        suspects = []
+        for var task in tasks {
+            try Task.checkCancellation()
+            task.markAsRepeat()
+            try await settle(try publish([task]), isAlone: true)
+        }
+    }
+
+    /// Waits for the confirms, and removes the rows that are sent or refused.
+    ///
+    /// - Parameter isAlone: Whether no other message was in flight.
+    private func settle(_ batch: Batch, isAlone: Bool = false) async throws {
+        let failures = await batch.confirms.failures.sorted { $0.index < $1.index }
+        let failed = Set(failures.map(\.index))
+        let sent = batch.tasks.indices.filter { !failed.contains($0) }.map { batch.tasks[$0] }
+        let refused: [OutboxTable.Refusal]
+        do {
+            refused = try await batch.invalid + triage(failures.map { (batch.tasks[$0.index], $0.error) }, isAlone)
+        } catch {
+            try await finish(sent, batch.invalid)
+            throw error
+        }
+        try await finish(sent, refused)
+        status.recover()
+    }
+
+    /// Decides what happens to each task that failed.
+    ///
+    /// - Returns: The tasks that can never be published.
+    /// - Throws: If the broker is unreachable, so that another relay can try.
+    private func triage(_ failures: [(OutboxTask, AMQPError)], _ isAlone: Bool) async throws -> [OutboxTable.Refusal] {
+        if failures.contains(where: { $0.1.endsConnection }) { _ = try await celery.checkBroker() }
+        var refused: [OutboxTable.Refusal] = []
+        var declared: Set<OutboxTopology> = []
+        for (task, var error) in failures {
+            if error.isMissingDestination, returned.insert(task.row.id).inserted {
+                if declared.contains(task.topology) { continue }
+                guard let failure = try await declarations.declare(task.topology) else {
+                    declared.insert(task.topology)
+                    // The queue was deleted. Later rows must not overtake these.
+                    if task.message.exchange.isEmpty { needsNewScan = true }
+                    continue
+                }
+                if failure.isRefusal {
+                    refused.append(task.refusal(failure))
+                    continue
+                }
+                returned.remove(task.row.id)
+                error = failure
+            }
+            if !error.isRefusal {
+                doubtful.insert(task.row.id)
+                status.holds.hold(task.row, after: error)
+            } else if isAlone || error.isAboutOneMessage {
+                refused.append(task.refusal(error))
+            } else {
+                doubtful.insert(task.row.id)
+                suspects.append(task)
+                needsNewScan = true
+            }
+        }
+        return refused
+    }
+
+    private func finish(_ sent: [OutboxTask], _ refused: [OutboxTable.Refusal]) async throws {
+        let ids = sent.map(\.row.id)
+        try await table.finish(sent: ids, refused: refused)
+        if !doubtful.isEmpty || !returned.isEmpty {
+            let gone = ids + refused.map(\.id)
+            doubtful.subtract(gone)
+            returned.subtract(gone)
+        }
+        status.update {
+            $0.sent += ids.count
+            $0.refused += refused.count
+        }
+        for row in refused {
+            celery.logger.error(
+                "relay: \(row.label) cannot be published and was moved to chard.outbox_refused: \(row.reason)"
+            )
+        }
+        await celery.announce(sent.lazy.compactMap(\.outgoing))
+    }
+}
+
+extension AMQPError {
+    fileprivate var isMissingDestination: Bool {
+        code == .unroutable || code == .channelClosed(404) && reason.contains("no exchange")
+    }
+
+    /// For other errors that close the channel, the publisher fails all messages that may have caused it.
+    fileprivate var isAboutOneMessage: Bool {
+        isMissingDestination || code == .invalid || reason.contains("message size ")
+    }
+}

@@ -1,0 +1,45 @@
+import CeleryWorker
+import ChardAMQP
+import Logging
+
+/// Publishes one row of each held lane from time to time, and releases the lane when its queue accepts messages again.
+struct OutboxProbe {
+    /// Lanes are probed in turn, so a queue that never confirms must not take long.
+    private static let timeout = Duration.seconds(5)
+
+    let celery: Celery
+    let table: OutboxTable
+    let lock: RelayLock
+    let status: RelayStatus
+
+    func run() async throws {
+        // It connects on first use. A queue that never confirms would make the drain's publisher reconnect.
+        let options = celery.configuration.amqpOptions(name: "chard relay probe")
+        let publisher = AMQPPublisher(urls: celery.configuration.broker.urls, options: options, logger: celery.logger)
+        defer { publisher.stop() }
+        while true {
+            try await Task.sleep(for: .milliseconds(100))
+            for (lane, id) in status.holds.takeDue() {
+                try Task.checkCancellation()
+                try await probe(lane, row: id, with: publisher)
+            }
+        }
+    }
+
+    private func probe(_ lane: String, row id: Int, with publisher: AMQPPublisher) async throws {
+        // An operator may have deleted or changed the row.
+        guard let row = try await table.row(id), row.lane == lane, var task = try? OutboxTask(row, celery) else {
+            return status.holds.release(lane)
+        }
+        task.markAsRepeat()
+        try lock.check()
+        if let error = await publisher.failures(of: [task.message], timeout: Self.timeout).first?.error {
+            // The drain decides whether to set the row aside.
+            return error.isRefusal ? status.holds.release(lane) : status.holds.hold(row, after: error)
+        }
+        try await table.finish(sent: [id])
+        status.update { $0.sent += 1 }
+        status.holds.release(lane)
+        if let outgoing = task.outgoing { await celery.announce([outgoing]) }
+    }
+}

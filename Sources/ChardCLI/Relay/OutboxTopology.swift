@@ -1,0 +1,63 @@
+import CeleryWorker
+import ChardAMQP
+
+/// The queues and exchanges that a message needs. Those that exist are used as they are.
+enum OutboxTopology: Sendable, Hashable {
+    /// A queue as the relay's settings describe it.
+    case configured(queue: String)
+    /// The declarations of a Python app, from an ``OutboxEnvelope``.
+    case app(exchanges: [CeleryValue], queues: [CeleryValue])
+
+    func declare(with celery: Celery) async throws(AMQPError) {
+        switch self {
+        case .configured(let queue):
+            try await celery.declare(queue)
+        case .app(let exchanges, let queues):
+            let (exchanges, queues) = (exchanges.map(Self.exchange), queues.map(Self.queue))
+            try await celery.publisher.perform { (connection, channel) throws(AMQPError) in
+                for exchange in exchanges {
+                    try connection.ensureExchange(
+                        exchange.exchange,
+                        type: exchange.type,
+                        durable: exchange.isDurable,
+                        autoDelete: exchange.isAutoDeleted,
+                        arguments: exchange.exchangeArguments,
+                        channel: channel
+                    )
+                }
+                for queue in queues { try connection.declare(queue, channel: channel) }
+            }
+        }
+    }
+
+    private static func queue(_ fields: CeleryValue) -> QueueSettings {
+        var queue = QueueSettings(name: fields["name"]?.stringValue ?? "")
+        queue.deadLetter = false
+        queue.isDurable = fields["durable"]?.boolValue ?? true
+        queue.isAutoDeleted = fields["auto_delete"]?.boolValue ?? false
+        queue.arguments = arguments(fields["arguments"])
+        queue.bindings = (fields["bindings"]?.arrayValue ?? []).map { fields in
+            var binding = exchange(fields["exchange"] ?? .null)
+            binding.routingKey = fields["routing_key"]?.stringValue ?? ""
+            binding.arguments = arguments(fields["arguments"])
+            return binding
+        }
+        return queue
+    }
+
+    private static func exchange(_ fields: CeleryValue) -> QueueBinding {
+        QueueBinding(
+            exchange: fields["name"]?.stringValue ?? "",
+            type: fields["type"]?.stringValue ?? "direct",
+            isDurable: fields["durable"]?.boolValue ?? true,
+            isAutoDeleted: fields["auto_delete"]?.boolValue ?? false,
+            exchangeArguments: arguments(fields["arguments"])
+        )
+    }
+
+    private static func arguments(_ table: CeleryValue?) -> [String: AMQPArgument] {
+        var arguments: [String: AMQPArgument] = [:]
+        for (name, value) in table?.mapValue ?? [:] { arguments[name] = AMQPArgument(value) }
+        return arguments
+    }
+}

@@ -1,0 +1,71 @@
+import CeleryWorker
+import ChardIO
+import ChardPostgres
+import Logging
+import Synchronization
+
+/// The state of a relay, for its health check, its metrics and its log.
+final class RelayStatus: Sendable {
+    struct State {
+        var problem: String? = "not connected yet"
+        var isLeading = false
+        var isStopping = false
+        /// When the oldest row was created, in seconds since 1970 by this machine's clock.
+        var oldest: Double?
+        var sent = 0
+        var refused = 0
+    }
+
+    let holds: OutboxHolds
+    private let logger: Logger
+    private let state = Mutex(State())
+
+    init(logger: Logger) {
+        self.logger = logger
+        holds = OutboxHolds(logger: logger)
+    }
+
+    func update(_ change: (inout State) -> Void) { state.withLock { change(&$0) } }
+
+    /// Records an error that stops the whole relay, and logs it once.
+    func fail(_ error: any Error) {
+        let isMissing = (error as? PostgresError)?.isMissingTable == true
+        let problem = "\(error)" + (isMissing ? "; run chard relay install" : "")
+        let isNew = state.withLock { state in
+            defer { state.problem = problem }
+            return state.problem != problem
+        }
+        if isNew { logger.error("relay: \(problem)") }
+    }
+
+    func recover() { update { $0.problem = nil } }
+
+    var health: ProcessHealth {
+        let state = state.withLock { $0 }
+        return ProcessHealth(
+            checks: [.init("outbox", state.problem.map { .failing($0) } ?? holds.verdict)],
+            isStopping: state.isStopping
+        )
+    }
+
+    var metrics: [HealthMetric] {
+        let state = state.withLock { $0 }
+        let age = state.oldest.map { max(0, WallClock.seconds - $0) } ?? 0
+        return [
+            HealthMetric("chard_relay_leading", "1 if this relay is the leader", state.isLeading ? 1 : 0),
+            HealthMetric("chard_relay_age_seconds", "Age of the oldest task in the outbox", age),
+            HealthMetric(
+                "chard_relay_sent_total",
+                isCounter: true,
+                "Tasks published by this relay",
+                Double(state.sent)
+            ),
+            HealthMetric(
+                "chard_relay_refused_total",
+                isCounter: true,
+                "Tasks that the broker permanently rejected, moved to chard.outbox_refused",
+                Double(state.refused)
+            ),
+        ]
+    }
+}
