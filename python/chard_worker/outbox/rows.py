@@ -1,0 +1,153 @@
+"""Turns a call of kombu's `Producer.publish` into a row of the outbox. OutboxEnvelope.swift reads its envelope."""
+
+import struct
+import uuid
+from base64 import b64encode
+from collections.abc import Mapping
+from typing import Any
+
+from amqp import Message
+from amqp.exceptions import AMQPError
+from kombu import Exchange, Queue, serialization
+from kombu.compression import compress
+from kombu.entity import maybe_delivery_mode
+from kombu.transport.base import to_rabbitmq_queue_arguments
+
+from ..settings.bindings import bindings_of
+
+Row = dict[str, Any]
+
+#: The same limits as in chard.enqueue.
+_LONGEST_EXPIRY = 315_360_000
+_LARGEST_PROPERTIES = 128_000
+_LARGEST_BODY = 128 << 20
+
+
+def make_row(
+    body: Any,
+    *,
+    exchange: Any = None,
+    routing_key: str | None = None,
+    declare: Any = None,
+    headers: Mapping[str, Any] | None = None,
+    serializer: str | None = None,
+    compression: str | None = None,
+    expiration: float | None = None,
+    **properties: Any,
+) -> Row:
+    headers = dict(headers or {})
+    # Protocol 1 has the name and the ID in the body, and an event has a type.
+    fields = body if isinstance(body, dict) else {}
+    task = headers.get("task") or fields.get("task")
+    name = task or fields.get("type") or "message"
+    exchange_name, routing_key = getattr(exchange, "name", exchange) or "", routing_key or ""
+    queues = [one for one in declare or () if isinstance(one, Queue)]
+    exchanges = [one for one in (exchange, *(declare or ())) if isinstance(one, Exchange)]
+    try:
+        data, encoded = _encode(body, headers, serializer, compression, properties)
+        _check([exchange_name, routing_key, *(one.name for one in queues)], headers, expiration, encoded, data)
+        envelope = {
+            "exchange": exchange_name,
+            "routing_key": routing_key,
+            # An event may have no listener, but a task that reaches no queue must not disappear.
+            "mandatory": task is not None,
+            "exchanges": [_exchange(one) for one in dict.fromkeys(exchanges) if one.name and not one.no_declare],
+            "queues": [_queue(one) for one in queues if not one.no_declare],
+            "properties": b64encode(encoded).decode(),
+            "body": b64encode(data).decode(),
+        }
+    except (ValueError, struct.error, AMQPError) as error:
+        raise ValueError(f"cannot enqueue {name}: {error}") from error
+    return {
+        "task_id": _uuid(headers.get("id") or fields.get("id")),
+        "name": name,
+        "queue": queues[0].name if queues else exchange_name or routing_key,
+        "ttl": expiration,
+        "envelope": envelope,
+    }
+
+
+def _encode(
+    body: Any, headers: dict[str, Any], serializer: str | None, compression: str | None, properties: dict[str, Any]
+) -> tuple[bytes, bytes]:
+    """The body and the properties, as kombu and py-amqp would write them."""
+    content_type, encoding, data = serialization.dumps(body, serializer=serializer)
+    if compression:
+        data, headers["compression"] = compress(data, compression)
+    if isinstance(data, str):
+        data = data.encode(encoding or "utf-8")
+    properties.update(
+        content_type=content_type,
+        content_encoding=encoding,
+        application_headers=headers,
+        delivery_mode=maybe_delivery_mode(properties.get("delivery_mode")),
+    )
+    if not 0 <= (properties.setdefault("priority", 0) or 0) <= 255:
+        raise ValueError("priority must be from 0 to 255")
+    if isinstance(properties.get("reply_to"), Queue):
+        properties["reply_to"] = properties["reply_to"].name
+    # Options that are not AMQP properties, such as `retry`, are left out here.
+    message = Message()
+    message.properties = properties
+    return data, message._serialize_properties()
+
+
+def _check(names: list[str], headers: dict[str, Any], expiration: float | None, properties: bytes, body: bytes) -> None:
+    if any(len(name.encode()) > 255 for name in names):
+        raise ValueError("the queue, the exchange and the routing key can have at most 255 bytes")
+    if expiration is not None and not expiration <= _LONGEST_EXPIRY:
+        raise ValueError("expires must be within ten years; pass seconds from now or a datetime")
+    for name in ("CC", "BCC"):
+        keys = headers.get(name, [])
+        if not isinstance(keys, (list, tuple)) or not all(isinstance(key, str) for key in keys):
+            raise ValueError(f"RabbitMQ routes by the header {name}, so it must be a list of strings")
+    if len(properties) > _LARGEST_PROPERTIES:
+        raise ValueError("the headers are larger than 128,000 bytes; pass large values as arguments")
+    if len(body) > _LARGEST_BODY:
+        raise ValueError("the message is larger than 128 MiB")
+
+
+def _uuid(task_id: object) -> str:
+    """The column only labels the row, and can only hold a UUID. The message has the real ID."""
+    try:
+        return str(uuid.UUID(str(task_id)))
+    except ValueError:
+        return str(uuid.uuid4())
+
+
+def _queue(queue: Queue) -> dict[str, Any]:
+    if queue.name.startswith("amq.") and not queue.name.startswith("amq.gen-"):
+        raise ValueError("RabbitMQ reserves queue names that start with amq.")
+    names = ("expires", "message_ttl", "max_length", "max_length_bytes", "max_priority")
+    arguments = to_rabbitmq_queue_arguments(queue.queue_arguments or {}, **{one: getattr(queue, one) for one in names})
+    return {
+        "name": queue.name,
+        "durable": queue.durable,
+        "auto_delete": queue.auto_delete,
+        "arguments": _arguments(arguments),
+        "bindings": [
+            {
+                "exchange": _exchange(one.exchange),
+                "routing_key": one.routing_key,
+                "arguments": _arguments(one.arguments),
+            }
+            for one in bindings_of(queue)
+        ],
+    }
+
+
+def _exchange(exchange: Exchange) -> dict[str, Any]:
+    return {
+        "name": exchange.name,
+        "type": exchange.type,
+        "durable": exchange.durable,
+        "auto_delete": exchange.auto_delete,
+        "arguments": _arguments(exchange.arguments or {}),
+    }
+
+
+def _arguments(arguments: Mapping[str, object]) -> dict[str, object]:
+    for name, value in arguments.items():
+        if not isinstance(value, (str, int)):
+            raise ValueError(f"the queue or exchange argument {name} must be a string, an integer or a boolean")
+    return dict(arguments)
