@@ -1,5 +1,6 @@
 import ArgumentParser
 import ChardAMQP
+import ChardIO
 import Foundation
 
 extension Celery {
@@ -17,6 +18,7 @@ extension Celery {
     ) async -> Never {
         do {
             let arguments = try PythonApp.resolve(Array(CommandLine.arguments.dropFirst()), isWorkerProgram: true)
+            if arguments == ["--version"] { throw CleanExit.message(ChardVersion.current) }
             let command = try await WorkerCommand.asyncParse(arguments)
             let celery = Celery(configuration: try WorkerConfiguration.load(overrides: command.overrides))
             celery.startTraces()
@@ -53,8 +55,20 @@ extension ParsableCommand {
             text = message.hasPrefix("Error: ") ? "error: \(message.dropFirst(7))" : message
         } else if let error = error as? ConfigurationError, error.problems.allSatisfy({ $0.source.hasPrefix("--") }) {
             status = ExitCode.validationFailure.rawValue
+        } else if error is PythonUsageError {
+            status = ExitCode.validationFailure.rawValue
         }
-        StandardError.write(text)
+        StandardError.write(masking(CommandLine.arguments, in: text))
         Foundation.exit(status)
+    }
+
+    /// Masks the passwords of the URLs among the arguments, because usage errors repeat arguments.
+    static func masking(_ arguments: [String], in text: String) -> String {
+        arguments.sorted { $0.count > $1.count }.reduce(text) { text, argument in
+            guard let mark = argument.firstRange(of: "://") else { return text }
+            let url = String(argument[mark.lowerBound...])
+            guard url.contains("@") || url.contains("password=") else { return text }
+            return text.replacing(url, with: ConnectionURLError(url: url, reason: "").url)
+        }
     }
 }

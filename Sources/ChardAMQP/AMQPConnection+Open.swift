@@ -139,19 +139,30 @@ extension AMQPConnection {
             url.password
         )
         guard reply.reply_type != AMQP_RESPONSE_NORMAL else { return }
-        throw loginError(error(reply, attempt: "logging in to \(url)"))
+        throw loginError(error(reply, attempt: "logging in to \(url)"), isTLS: url.tls)
     }
 
     /// A broker that refuses a login closes the connection; that is not a lost connection.
-    private static func loginError(_ error: AMQPError) -> AMQPError {
+    private static func loginError(_ error: AMQPError, isTLS: Bool) -> AMQPError {
         guard case .connectionLost(let replyCode) = error.code else { return error }
         switch replyCode {
         case Int(AMQP_ACCESS_REFUSED), Int(AMQP_NOT_ALLOWED):
             RefusedLogins.note()
+            let reason = error.reason.dropLast(error.reason.hasSuffix(".") ? 1 : 0)
             return AMQPError(
                 .accessRefused,
                 attempt: error.attempt,
-                reason: "\(error.reason); check the user, the password and the virtual host in the broker URL"
+                reason: "\(reason); check the user, the password and the virtual host in the broker URL"
+            )
+        case 0:
+            let ports =
+                isTLS
+                ? "the port is its AMQP port for TLS (default 5671)"
+                : "the port is its AMQP port (default 5672), or use amqps:// for its TLS port (default 5671)"
+            return AMQPError(
+                .unreachable,
+                attempt: error.attempt,
+                reason: "\(error.reason); if the broker is running, check that \(ports)"
             )
         default: return AMQPError(.unreachable, attempt: error.attempt, reason: error.reason)
         }

@@ -108,7 +108,7 @@ package final class AMQPSession: ReactorSource {
             self.connection = connection
             failures = 0
             nextHeartbeatCheck = heartbeatCheck(after: .now, connection)
-            logger.info("connected to \(url)")
+            logger.info("connected to \(url) as \"\(options.connectionName)\"")
         } catch {
             failures += 1
             // One line when it begins and then now and then; a restart of a broker is no reason for thousands.

@@ -73,6 +73,7 @@ public struct BrokerURL: Sendable, Hashable, CustomStringConvertible {
     /// Reads URLs separated by `;`, as Celery's `broker_url` allows. Throws for the first bad one, or when there is
     /// none.
     public static func list(_ text: String) throws(ConnectionURLError) -> [BrokerURL] {
+        if let error = ConnectionURLError.splitLogin(in: text, at: ";") { throw error }
         var urls: [BrokerURL] = []
         for piece in text.split(separator: ";") {
             let trimmed = piece.drop { $0.isWhitespace }

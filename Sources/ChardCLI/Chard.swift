@@ -10,6 +10,7 @@ struct Chard: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "chard",
         abstract: "A distributed task worker that speaks Celery's protocol.",
+        usage: "chard [-A <app> [--python <path>]] <subcommand>",
         discussion: """
             `chard -A proj worker` runs the tasks of a Python Celery app. With -A, every command uses the app's \
             settings as its defaults, and --python selects the interpreter.
@@ -39,7 +40,9 @@ struct Chard: AsyncParsableCommand {
         ProcessImage.rememberPath()
         WorkerConfiguration.register(sections: Sections.all)
         do {
-            let arguments = ResultWait.completed(try PythonApp.resolve(Array(CommandLine.arguments.dropFirst())))
+            let words = try PythonApp.resolve(Array(CommandLine.arguments.dropFirst()))
+            let commands = configuration.subcommands.flatMap { [$0._commandName] + $0.configuration.aliases }
+            let arguments = ResultWait.completed(try CeleryHabits.adapted(words, commands: commands + ["help"]))
             var command = try await asyncParseAsRoot(arguments)
             if let options = command as? WorkerCommand {
                 try await BuiltinWorker.run(options)

@@ -69,6 +69,14 @@ public struct BrokerSettings: Sendable, Hashable {
         }
         let key = several == nil ? keys.url : keys.urls
         guard let values = several ?? single else { return nil }
+        let separator = isFromFile ? "," : ";"
+        let list = values.map(\.text).joined(separator: separator)
+        if values.count > 1, let error = ConnectionURLError.splitLogin(in: list, at: separator),
+            values.dropFirst().contains(where: { !$0.text.contains("://") })
+        {
+            reader.problem(error.description, key, at: values[0])
+            return nil
+        }
         var urls: [BrokerURL] = []
         for value in values {
             do {

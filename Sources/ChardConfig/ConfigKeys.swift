@@ -212,7 +212,8 @@ public enum ConfigKeys {
         )
         public static let gracePeriod = ConfigKey(
             "grace_period",
-            "How long running tasks have to finish during a graceful (warm) shutdown, 0 to 30d. Default: 30s."
+            "How long running tasks have to finish during a graceful (warm) shutdown, 0 to 30d. Default: 30s, or 30d "
+                + "with -A."
         )
         public static let softShutdownTimeout = ConfigKey(
             "soft_shutdown_timeout",
@@ -370,7 +371,7 @@ public enum ConfigKeys {
         public static let delivery = ConfigKey(
             "delivery",
             "at_least_once acknowledges a message after its result is stored (acks_late). at_most_once acknowledges "
-                + "it before the task runs. Default: at_least_once."
+                + "it before the task runs. Default: at_least_once. With -A, the app's acks_late sets the default."
         )
         public static let maxDeliveries = ConfigKey(
             "max_deliveries",

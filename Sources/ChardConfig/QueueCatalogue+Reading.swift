@@ -1,3 +1,5 @@
+import Yams
+
 extension QueueCatalogue {
     /// Reads `defaults`, `queues` and `tasks` from the root of the settings.
     init(reading root: SettingsReader, worker: WorkerSettings) {
@@ -13,7 +15,7 @@ extension QueueCatalogue {
             }
             return QueueSettings(name: name, reading: reader, defaults: defaults, worker: worker)
         }
-        if root.has(ConfigKeys.Root.queues), queues.isEmpty {
+        if root.node(ConfigKeys.Root.queues)?.node.mapping != nil, queues.isEmpty {
             root.problem(
                 "must name at least one queue; leave it out for Celery's default queue",
                 ConfigKeys.Root.queues

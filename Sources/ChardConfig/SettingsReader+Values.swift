@@ -84,7 +84,8 @@ extension SettingsReader {
         if let choice = Choice(rawValue: String(text)) { return choice }
         let choices = Choice.allCases.map(\.rawValue)
         let near = Suggestion.nearest(to: value.text, among: choices).map { "; did you mean \"\($0)\"?" } ?? ""
-        problem("must be \(choices.joined(separator: " or ")), not \(value.quoted)\(near)", key, at: value)
+        let listed = choices.count > 2 ? "one of \(choices.joined(separator: ", "))" : choices.joined(separator: " or ")
+        problem("must be \(listed), not \(value.quoted)\(near)", key, at: value)
         return nil
     }
 

@@ -49,9 +49,8 @@ package struct SettingsReader {
         for name in order where !known.contains(where: { $0.name == name }) {
             // As in Compose files: a place for what others refer to by `*anchor`.
             if path.isEmpty, name.hasPrefix("x-") { continue }
-            let odd = TypedText.oddity(in: name).map { "it contains \($0); use plain spaces" }
-            let hint = odd ?? Suggestion.text(for: name, among: known.map(\.name))
-            context.problem("unknown key; \(hint)", key: Self.join(path, name), line: nodes[name]?.line)
+            let key = UnknownKey(name, among: known.map(\.name))
+            context.problem("unknown key; \(key.hint)", key: Self.join(path, key.name), line: nodes[name]?.line)
         }
     }
 
@@ -194,6 +193,15 @@ package struct SettingsReader {
 
     static func join(_ path: String, _ name: String) -> String { path.isEmpty ? name : "\(path).\(name)" }
 
+    /// The right form for the usual mistakes: a URL or a list of names in place of a section.
+    private static func example(for node: Node, at path: String) -> String {
+        if node.sequence != nil, path == ConfigKeys.Root.queues.name { return ", e.g. queues: {mail: {}, reports: {}}" }
+        guard let text = node.scalar?.string, let scheme = text.prefixMatch(of: /[a-z+]+:\/\//),
+            let name = path.split(separator: ".").last
+        else { return "" }
+        return ", e.g. \(name): {url: \"\(scheme.output)…\"}"
+    }
+
     /// The pairs of a map, those of its `<<` first. Yams has merged nothing and renamed the first of two equal keys.
     private static func pairs(
         of node: Node?,
@@ -204,7 +212,7 @@ package struct SettingsReader {
     ) -> [(name: String, node: Node, line: Int?)] {
         guard let node, !node.isNull else { return [] }
         guard let mapping = node.mapping else {
-            context.problem("must be a map of settings", key: path, line: node.mark?.line ?? line)
+            context.problem("must be a map of settings\(example(for: node, at: path))", key: path, line: node.mark?.line ?? line)
             return []
         }
         var merged: [(name: String, node: Node, line: Int?)] = []

@@ -120,6 +120,9 @@ public struct WorkerSettings: Sendable, Hashable {
 
     /// Celery's names in any case, and swift-log's.
     private static func logLevel(_ reader: SettingsReader) -> Logger.Level? {
+        let names = Logger.Level.allCases.map(\.rawValue) + ["warn", "fatal"]
+        let spellings = names.flatMap { [$0, $0.uppercased()] }.joined(separator: "|")
+        reader.accept(ConfigKeys.Worker.logLevel, .pattern(spellings), .noneWord)
         guard let value = reader.text(ConfigKeys.Worker.logLevel) else { return nil }
         switch value.text.lowercased() {
         case "warn": return .warning
@@ -134,6 +137,7 @@ public struct WorkerSettings: Sendable, Hashable {
     }
 
     private static func autoscale(_ reader: SettingsReader) -> Autoscale? {
+        reader.accept(ConfigKeys.Worker.autoscale, .integer(1...Int.max), .pattern("[0-9]+ *, *[0-9]+"), .noneWord)
         guard let value = reader.text(ConfigKeys.Worker.autoscale) else { return nil }
         if let autoscale = Autoscale(value.text) { return autoscale }
         reader.problem(
@@ -150,6 +154,7 @@ public struct WorkerSettings: Sendable, Hashable {
         let types = [
             "application/json", "application/x-msgpack", "application/x-yaml", "application/data", "text/plain",
         ]
+        reader.accept(key, .words(known + types))
         guard let values = reader.values(key) else { return nil }
         for value in values where !known.contains(value.text) && !types.contains(value.text) {
             if ["pickle", "application/x-python-serialize"].contains(value.text) {

@@ -12,5 +12,18 @@ public struct ConnectionURLError: Error, Sendable, Hashable, CustomStringConvert
         self.reason = reason
     }
 
+    /// The error for a list of URLs in which a separator has split a user name or password, or nil if none has.
+    ///
+    /// It replaces the errors of the single pieces, which would print parts of the password.
+    package static func splitLogin(in list: String, at separators: String) -> ConnectionURLError? {
+        let pieces = list.split(omittingEmptySubsequences: false, whereSeparator: separators.contains)
+        guard let tail = pieces.dropFirst().first(where: { $0.contains("@") && !$0.contains("://") }) else { return nil }
+        let mark = String(list[list.index(before: tail.startIndex)])
+        return ConnectionURLError(
+            url: list,
+            reason: "\"\(mark)\" inside the user name or password must be written \(URLParts.encode(mark))"
+        )
+    }
+
     public var description: String { "\(url): \(reason)" }
 }

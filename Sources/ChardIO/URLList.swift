@@ -11,9 +11,16 @@ package struct URLList {
 
     package init(_ text: String, scheme: String) throws(ConnectionURLError) {
         var parts: [URLParts] = []
-        for piece in text.split(whereSeparator: { $0 == ";" || $0.isWhitespace }) {
-            parts += try Self.servers(in: piece, scheme, of: text)
+        let split = ConnectionURLError.splitLogin(in: text, at: "; ")
+        do throws(ConnectionURLError) {
+            for piece in text.split(whereSeparator: { $0 == ";" || $0.isWhitespace }) {
+                parts += try Self.servers(in: piece, scheme, of: text)
+            }
+        } catch {
+            throw split ?? error
         }
+        // Digits before the separator pass as a port, and the rest of the password as a user name.
+        if let split, parts.allSatisfy({ $0.password == nil }) { throw split }
         hosts = parts.map { ($0.host, $0.port) }
         user = parts.lazy.compactMap(\.user).first
         password = parts.lazy.compactMap(\.password).first

@@ -52,11 +52,19 @@ package struct URLParts {
 
     /// The URL as text with a password replaced by `**`, whether or not the URL can be read.
     static func masked(_ text: String) -> String {
+        // A parameter, or libpq's `host=… password=…`, which is not a URL.
+        let text = text.firstRange(of: "password=").map { String(text[..<$0.upperBound]) + "**" } ?? text
         guard let mark = text.firstRange(of: "://") else {
             return text.contains("@") ? "**" : text
         }
         let rest = text[mark.upperBound...]
-        guard let at = rest.lastIndex(of: "@") else { return String(text.prefix { $0 != "?" }) }
+        guard let at = rest.lastIndex(of: "@") else {
+            // Something other than a port after the colon may be the password of a URL that was cut short.
+            let host = rest.prefix { !":/?#[".contains($0) }
+            let port = rest[host.endIndex...].dropFirst().prefix { !"/?#,; ".contains($0) }
+            let isSecret = rest[host.endIndex...].first == ":" && !port.allSatisfy(\.isNumber)
+            return isSecret ? text[..<host.endIndex] + ":**" : String(text.prefix { $0 != "?" })
+        }
         let user = rest[..<at].prefix { $0 != ":" }
         let secret = user.endIndex < at ? ":**" : ""
         return text[..<mark.upperBound] + user + secret + rest[at...].prefix { $0 != "?" }

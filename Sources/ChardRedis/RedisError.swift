@@ -33,8 +33,8 @@ extension RedisError: CustomStringConvertible {
         case .lost(let endpoint, let reason): "lost the connection to Redis at \(endpoint): \(reason)"
         case .authenticationRefused(let endpoint, let message):
             """
-            Redis at \(endpoint) rejected the login: \(message); check the user and password in the result backend's \
-            URL
+            Redis at \(endpoint) rejected the login: \(message.dropLast(message.hasSuffix(".") ? 1 : 0)); check the \
+            user and password in the result backend's URL
             """
         case .server(let error): "Redis returned an error: \(error)"
         case .protocolError(let endpoint, let reason): "Redis protocol error from the server at \(endpoint): \(reason)"

@@ -61,6 +61,27 @@ def test_wrong_use_is_one_error_line(chard, words):
     assert len(errors(err)) == 1 and "error: " in err, err
 
 
+@pytest.mark.parametrize(("words", "expected"), [
+    (["wroker"], 'did you mean "worker"?'),
+    (["flower"], "use `chard monitor`"),
+    (["check", "amqp://guest:SEKRET@127.0.0.1:1//"], "amqp://guest:**@127.0.0.1:1//"),
+    (["-b", "amqp://guest:SEKRET;x@127.0.0.1:1//", "topology", "show"], "must be written %3B"),
+    (["control", "rate_limit", "a.t", "10/min"], "100/m"),
+    (["settings", "task_always_eager"], "docs/celery-settings.md")], ids=lambda value: value[0])
+def test_a_usage_error_has_a_next_step_and_no_password(chard, words, expected):
+    _, err = chard(*words, status=64)
+    assert expected in err and "SEKRET" not in err, err
+
+
+def test_settings_are_found_by_their_names_in_celery(chard):
+    assert chard("settings", "result_expires")[0].startswith("result_backend.expires\n")
+
+
+def test_example_worker_prints_the_version(chard):
+    done = subprocess.run([EXAMPLE_WORKER, "--version"], capture_output=True, text=True, timeout=20)
+    assert done.returncode == 0 and done.stdout.split() == chard("--version")[0].split()[:1]
+
+
 UNSERVED = [["check"], ["topology", "apply"], ["call", "x"], ["purge", "-f"]]
 
 

@@ -32,7 +32,7 @@ def test_tasks_are_paused_and_limited_there(house: Thing, browser: Thing, comman
     browser.fill("#new-pause [name=reason]", "<b>the provider</b> is down")
     submit(browser, "#new-pause button.primary", "Paused: tasks examples.echo")
     assert "examples.sleep" in command("flow")[0]
-    house.processes[house.node].wait_for_log("paused: tasks examples.echo; rules set for: examples.sleep")
+    house.processes[house.node].wait_for_log("paused: tasks examples.echo; runtime rules set for: examples.sleep")
     waiting = [house.send("sleep", 300) for _ in range(4)] + [house.send("echo", 1) for _ in range(2)]
     browser.wait_text("main", "seconds=300")
 

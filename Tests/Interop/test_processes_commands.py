@@ -61,6 +61,12 @@ def test_check_prints_json_and_skips_tests(offline: Command, tmp_path: Path) -> 
     assert [(one["file"], one["line"]) for one in problems] == [("processes/bad.yaml", 2)]
 
 
+def test_start_warns_if_the_process_is_stuck_at_once(processes: Processes, chard: Command) -> None:
+    processes.publish("doomed", {"a": {"fail": "boom"}}, on_failure="wait")
+    out, err = chard("process", "start", "doomed", "--id", "d", env={"CHARD_PROCESSES_URL": processes.url})
+    assert out == "d\n" and "warning: process d is stuck" in err and "boom" in err
+
+
 def test_own_ids_signals_and_publishing(processes: Processes, chard: Command, tmp_path: Path) -> None:
     steps = {**WAITING, "again": {"wait": {"signal": "go"}, "after": "go"}}
     processes.publish("twice", steps, input={"n": "int"},

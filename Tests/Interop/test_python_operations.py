@@ -76,9 +76,6 @@ def test_hup_restarts_the_worker_for_a_new_task_but_not_for_a_wrong_option(proj)
             [],
             ["error: the consumer bootstep proj.Own"],
         ),
-        ("", ["-P", "eventlet"], ["error: the eventlet pool is not supported"]),
-        ("", ["--detach"], ["error: --detach is not supported"]),
-        ("", ["--no-such-option"], ["No such option"]),
         ("", ["--python", "/no/such/python"], ["error: starting /no/such/python", "--python"]),
         (
             "app.conf.result_backend = None\n@app.task(chard={'unique': True})\ndef u(): pass",
@@ -92,6 +89,20 @@ def test_what_cannot_run_is_named_at_startup(proj, source, options, expected):
     assert done.returncode == 1
     assert [text for text in expected if text not in done.stderr] == [], done.stderr
     assert "secret" not in done.stderr
+
+
+@pytest.mark.parametrize(
+    ("options", "expected"),
+    [
+        (["-P", "eventlet"], "error: the eventlet pool is not supported"),
+        (["--detach"], "error: --detach is not supported"),
+        (["--concurency", "2"], "error: No such option"),
+        (["-l", "LOUD"], "error: Invalid value"),
+    ],
+)
+def test_a_wrong_option_is_a_usage_error(proj, options, expected):
+    done = proj.write().run("worker", *options)
+    assert done.returncode == 64 and expected in done.stderr and "import" not in done.stderr, done.stderr
 
 
 def test_queues_yaml_may_not_name_another_broker(proj):

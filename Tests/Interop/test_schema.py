@@ -25,8 +25,15 @@ VALID = [
     "tasks: {a: {http: 'http://localhost/a', headers: {Authorization: 'Bearer ${TOKEN}'}}}",
     "beat: {entries: {a: {task: t, schedule: 30s}, b: {task: t, schedule: {crontab: {hour: [4, 16]}}}}}",
     "autoscale: {services: {a: {queues: [celery], cpu: none, queue_length: {up: 300}}}}",
+    "tasks: {a: {rate_limit: 10/m}, b: {rate_limit: 0.5}, c: {rate_limit: none}, d: {rate_limit: 0}}",
+    "worker: {autoscale: '16,2', accept_content: [json, application/x-msgpack], log_level: INFO}",
 ]
 INVALID = [
+    "tasks: {a: {rate_limit: 10/min}}",
+    "worker: {accept_content: [pickle]}",
+    "worker: {accept_content: []}",
+    "worker: {autoscale: banana}",
+    "defaults: {retry: {backoff: []}}",
     "brokers: {}",
     "broker: 5",
     "broker: {url: {host: a}}",
@@ -120,3 +127,6 @@ def test_the_schema_of_processes_fits_the_manual() -> None:
     for block in blocks:
         validator.validate(yaml.safe_load(block))
     assert not validator.is_valid({"process": "p", "version": "1.0.0", "steps": {"a": {"task": "t", "retrys": 2}}})
+    for step, is_valid in [({"optional": "yes", "retries": "3"}, True), ({"optional": "maybe"}, False)]:
+        definition = {"process": "p", "version": "1.0.0", "steps": {"a": {"task": "t", **step}}}
+        assert validator.is_valid(definition) == is_valid

@@ -93,9 +93,9 @@ struct DefinitionFileTests {
         ("", "p.yaml: the file is empty"), ("- a", "p.yaml:1: the process must be a map of keys and values"),
         (
             "process: p\nversion: 1\nsteps: {a: {task: t}}",
-            "p.yaml:2: the process.version must be three numbers, as in 2.1.0, not 1"
+            "p.yaml:2: version must be three numbers, as in 2.1.0, not 1"
         ),
-        ("process: p\nversion: 1.0.0", "p.yaml:1: the process has no steps; add it, as in steps: {…}"),
+        ("process: p\nversion: 1.0.0", "p.yaml:1: the process needs the key steps, for example steps: {…}"),
         ("process: p\nversion: 1.0.0\nsteps: {}", "p.yaml:3: steps is empty"),
         ("process: [", "invalid YAML"), ("a: &a [1]\n? *a\n: 1", "p.yaml:2: a key or a string that starts with *"),
     ])

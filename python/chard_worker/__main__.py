@@ -16,7 +16,13 @@ def _import_package() -> None:
 
 
 def _refuse() -> None:
-    sys.exit("error: the eventlet pool is not supported; use -P gevent or -P threads")
+    if not __package__:
+        _import_package()
+    from chard_worker.loader import Loader
+
+    loader = Loader()
+    loader.report({"usage_error": "the eventlet pool is not supported; use -P gevent or -P threads"})
+    loader.exit()
 
 
 def main() -> None:

@@ -43,6 +43,8 @@ def run(mode: str, arguments: list[str]) -> NoReturn:
             _load(line, lambda app: loader.report(manifest.of_app(app, line, for_file=mode == "export")))
     except Unsupported as error:
         loader.report({"error": str(error)})
+    except click.UsageError as error:
+        loader.report({"usage_error": error.format_message()})
     loader.exit()
 
 
@@ -75,7 +77,7 @@ def _load_daemon(line: CommandLine, loader: Loader, serves: bool) -> None:
     own = line.take(_CHARD_OPTIONS)
     async_concurrency = line.take_value("--async-concurrency")
     if line.take({"-D": False, "--detach": False}):
-        raise Unsupported("--detach is not supported; run Chard in the foreground under systemd or in a container")
+        raise click.UsageError("--detach is not supported; run Chard in the foreground under systemd or in a container")
 
     def start_worker(worker: Any) -> None:
         description, setup = manifest.of_worker(worker, own, async_concurrency)
@@ -100,7 +102,14 @@ def _run_celery(arguments: list[str]) -> None:
     # Apps look at the command line, for example to find out whether they run in a worker.
     sys.argv[:] = ["celery", *arguments]
     try:
-        celery_command.main(arguments, prog_name="chard", auto_envvar_prefix="CELERY")
+        status = celery_command.main(arguments, prog_name="chard", auto_envvar_prefix="CELERY", standalone_mode=False)
+        sys.exit(status if isinstance(status, int) else 0)
+    except click.ClickException as error:
+        # Celery reports a failed import as a usage error too.
+        if isinstance(error, click.UsageError) and "Unable to load celery application" not in error.message:
+            raise
+        error.show()
+        sys.exit(error.exit_code)
     except SystemExit as end:
         if end.code:
             raise

@@ -51,8 +51,8 @@ def of_worker(worker: Any, own_options: list[str], async_concurrency: str | None
     count = sum(not name.startswith("celery.") for name in app.tasks)
     manifest = _common(translation, arguments) | _daemon_options(worker.hostname)
     manifest |= {
-        "summary": f"app {app.main or '__main__'}: {count} tasks, Celery {celery.__version__}, {sys.executable}, "
-        f"concurrency {options.concurrency} ({pool})",
+        "summary": f"app {app.main or '__main__'}: {count} {'task' if count == 1 else 'tasks'}, "
+        f"Celery {celery.__version__}, {sys.executable}, concurrency {options.concurrency} ({pool})",
         "pool": pool,
         "tasks": {
             name: _task(app.tasks[name], translation.tasks.get(name, {}), name in asynchronous)

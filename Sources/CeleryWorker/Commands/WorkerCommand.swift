@@ -25,7 +25,7 @@ public struct WorkerCommand: AsyncParsableCommand {
     @OptionGroup public var settings: SettingsOptions
     @Option(
         name: [.customShort("Q", allowingJoined: true), .long],
-        help: "Queues to consume, separated by commas. Default: all queues in queues.yaml."
+        help: "Queues to consume, separated by commas. Default: all queues in queues.yaml and, with -A, the app's."
     )
     public var queues: String?
     @Option(name: [.customShort("X", allowingJoined: true), .long], help: "Queues not to consume.")
@@ -44,7 +44,10 @@ public struct WorkerCommand: AsyncParsableCommand {
     public var autoscale: String?
     @Option(help: "Number of messages to prefetch per slot.")
     public var prefetchMultiplier: Int?
-    @Option(name: [.customShort("l", allowingJoined: true), .long], help: "debug, info, warning, error or critical. Default: info.")
+    @Option(
+        name: [.customShort("l", allowingJoined: true), .long],
+        help: "debug, info, warning, error or critical. Default: info. With -A: warning, plus startup and shutdown."
+    )
     public var loglevel: String?
     @Option(help: "Log format: text (like Celery), json or logfmt. Default: worker.log_format.")
     public var logFormat: String?
@@ -200,7 +203,7 @@ public struct WorkerCommand: AsyncParsableCommand {
     private func dropWaiting(_ celery: Celery) async throws {
         for queue in celery.configuration.allConsumedQueues {
             let count = try await celery.purge(queue.name) + celery.purgeParked(of: queue.name)
-            celery.logger.notice("purge: Erased \(count) messages from the queue \(queue.name).")
+            celery.logger.notice("purge: Erased \(count.counted("message")) from the queue \(queue.name).")
         }
     }
 }

@@ -74,14 +74,16 @@ extension ControlLoop: AMQPSessionDelegate {
     private func lost(_ part: Part, _ reason: String) {
         if part == .inbox { core.control.isListening.store(false, ordering: .relaxed) }
         guard channels.failed(part, at: .now) else { return }
-        core.logger.error("remote control, \(part): \(reason); trying again until it works")
+        // The worker may be about to exit because of its name; see NameCheck.
+        let isTaken = part == .inbox && core.control.inbox.load(ordering: .acquiring) == .taken
+        core.logger.error("remote control, \(part): \(reason)\(isTaken ? "" : "; trying again until it works")")
     }
 
     private func advice(_ part: Part, _ error: AMQPError) -> String {
         guard part == .inbox, error.isLocked else { return "\(error)" }
         return
             """
-            A node named \(core.nodename) is already using this process mailbox. Shut down the other node, or give \
+            a node named \(core.nodename) is already using this process mailbox. Shut down the other node, or give \
             each node a unique name with -n. A disconnected node keeps its name for a few heartbeat intervals
             """
     }

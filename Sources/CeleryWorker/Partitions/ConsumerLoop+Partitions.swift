@@ -69,7 +69,7 @@ extension ConsumerLoop {
         lane.epoch.add(1, ordering: .relaxed)
         releases.end(lane.index)
         lane.isReleasing.store(false, ordering: .relaxed)
-        logger.info("partition \(lane.queue.name) handed over; requeued \(count) messages")
+        logger.info("partition \(lane.queue.name) handed over; requeued \(count.counted("message"))")
     }
 
     private func setWaitingAside(_ lane: Lane) {

@@ -245,7 +245,7 @@ extension ConsumerLoop: AMQPSessionDelegate {
             return session.lose(error)
         }
         let count = giveBackWaiting(lane: lane.index)
-        logger.info("no longer consuming from \(lane.queue.name); requeued \(count) messages")
+        logger.info("no longer consuming from \(lane.queue.name); requeued \(count.counted("message"))")
     }
 
     private func endConsumer(_ lane: Lane, _ connection: AMQPConnection) throws(AMQPError) {

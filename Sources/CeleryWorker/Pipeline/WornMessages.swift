@@ -47,11 +47,11 @@ struct WornMessages: WorkerPart {
             let copies = try worn.sorted { $0.key < $1.key }.map { AMQPMessage(try $0.value.copy()) }
             try await celery.publish(copies, timeout: Self.patience)
         } catch {
-            logger.warning("cannot republish \(worn.count) messages that were redelivered many times: \(error)")
+            logger.warning("cannot republish \(worn.count.counted("message")) after many redeliveries: \(error)")
             return []
         }
         logger.debug(
-            "moved \(worn.count) messages to the end of their queues after \(Self.mostReturns) or more redeliveries"
+            "moved \(worn.count.counted("message")) to the end of the queue after \(Self.mostReturns) or more redeliveries"
         )
         for delivery in worn.values { outbox.append(delivery, .acknowledge) }
         outbox.flush()

@@ -21,12 +21,18 @@ struct SettingsCommand: ParsableCommand {
     var markdown = false
 
     func run() throws {
-        let settings = SettingsOverview.all().filter { setting in
+        let all = SettingsOverview.all()
+        var settings = all.filter { setting in
             let text = "\(setting.path) \(setting.key.summary) \(setting.environment ?? "")".lowercased()
             return words.allSatisfy { text.contains($0.lowercased()) }
         }
+        if settings.isEmpty, words.count == 1, let path = CelerySettingNames.equivalent(of: words[0]) {
+            StandardError.write("note: Chard's equivalent of Celery's \(words[0]) is \(path)")
+            settings = all.filter { "\($0.path).".hasPrefix("\(path).") }
+        }
         guard !settings.isEmpty else {
-            throw ValidationError("no setting matches \(words.joined(separator: " and ")); try fewer words")
+            let advice = words.count > 1 ? "try fewer words" : "try a part of the word. \(CelerySettingNames.manual)"
+            throw ValidationError("no setting matches \(words.joined(separator: " and ")); \(advice)")
         }
         guard !markdown else { return print(SettingsPage.text(settings), terminator: "") }
         guard !output.json else {

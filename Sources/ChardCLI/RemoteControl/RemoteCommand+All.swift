@@ -83,7 +83,7 @@ extension RemoteCommand {
             "rate_limit",
             "<task_name> <rate_limit (e.g., 5/s | 5/m | 5/h)>",
             help: "Tell worker(s) to modify the rate limit for a task by type.",
-            ["task_name": .text, "rate_limit": .text]
+            ["task_name": .text, "rate_limit": .rate]
         ),
         RemoteCommand(
             .control,

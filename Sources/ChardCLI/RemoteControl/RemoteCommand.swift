@@ -14,6 +14,7 @@ struct RemoteCommand {
         case integer
         case number
         case flag
+        case rate
     }
 
     struct Argument {
@@ -65,6 +66,14 @@ struct RemoteCommand {
     private func value(of word: String, _ argument: Argument) throws(RemoteCommandError) -> CeleryValue {
         switch argument.type {
         case .text: return .string(word)
+        case .rate:
+            // Zero, with any unit, turns the limit off.
+            let number = word.prefix { $0 != "/" }
+            let isOff = word.isEmpty || Double(number) == 0 && RateLimit("1\(word[number.endIndex...])") != nil
+            if isOff || RateLimit(word) != nil { return .string(word) }
+            throw RemoteCommandError(
+                "command \(name): the rate must be like 10/s, 100/m or 1000/h, or 0 for no limit, not '\(word)'"
+            )
         case .integer:
             if let number = Int(word) { return .int(number) }
         case .number:

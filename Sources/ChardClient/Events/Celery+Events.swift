@@ -60,7 +60,7 @@ extension Celery {
                 timeout: configuration.broker.publishTimeout
             )
         } catch {
-            logger.warning("publishing task-sent events for \(drafts.count) tasks: \(error)")
+            logger.warning("publishing task-sent events for \(drafts.count.counted("task")): \(error)")
         }
     }
 

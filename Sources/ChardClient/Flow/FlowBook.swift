@@ -51,12 +51,12 @@ package struct FlowBook: Sendable {
     /// For the log.
     package var summary: String {
         let (paused, set) = (pauses.map(\.subject), rules.map(\.pattern.text))
-        func list(_ names: [String]) -> String {
-            names.isEmpty
-                ? "nothing"
-                : names.prefix(5).joined(separator: ", ") + (names.count > 5 ? " and \(names.count - 5) more" : "")
+        func list(_ title: String, _ names: [String]) -> [String] {
+            let more = names.count > 5 ? " and \(names.count - 5) more" : ""
+            return names.isEmpty ? [] : ["\(title): \(names.prefix(5).joined(separator: ", "))\(more)"]
         }
-        return "paused: \(list(paused)); rules set for: \(list(set))"
+        guard !isEmpty else { return "no pauses or runtime rules are in effect" }
+        return (list("paused", paused) + list("runtime rules set for", set)).joined(separator: "; ")
     }
 
     package var isEmpty: Bool { pauses.isEmpty && rules.isEmpty }

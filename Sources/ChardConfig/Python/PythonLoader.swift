@@ -30,7 +30,9 @@ package final class PythonLoader: Sendable {
         let server = try ForkServer(program.request(mode), threadName: "chard-python", callbacks)
         do {
             guard let first = await reports.first(where: { _ in true }) else { throw CancellationError() }
-            let manifest = try PythonManifest(try JSONParser.parse(try first.get()))
+            let value = try JSONParser.parse(try first.get())
+            if let text = value["usage_error"]?.stringValue { throw PythonUsageError(description: text) }
+            let manifest = try PythonManifest(value)
             return PythonLoader(server: server, manifest: manifest, exit: exit)
         } catch {
             server.kill()

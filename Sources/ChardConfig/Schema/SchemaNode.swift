@@ -3,7 +3,7 @@
 /// A keyword constrains only values of its own type, so all forms fit into one schema. Editors report clearer errors
 /// for that than for `anyOf`.
 struct SchemaNode {
-    private static let decimal = "[+-]?([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]+)?"
+    static let decimal = "[+-]?([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]+)?"
 
     private var types: [String] = []
     private var patterns: [String] = []
@@ -80,10 +80,11 @@ struct SchemaNode {
     mutating func allowAnyList() { allow("array") }
 
     /// Allows a list whose items have the forms that were allowed so far.
-    mutating func allowListOfSame() {
+    mutating func allowListOfSame(mayBeEmpty: Bool = true) {
         let item = keywords
         allow("array")
         constraints["items"] = .map(item)
+        if !mayBeEmpty { constraints["minItems"] = 1 }
     }
 
     /// - Parameter others: The schema for the values of all other keys.

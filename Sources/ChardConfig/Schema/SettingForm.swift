@@ -8,6 +8,10 @@ enum SettingForm: Hashable {
     case duration(ClosedRange<Duration>)
     case size(ClosedRange<Int>)
     case choice([String])
+    /// A string that matches a regular expression.
+    case pattern(String)
+    /// A list of one or more of these words, or one such word.
+    case words([String])
     /// The word `none`.
     case noneWord
     /// `false`, without `true`.

@@ -73,6 +73,10 @@ package struct SettingsSchema {
         case .duration(let range): node.allowDuration(range)
         case .size(let range): node.allowSize(range)
         case .choice(let words): node.allowChoice(words)
+        case .pattern(let pattern): node.allowString(matching: pattern)
+        case .words(let words):
+            node.allowString(matching: words.joined(separator: "|"))
+            node.allowListOfSame(mayBeEmpty: false)
         case .noneWord: node.allowString(matching: "none|None|NONE")
         case .falseWord: node.allowFalse()
         case .list:
@@ -80,7 +84,7 @@ package struct SettingsSchema {
             node.allowListOfSame()
         case .durations(let range):
             node.allowDuration(range)
-            node.allowListOfSame()
+            node.allowListOfSame(mayBeEmpty: false)
         case .items:
             let item = "\(path)[0]"
             node.allowScalar()

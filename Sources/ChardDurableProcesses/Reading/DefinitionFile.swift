@@ -18,7 +18,7 @@ package enum DefinitionFile {
         language: ProcessDefinition.Language = .second
     ) throws(DefinitionProblems) -> ProcessDefinition {
         let log = ProblemLog(file: file, language: language)
-        let root = DefinitionYAML.compose(yaml, log).flatMap { DefinitionSection($0, "the process", log) }
+        let root = DefinitionYAML.compose(yaml, log).flatMap { DefinitionSection($0, DefinitionSection.rootTitle, log) }
         let definition = root.flatMap(read)
         try log.check()
         guard let definition else {
@@ -30,7 +30,7 @@ package enum DefinitionFile {
     private static func read(_ root: DefinitionSection) -> ProcessDefinition? {
         root.expect(keys: DefinitionKey.root)
         for (key, example) in [("process", "process: order"), ("version", "version: 1.0.0"), ("steps", "steps: {…}")]
-        where root[key] == nil { root.complain("has no \(key); add it, as in \(example)") }
+        where root[key] == nil { root.complain("needs the key \(key), for example \(example)") }
         let name = root.text("process")
         if let name { StepReader.check(name, "a process name", root.log, root["process"]?.line, allowsDots: true) }
         let text = root.text("version")

@@ -15,15 +15,21 @@ package enum DefinitionSchema {
         return .map(document)
     }
 
+    private static let flagPattern = "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|YES|[Nn]o|NO|[Oo]n|ON|[Oo]ff|OFF)$"
+
     private static func schema(_ shape: DefinitionKey.Shape) -> CeleryMap {
         switch shape {
         case .anything: [:]
-        case .flag: ["type": "boolean"]
+        // Editors read YAML 1.2, in which `yes` and `on` are strings.
+        case .flag: ["type": ["boolean", "string"], "pattern": .string(flagPattern)]
         case .number: ["type": "number"]
         case .string(nil): ["type": "string"]
         case .string(let pattern?): ["type": "string", "pattern": .string(pattern)]
         case .integer(let range):
-            ["type": "integer", "minimum": .int(range.lowerBound), "maximum": .int(range.upperBound)]
+            [
+                "type": ["integer", "string"], "pattern": "^(0|[1-9][0-9]*)$",
+                "minimum": .int(range.lowerBound), "maximum": .int(range.upperBound),
+            ]
         case .word(let words): ["enum": strings(words)]
         case .list(let item, let least): ["type": "array", "items": .map(schema(item)), "minItems": .int(least)]
         case .map(let value): ["type": "object", "additionalProperties": .map(schema(value))]

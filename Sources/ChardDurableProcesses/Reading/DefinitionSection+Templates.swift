@@ -11,7 +11,7 @@ extension DefinitionSection {
             return nil
         }
         do { return log.isStrict ? try Condition(text) : try Condition(legacy: text) } catch {
-            log.add("\(title).\(key): \(error)", line: entry.line)
+            log.add("\(path(of: key)): \(error)", line: entry.line)
             return nil
         }
     }
@@ -56,7 +56,7 @@ extension DefinitionSection {
             default: return try Self.scalarTemplate(node)
             }
         } catch {
-            log.add("\(title).\(key): \(error)", line: node.mark?.line ?? line)
+            log.add("\(path(of: key)): \(error)", line: node.mark?.line ?? line)
             return nil
         }
     }
@@ -74,7 +74,7 @@ extension DefinitionSection {
     private func mapKey(_ node: Node, _ key: String) -> String? {
         guard let name = node.scalar?.string, !name.contains("{{"), !name.contains("{%") else {
             log.add(
-                "\(title).\(key): a key cannot contain a template; build the map in one expression, "
+                "\(path(of: key)): a key cannot contain a template; build the map in one expression, "
                     + "as in \"{{ {input.name: 1} }}\"",
                 line: node.mark?.line
             )

@@ -35,8 +35,14 @@ struct DefinitionSection {
 
     subscript(key: String) -> Entry? { entries.first { $0.name == key } }
 
+    /// The title of a definition's top level.
+    static let rootTitle = "the process"
+
+    /// How problems name a key: `step reserve.retries`, or `version` at the top level.
+    func path(of key: String) -> String { title == Self.rootTitle ? key : "\(title).\(key)" }
+
     func complain(_ text: String, _ key: String? = nil) {
-        log.add("\(title)\(key.map { ".\($0)" } ?? "") \(text)", line: key.flatMap { self[$0]?.line } ?? line)
+        log.add("\(key.map(path) ?? title) \(text)", line: key.flatMap { self[$0]?.line } ?? line)
     }
 
     /// Rejects a key, if it is present, that language 1 accepted and ignored.
@@ -57,7 +63,7 @@ struct DefinitionSection {
 
     /// The map under a key, which must have only these keys.
     func section(_ key: String, keys: [DefinitionKey]) -> DefinitionSection? {
-        let section = self[key].flatMap { DefinitionSection($0.node, "\(title).\(key)", log) }
+        let section = self[key].flatMap { DefinitionSection($0.node, path(of: key), log) }
         section?.expect(keys: keys)
         return section
     }

@@ -21,7 +21,7 @@ extension StepReader {
 
     static func task(_ section: DefinitionSection) -> TaskDefinition? {
         guard section["task"] != nil else {
-            section.complain("has no task; add it, as in task: shop.refund")
+            section.complain("needs the key task, for example task: shop.refund")
             return nil
         }
         let args = collection("args", "a list, as in [\"{{input.order_id}}\"]", section) { $0.arrayValue != nil }

@@ -115,7 +115,7 @@ struct StepReader {
     private func loop() -> StepDefinition.Loop? {
         guard let more = section.section("repeat", keys: DefinitionKey.loop) else { return nil }
         for (key, example) in [("until", "\"{{ result.ready }}\""), ("max", "10")] where more[key] == nil {
-            more.complain("has no \(key); add it, as in \(key): \(example)")
+            more.complain("needs the key \(key), for example \(key): \(example)")
         }
         let (until, limit) = (more.condition("until"), more.integer("max", in: DefinitionKey.counts))
         // A loop with a problem is still returned, so that `{{loop.round}}` is not reported too.

@@ -102,7 +102,7 @@ final class Parking: WorkerPart {
             do {
                 left = try await put(left, store)
             } catch {
-                troubles.note("parking \(left.count) tasks", error)
+                troubles.note("parking \(left.count.counted("task"))", error)
             }
             // What came over a connection that is gone, the broker delivers again.
             left.removeAll { !$0.delivery.isCurrent }

@@ -42,8 +42,8 @@ extension Settlement {
         }
         logger.warning(
             """
-            \(runs.count) tasks are still running without a broker connection; their messages will be redelivered, \
-            but tasks that succeed will not run again
+            \(runs.count.counted("task")) still running without a broker connection; unacknowledged messages will \
+            be redelivered, but tasks that succeed will not run again
             """
         )
     }

@@ -21,7 +21,9 @@ extension ProcessEngine {
             """
         while !Task.isCancelled {
             let count = try await takeOver(where: isAbandoned, mayRepeat: true)
-            if count > 0 { celery.logger.notice("processes: sending \(count) messages that a dead worker has left") }
+            if count > 0 {
+                celery.logger.notice("processes: sending \(count.counted("message")) that a dead worker has left")
+            }
             if count < Self.batchSize { return }
         }
     }

@@ -64,7 +64,9 @@ final class ProcessCourier: Sendable {
                 rest.append(items[place])
             }
             if let error = failures.values.first(where: { !$0.isFinal }) {
-                celery.logger.warning("processes: \(failures.count) messages could not be sent: \(error); retrying")
+                celery.logger.warning(
+                    "processes: \(failures.count.counted("message")) could not be sent: \(error); retrying"
+                )
             }
             (items, mayRepeat) = (rest, true)
             if state.withLock(\.isClosed) { return }

@@ -100,8 +100,8 @@ struct BeatSettingsTests {
             ),
             (
                 "{entries: {a: {task: t, schedule: {solar: {event: sunst, latitude: 1, longitude: 2}}}}}",
-                "entries.a.schedule.solar.event: must be dawn_astronomical or dawn_nautical or dawn_civil or sunrise or "
-                    + "solar_noon or sunset or dusk_civil or dusk_nautical or dusk_astronomical, not \"sunst\"; did you "
+                "entries.a.schedule.solar.event: must be one of dawn_astronomical, dawn_nautical, dawn_civil, sunrise, "
+                    + "solar_noon, sunset, dusk_civil, dusk_nautical, dusk_astronomical, not \"sunst\"; did you "
                     + "mean \"sunset\"?"
             ),
             (
@@ -117,7 +117,7 @@ struct BeatSettingsTests {
             ("{entries: {a: {task: t, schedule: 3, kwargs: {b: 1, b: 2}}}}", "entries.a.kwargs: duplicate key \"b\""),
             (
                 "{entries: {a: {task: t, schedule: 3, catch_up: twice}}}",
-                "entries.a.catch_up: must be skip or once or all, not \"twice\""
+                "entries.a.catch_up: must be one of skip, once, all, not \"twice\""
             ),
             (
                 "{entries: {a: {task: t, schedule: 3, overlap: skip, ignore_result: true}}}",

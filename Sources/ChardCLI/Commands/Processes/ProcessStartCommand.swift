@@ -66,6 +66,10 @@ struct ProcessStartCommand: ProcessSubcommand {
             let id = try await celery.audited("process-start", wanted, details: details) {
                 try await engine.start(start, id: wanted)
             }
+            // The first transition ran in this command, so no worker logs its outcome.
+            if let process = try? await engine.summary(of: id), process.status == .stuck {
+                StandardError.write("warning: process \(id) is stuck and needs an operator: \(process.reason ?? "")")
+            }
             guard let wait else { return output.json ? CeleryValue.map(["id": .string(id)]).printAsJSON() : print(id) }
             try await end(of: id, engine, within: wait.duration)
         }
