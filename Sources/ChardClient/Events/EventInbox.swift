@@ -101,8 +101,10 @@ package final class EventInbox: Sendable {
     func close() { change { $0.isClosed = true } }
 
     private func change(_ change: (inout State) -> Void) {
-        let waiter = state.withLock { state in
+        let waiter = state.withLock { state -> CheckedContinuation<Void, Never>? in
             change(&state)
+            // An empty list, such as `chard check` sends, must not wake the reader: nothing to take means the end.
+            guard !state.batch.isEmpty || state.isClosed else { return nil }
             defer { state.waiter = nil }
             return state.waiter
         }
