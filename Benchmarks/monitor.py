@@ -28,7 +28,8 @@ from observe import cpu_seconds
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PATHS = ("/", "/tasks", "/tasks?state=FAILURE", "/tasks?name=shop.tasks.mail.send&order=runtime", "/tasks?q=customer",
-         "/tasks?log=order", "/failures", "/workflows", "/workers", "/api/tasks?limit=100", "/metrics")
+         "/tasks?state=queued", "/queues", "/tasks?log=order",
+         "/failures", "/workflows", "/workers", "/api/tasks?limit=100", "/metrics")
 FLOWER_PATHS = ("/workers", "/tasks", "/api/tasks?limit=100", "/metrics")
 
 

@@ -56,6 +56,7 @@ SECTIONS: list[tuple[str, str, dict[str, tuple[str, str]]]] = [
         "chard_beat_fence": ("", "The fencing token of this beat's lease, or 0 if it has no lease."),
         "chard_beat_entries": ("", "Periodic tasks in the schedule."),
         "chard_beat_runs_total": ("", "Runs that this beat has sent."),
+        "chard_beat_overlap_skips_total": ("", "Runs that this beat has skipped because of `overlap: skip`."),
         "chard_beat_last_run_timestamp_seconds": ("", "The Unix time at which this beat last sent a run, or 0 if it "
                                                   "has sent none."),
     }),
@@ -76,7 +77,7 @@ SECTIONS: list[tuple[str, str, dict[str, tuple[str, str]]]] = [
         "chard_autoscaler_max_replicas": ("service", "The configured maximum."),
         "chard_autoscaler_figure": ("service figure", "The inputs of the scaling rules: `cpu` and `memory` in percent, "
                                     "`queue_length`, `oldest_message` in seconds, `arrival_rate` and `finish_rate` "
-                                    "per second, `active` and `slots`."),
+                                    "per second, `active`, `slots`, and the `paused` and `parked` tasks."),
         "chard_autoscaler_changes_total": ("service direction", "Applied changes, `up` or `down`."),
         "chard_autoscaler_refused_total": ("service", "Changes that Docker did not apply."),
     }),
@@ -85,8 +86,14 @@ SECTIONS: list[tuple[str, str, dict[str, tuple[str, str]]]] = [
         "chard_workers": ("state", "Workers that are `alive`, `offline` (shut down) or `lost` (no heartbeats)."),
         "chard_queue_messages": ("queue state", "Queue length: messages that are `ready` or `unacked`. The queue "
                                  "metrics cover the 1,000 fullest queues, and omit temporary queues."),
+        "chard_queue_held_tasks": ("queue reason", "Tasks that are `paused` or wait for a concurrency `slot`. Only the tasks "
+                                   "of a queue that is paused as a whole are also in its `ready` messages."),
+        "chard_pauses": ("", "Active pauses."),
         "chard_queue_consumers": ("queue", "Consumers of the queue."),
         "chard_queue_oldest_message_seconds": ("queue", "The age of the first message in the queue, if it is known."),
+        "chard_dependency_state": ("dependency, state", "1 for the current state of a [dependency](monitor.md#dependencies): "
+                                   "`ok`, `degraded`, `failing`, `unreachable` or `unknown`."),
+        "chard_dependency_check_age_seconds": ("dependency", "The time since the dependency was last checked."),
         "chard_broker_up": ("", "1 if RabbitMQ's management API responds. Always 0 without `management.url`."),
         "chard_broker_alarms": ("", "Active memory and disk alarms."),
         "chard_broker_node_up": ("node", "1 if the RabbitMQ node is running."),

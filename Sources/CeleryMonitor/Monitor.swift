@@ -13,6 +13,10 @@ package struct Monitor: Sendable {
     let fleet: Fleet
     /// The broker's own figures.
     let broker: BrokerWatch
+    /// The tasks that pauses and concurrency limits hold.
+    let holds: HoldWatch
+    /// Everything that shows user data passes it through this.
+    let redaction: Redaction
     /// Whose word for a client's address is believed.
     let proxies: TrustedProxies
     /// What Consul knows, and who leads.
@@ -24,6 +28,8 @@ package struct Monitor: Sendable {
     let metrics: EventMetrics
     /// What Flower's API shows of all workers at once.
     let workerCatalogue = WorkerCatalogue()
+    /// Finds the groups and chords that no event reports.
+    let groups = GroupDiscovery()
     /// Those who read `/api/events`.
     let eventStream: EventStream
     /// See every event as it comes; called by the event feed.
@@ -38,6 +44,8 @@ package struct Monitor: Sendable {
     let shards: (any ShardsReporter)?
     /// Workflows with versions and decisions; nil: no database is named for them.
     let processes: ProcessEngine?
+    /// The state of everything that tasks need. Set last, because its checks use the rest.
+    var dependencies = DependencyWatch([], changes: ChangeHub())
     /// Those of further brokers.
     var branches: [Monitor] = []
     let logger: Logger
@@ -47,6 +55,9 @@ package struct Monitor: Sendable {
 package protocol ShardsReporter: Sendable {
     /// Asks every store; one that does not answer is part of the report.
     func report() async -> ShardsReport
+
+    /// The last complete report, without asking.
+    var lastReport: ShardsReport? { get }
 }
 
 /// The stores as they are at this moment.

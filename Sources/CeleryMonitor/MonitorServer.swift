@@ -11,6 +11,7 @@ package struct MonitorServer: Service {
     private let onReady: @Sendable (_ url: String) async -> Void
 
     /// - Parameters:
+    ///   - dependencies: Those whose settings this module does not know.
     ///   - brokers: The further ones of `monitor.brokers`, each with its own settings.
     ///   - onReady: Told the URL when connections are accepted.
     /// - Throws: `MonitorError` when the pages or the history can't be opened, `ServiceError` when a file that `consul`
@@ -19,13 +20,17 @@ package struct MonitorServer: Service {
         celery: Celery,
         settings: MonitorSettings,
         shards: (any ShardsReporter)?,
+        dependencies: [Dependency] = [],
         brokers: [(broker: MonitoredBroker, celery: Celery)] = [],
         logger: Logger,
         onReady: @escaping @Sendable (_ url: String) async -> Void
     ) throws {
         var monitor = try Self.monitor(celery, settings, shards: shards, logger: logger)
+        monitor.dependencies = DependencyWatch(monitor, further: dependencies)
         monitor.branches = try brokers.map { broker, celery in
-            try Self.monitor(celery, settings.branch(broker), shards: nil, logger: logger)
+            var branch = try Self.monitor(celery, settings.branch(broker), shards: nil, logger: logger)
+            branch.dependencies = DependencyWatch(branch, further: nil)
+            return branch
         }
         self.monitor = monitor
         self.logger = logger
@@ -41,7 +46,7 @@ package struct MonitorServer: Service {
         let changes = ChangeHub()
         var settings = settings
         settings.history = settings.history ?? HistoryPlace.current.path(of: celery.configuration.broker.urls.first)
-        let redaction = Redaction(settings.redactedFields)
+        let redaction = settings.redaction
         let inspector = Inspector(celery: celery, changes: changes, redaction: redaction)
         let history = try History(
             settings,
@@ -70,6 +75,14 @@ package struct MonitorServer: Service {
             history: history,
             fleet: Fleet(),
             broker: broker,
+            holds: HoldWatch(
+                celery: celery,
+                broker: broker,
+                interval: settings.brokerInterval,
+                redaction: redaction,
+                changes: changes
+            ),
+            redaction: redaction,
             proxies: TrustedProxies(settings.access.proxies, logger: logger),
             services: try ServicesWatch(celery: celery, settings: settings, changes: changes),
             inspector: inspector,
@@ -102,6 +115,8 @@ package struct MonitorServer: Service {
             MonitorPart(name: "events") { await feed.run() },
             MonitorPart(name: "alerts") { await monitor.alerts.run(monitor) },
             MonitorPart(name: "broker") { await monitor.broker.run() },
+            MonitorPart(name: "holds") { await monitor.holds.run() },
+            MonitorPart(name: "dependencies") { await monitor.dependencies.run() },
             MonitorPart(name: "services") { await monitor.services.run() },
             MonitorPart(name: "deeds") { await DeedFeed(monitor: monitor).run() },
         ] + (monitor.proxies.hasHosts ? [lookup] : [])

@@ -7,7 +7,7 @@ package enum ProcessID {
     package static func of(task id: String) -> String { isUUID(id) ? id.lowercased() : TaskID.named("process.\(id)") }
 
     /// The ID of a task or subprocess that a process has called.
-    static func of(call: Int, by process: String) -> String { TaskID.named("\(process).\(call)") }
+    package static func of(call: Int, by process: String) -> String { TaskID.named("\(process).\(call)") }
 
     /// Sorts before every key.
     static let least = "00000000-0000-0000-0000-000000000000"

@@ -68,15 +68,15 @@ struct HistoryFailuresTests {
         let form = ActionForm([("scope", "all"), ("confirm", "retry"), ("query", "exception=Timeout&since=1h")])
         func found(leavesRepeated: Bool = false) async throws -> BulkTasks {
             var tasks = try BulkTasks(form, confirmedBy: "retry")
-            try await tasks.find(in: history, leavesRepeated: leavesRepeated)
+            try await tasks.find(in: history, PhaseRules(now: now)) { $1 && leavesRepeated ? "repeated" : nil }
             return tasks
         }
         let first = try await found(leavesRepeated: true)
-        #expect(first.ids.count == BulkTasks.most && first.repeated == 0)
-        for id in first.ids { try await history.add(Repetition(newID: "new", who: "ann", time: now), of: id) }
+        #expect(first.ids.count == BulkTasks.most && first.skipped.count == 0)
+        try await history.add(first.ids.map { ($0, Repetition(newID: "new", who: "ann", time: now)) })
         let rest = try await found(leavesRepeated: true)
         #expect(Set(rest.ids).count == 5 && Set(rest.ids).isDisjoint(with: first.ids))
-        #expect(rest.repeated == BulkTasks.most)
+        #expect(rest.skipped.count == BulkTasks.most)
         #expect(try await found().ids.count == BulkTasks.most)
     }
 
@@ -102,8 +102,7 @@ struct HistoryFailuresTests {
     @Test func whoSentATaskAgainIsKept() async throws {
         let history = try await Self.filled()
         let repetition = Repetition(newID: "new", who: "ann", time: Fixture.now + 60)
-        try await history.add(repetition, of: Self.ids[0])
-        try await history.add(repetition, of: "nobody")
+        try await history.add([(Self.ids[0], repetition), ("nobody", repetition)])
         #expect(try await history.repetitions(of: Self.ids + ["nobody"]) == [Self.ids[0]: [repetition]])
         #expect(try await history.moments(Self.ids[0]).map(\.type).last == "sent-again")
     }

@@ -86,7 +86,7 @@ import Testing
     /// However somebody writes them into the address.
     @Test(arguments: ["state=FAILURE&state=REVOKED", "state=failure,revoked"])
     func severalStatesAreFound(query: String) {
-        #expect(TaskSearch(query: query).states == ["FAILURE", "REVOKED"])
+        #expect((try? TaskSearch(query: query).filter(now: 0).states) == ["FAILURE", "REVOKED"])
     }
 
     @Test(arguments: [

@@ -11,6 +11,14 @@ struct APIAnswer: Sendable {
     var body = ResponseBody()
     /// Sends Server-Sent Events until it returns, instead of the body.
     var stream: (@Sendable (inout EventWriter) async throws -> Void)?
+    /// The tasks that the call has sent, for the audit log and so that the caller can read their results.
+    var sent: [(name: String, id: String)] = []
+
+    func sending(_ tasks: [(name: String, id: String)]) -> APIAnswer {
+        var answer = self
+        answer.sent = tasks
+        return answer
+    }
 
     static func json(_ value: CeleryValue, status: HTTPResponse.Status = .ok) -> APIAnswer {
         let bytes = StrictJSON.bytes(value)

@@ -28,7 +28,9 @@ struct APIHandler: Sendable {
             try await read(request, into: &asked)
             let answer = try await A.answer(asked, monitor)
             if isChange {
-                await audit(A.self, asked, context, "\(answer.status.code)", isError: answer.status.code > 299)
+                let status = answer.status.code
+                await monitor.recordSender(identity, of: answer.sent.map(\.id))
+                await audit(A.self, asked, context, "\(status)", isError: status > 299, sent: answer.sent)
             }
             if let stream = answer.stream { return try streams.response(request, context, stream) }
             return answer.response
@@ -62,9 +64,15 @@ struct APIHandler: Sendable {
         _ request: APIRequest,
         _ context: WebContext,
         _ outcome: String,
-        isError: Bool
+        isError: Bool,
+        sent: [(name: String, id: String)] = []
     ) async {
-        let note = A.auditNote(request)
+        var note = A.auditNote(request)
+        if !sent.isEmpty {
+            let names = OrderedSet(sent.map(\.name)).joined(separator: ", ")
+            note.subject = sent.count == 1 ? names : "\(Format.number(sent.count, "task")): \(names)"
+            note.details = sent.prefix(100).map(\.id).joined(separator: " ")
+        }
         await Audit(monitor: monitor).note(
             context,
             action: A.path.split(separator: "/").filter { !$0.hasPrefix(":") }.joined(separator: "-"),

@@ -15,7 +15,7 @@ struct Audit: Sendable {
         outcome: String,
         isError: Bool
     ) async {
-        let entry = AuditEntry(
+        var entry = AuditEntry(
             time: WallClock.seconds,
             who: Self.line(who ?? context.identity?.name ?? "nobody", 200),
             address: context.address,
@@ -25,6 +25,7 @@ struct Audit: Sendable {
             outcome: Self.line(outcome, 1000),
             isError: isError
         )
+        entry = monitor.redaction.entry(entry)
         monitor.logger.log(
             level: isError ? .warning : .notice,
             "monitor: \(entry.who) (\(entry.address)) \(entry.action) \(entry.subject): \(entry.outcome)"

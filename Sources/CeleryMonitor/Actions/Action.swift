@@ -7,6 +7,9 @@ protocol Action: Sendable {
     /// E.g. `queue-purge`; the path is `/actions/queue-purge`.
     static var name: String { get }
 
+    /// Whether doing it twice can run a task twice, so that a double click must count once.
+    static var runsTasks: Bool { get }
+
     /// Reads the form. Throws `PageError.badRequest` with what is missing or wrong.
     init(_ form: ActionForm) throws(PageError)
 
@@ -27,6 +30,8 @@ protocol Action: Sendable {
 }
 
 extension Action {
+    static var runsTasks: Bool { false }
+
     var details: String { "" }
 
     static func isFor(_ identity: Identity) -> Bool { identity.role >= .operator_ }

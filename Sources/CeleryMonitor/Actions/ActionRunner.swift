@@ -6,6 +6,7 @@ import NIOCore
 struct ActionRunner: Sendable {
     let monitor: Monitor
     let sessions: Sessions
+    private let recent = RecentRequests()
 
     /// A form's bytes at most: an edited message is among them.
     static let bodyLimit = 4 << 20
@@ -77,9 +78,13 @@ struct ActionRunner: Sendable {
         // Some deeds take away what the page is about.
         let then = form.value("then").map { OwnPath.safe($0, prefix: monitor.settings.urlPrefix) }
         do {
-            return answer(try await run(try A(form), context), status: .ok, then ?? back, request)
+            let action = try A(form)
+            let key = [identity.name, A.name] + form.fields.flatMap { [$0.key, $0.value] }
+            let text =
+                if A.runsTasks { try await recent.once(key) { try await run(action, context) } } else { try await run(action, context) }
+            return answer(text, status: .ok, then ?? back, request)
         } catch {
-            return answer(Self.text(error), status: Self.status(error), back, request)
+            return answer(monitor.redaction.text(Self.text(error)), status: Self.status(error), back, request)
         }
     }
 

@@ -3,12 +3,13 @@ import CeleryWorker
 /// Which tasks a bulk action is about: those marked, or all that a search finds, up to a bound and with a typed word.
 struct BulkTasks: Sendable {
     static let most = 1000
-    private static let pageLength = 200
+    /// Pages of that length that are read to find them.
+    private static let mostPages = 10
 
     /// Of a search they are found by `find`.
     private(set) var ids: [String]
-    /// How many that match were left out, since they were sent again before.
-    private(set) var repeated = 0
+    /// Those that were left out.
+    private(set) var skipped = SkippedTasks()
     /// The search; nil when tasks were marked.
     let query: TaskSearch?
 
@@ -31,32 +32,35 @@ struct BulkTasks: Sendable {
     /// Which they are, for the audit log.
     var details: String { ids.joined(separator: " ") }
 
-    var subject: String { query.map { "all with \(Format.query($0.pairs()))" } ?? "\(ids.count) tasks" }
+    var subject: String { query.map { "all with \(Format.query($0.pairs()))" } ?? Format.number(ids.count, "task") }
 
     /// Finds those that match a search, never more than the bound.
-    mutating func find(in history: History, leavesRepeated: Bool = false) async throws {
-        // Whoever marks a task sees that it was sent again; who takes all that match does not.
+    ///
+    /// - Parameter objection: Why a task is left out. It gets the task and whether that was retried before.
+    mutating func find(
+        in history: History,
+        _ rules: PhaseRules,
+        objection: (TaskRecord, Bool) -> String? = { _, _ in nil }
+    ) async throws {
         guard let query else { return }
         let filter = try query.filter(now: Format.now)
         var next: String?
-        repeat {
-            let page = try await history.tasks(filter, after: next, limit: Self.pageLength)
-            var some = page.tasks.map(\.id)
-            if leavesRepeated {
-                let known = try await history.repetitions(of: some)
-                some.removeAll { known[$0] != nil }
-                repeated += known.count
+        for _ in 0..<Self.mostPages {
+            let page = try await history.tasks(filter, in: query.phase, rules, after: next, limit: Self.most).page
+            let repeated = try await history.repetitions(of: page.tasks.map(\.id))
+            for task in page.tasks where ids.count < Self.most {
+                if let reason = objection(task, repeated[task.id] != nil) { skipped.add(reason) } else { ids.append(task.id) }
             }
-            ids += some
             next = page.next
-        } while next != nil && ids.count < Self.most
-        ids = Array(ids.prefix(Self.most))
+            if next == nil || ids.count == Self.most { break }
+        }
     }
 }
 
 /// Sends several tasks once more.
 struct TasksRetry: Action {
     static let name = "tasks-retry"
+    static let runsTasks = true
 
     private var tasks: BulkTasks
     /// For those of which nothing tells the queue.
@@ -74,27 +78,26 @@ struct TasksRetry: Action {
     var details: String { tasks.details }
 
     mutating func prepare(_ monitor: Monitor) async throws {
-        try await tasks.find(in: monitor.history, leavesRepeated: !includesRepeated)
+        try await tasks.find(in: monitor.history, monitor.phaseRules()) { [includesRepeated] task, isRepeated in
+            guard task.isEnded else { return RetryPlan.unfinished }
+            return isRepeated && !includesRepeated ? "Already retried. Select a task to retry it again." : nil
+        }
     }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
-        var sent = 0
-        var refusals: [String: Int] = [:]
-        if tasks.repeated > 0 {
-            refusals["Already retried. Select a task to retry it again."] = tasks.repeated
-        }
+        var (retries, skipped) = (TaskRetries(monitor), tasks.skipped)
+        var (sent, steps) = (0, 0)
         for id in tasks.ids {
             do {
-                _ = try await TaskRepetition.find(id, monitor, orElse: choice).send(monitor, as: identity)
+                if case .step = try await retries.retry(id, as: identity, orElse: choice) { steps += 1 }
                 sent += 1
             } catch PageError.badRequest(let text), PageError.notFound(let text) {
-                refusals[text, default: 0] += 1
+                skipped.add(text)
             }
         }
-        let refused = refusals.values.reduce(0, +)
-        let why = refusals.max { $0.value < $1.value }.map { " \(Format.count(refused)) skipped: \($0.key)" } ?? ""
-        guard sent > 0 || refused == 0 else { throw PageError.badRequest("No tasks were retried.\(why)") }
-        return "\(Format.number(sent, "task was", "tasks were")) retried.\(why)"
+        guard sent > 0 || skipped.count == 0 else { throw PageError.badRequest("No tasks were retried.\(skipped.text)") }
+        let through = steps > 0 ? ", \(Format.count(steps)) through \(steps == 1 ? "its process" : "their processes")" : ""
+        return "\(Format.number(sent, "task was", "tasks were")) retried\(through).\(skipped.text)"
     }
 }
 
@@ -109,7 +112,9 @@ struct TasksRevoke: Action {
     var subject: String { tasks.subject }
     var details: String { tasks.details }
 
-    mutating func prepare(_ monitor: Monitor) async throws { try await tasks.find(in: monitor.history) }
+    mutating func prepare(_ monitor: Monitor) async throws {
+        try await tasks.find(in: monitor.history, monitor.phaseRules())
+    }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         if !tasks.ids.isEmpty { try await monitor.celery.control.revoke(tasks.ids) }

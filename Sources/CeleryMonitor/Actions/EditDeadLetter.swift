@@ -1,6 +1,7 @@
 /// Requeues one dead letter with other headers and another body.
 struct EditDeadLetter: Action {
     static let name = "dead-edit"
+    static let runsTasks = true
 
     let queue: String
     let key: String
@@ -25,6 +26,7 @@ struct EditDeadLetter: Action {
         }
         let edit = try DeadEdit(headers: headers, body: body, of: message)
         let order = DeadOrder(queue: queue, selection: .one(key), deed: .requeue(edit), who: identity.name)
-        return try await monitor.deadLetters.start(order).outcome()
+        let screen = RequeueScreen(history: monitor.history, processes: monitor.processes)
+        return try await monitor.deadLetters.start(order, screen: screen).outcome()
     }
 }

@@ -59,7 +59,8 @@ struct PauseTasks: Action {
         var pause = pause
         pause.who = identity.name
         try await monitor.flow().pause(pause)
-        return "Paused: \(pause.subject)."
+        await monitor.holds.look()
+        return "Paused: \(monitor.redaction.pause(pause).subject)."
     }
 }
 
@@ -76,11 +77,12 @@ struct ResumeTasks: Action {
     }
 
     mutating func prepare(_ monitor: Monitor) async throws {
-        subject = try await monitor.flow().pauses().first { $0.id == id }?.subject ?? id
+        subject = try await monitor.flow().pauses().first { $0.id == id }.map(monitor.redaction.pause)?.subject ?? id
     }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         guard try await monitor.flow().resume(id) else { throw PageError.badRequest("\(id) is no longer paused") }
+        await monitor.holds.look()
         return "Resumed: \(subject). Parked tasks return to their queues in order."
     }
 }

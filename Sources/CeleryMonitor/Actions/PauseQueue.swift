@@ -22,6 +22,7 @@ struct PauseQueue: Action {
         let (count, silent) = try await monitor.broker.pauser.pause(pause)
         monitor.inspector.expire()
         await monitor.broker.look()
+        await monitor.holds.look()
         guard silent.isEmpty else {
             throw PageError.unavailable(
                 "Queue \(queue) is paused, but \(silent.joined(separator: ", ")) did not reply. "

@@ -1,6 +1,7 @@
 /// Sends dead letters back to the queue that they come from: one, a group, or all of a queue.
 struct RequeueDeadLetters: Action {
     static let name = "dead-requeue"
+    static let runsTasks = true
 
     let queue: String
     let selection: DeadOrder.Selection
@@ -24,6 +25,7 @@ struct RequeueDeadLetters: Action {
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         let order = DeadOrder(queue: queue, selection: selection, deed: .requeue(nil), rate: rate, who: identity.name)
-        return try await monitor.deadLetters.start(order).outcome()
+        let screen = RequeueScreen(history: monitor.history, processes: monitor.processes)
+        return try await monitor.deadLetters.start(order, screen: screen).outcome()
     }
 }

@@ -16,6 +16,7 @@ struct ResumeQueue: Action {
         }
         monitor.inspector.expire()
         await monitor.broker.look()
+        await monitor.holds.look()
         let text = "Queue \(queue) is resumed on \(Format.number(count, "worker"))"
         return gone.isEmpty ? "\(text)." : "\(text); \(gone.joined(separator: ", ")) did not reply and may be offline."
     }

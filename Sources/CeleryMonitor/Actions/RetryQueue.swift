@@ -95,7 +95,9 @@ extension Monitor {
     /// - Parameter waits: Whether workers that have not told what they consume are waited for.
     func retryQueue(of task: TaskRecord, _ stored: ResultMeta?, waits: Bool) async -> RetryQueue {
         var reports = inspector.known
-        if !task.isQueueTold, waits || reports.isEmpty, let new = try? await inspector.survey(age: 30) { reports = new }
+        if !task.isQueueTold, waits || reports.isEmpty {
+            reports = (try? await ask(.workers) { try await inspector.survey(age: 30) }) ?? reports
+        }
         let catalogue = celery.configuration.catalogue
         let name = task.name ?? stored?.extended?.name
         return RetryQueue(

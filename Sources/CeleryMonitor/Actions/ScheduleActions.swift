@@ -40,7 +40,9 @@ struct TriggerSchedule: Action {
     init(_ form: ActionForm) throws(PageError) { entry = try form.text("entry") }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
-        "\(entry) was sent as \(try await monitor.schedules(with: entry).trigger(entry))."
+        try await tellingRefusals {
+            "\(entry) was sent as \(try await monitor.schedules(with: entry).trigger(entry))."
+        }
     }
 }
 

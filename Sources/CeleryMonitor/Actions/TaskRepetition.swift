@@ -59,41 +59,26 @@ struct TaskRepetition: Sendable {
         )
     }
 
-    /// Finds the task in the history and the result store, and the queue that it came from.
+    /// Returns the new task's ID, and records it for whoever looks at the old task next.
     ///
-    /// - Parameters:
-    ///   - queue: The one that it is to go to.
-    ///   - choice: What counts where nothing tells its own.
-    static func find(
-        _ id: String,
-        _ monitor: Monitor,
-        queue: String? = nil,
-        orElse choice: RetryQueue.Choice? = nil
-    ) async throws -> TaskRepetition {
-        guard let task = try await monitor.history.task(id) else {
-            throw PageError.notFound("Task \(id) is not in the history.")
+    /// - Parameter earlier: The retries that were known when this one was decided.
+    func send(_ monitor: Monitor, as identity: Identity, after earlier: [Repetition]) async throws -> String {
+        let claim = Repetition(newID: TaskID.make(), who: identity.name, time: Format.now)
+        guard try await monitor.history.claim(claim, of: id, after: earlier) else {
+            throw PageError.badRequest(RetryPlan.underWay)
         }
-        let stored = try? await monitor.storedResult(id)
-        var repetition = try TaskRepetition(task, stored: stored)
-        let name: String
-        if let queue { name = queue } else {
-            name = try await monitor.retryQueue(of: task, stored, waits: true).name(choice)
-        }
-        try await monitor.expectQueue(name)
-        repetition.queue = name
-        return repetition
-    }
-
-    /// Returns the new task's id, and notes it for the next one who looks at the old task.
-    func send(_ monitor: Monitor, as identity: Identity) async throws -> String {
-        let new = try await monitor.celery.send(name, args: args, kwargs: kwargs, SendOptions(queue: queue)).id
+        defer { monitor.changes.announce(.tasks) }
+        var options = SendOptions(queue: queue)
+        options.id = claim.newID
         do {
-            try await monitor.history.add(Repetition(newID: new, who: identity.name, time: Format.now), of: id)
-            monitor.changes.announce(.tasks)
+            let new = try await monitor.celery.send(name, args: args, kwargs: kwargs, options).id
+            // A unique task gets the ID of its duplicate.
+            if new != claim.newID { try? await monitor.history.amend(claim, of: id, newID: new) }
+            return new
         } catch {
-            monitor.logger.error("monitor: \(id) was retried as \(new), but the retry could not be recorded: \(error)")
+            try? await monitor.history.amend(claim, of: id, newID: nil)
+            throw error
         }
-        return new
     }
 }
 

@@ -1,23 +1,28 @@
 import CeleryWorker
 
-/// Sends a task once more, with the arguments it had.
+/// Retries a task that has ended: as a new task with the same arguments, or through its durable process.
 struct TaskRetry: Action {
     static let name = "task-retry"
+    static let runsTasks = true
 
     private let id: String
     /// Where nothing tells its queue, the form asks for it.
     private let queue: String?
+    private let acceptsLost: Bool
 
     init(_ form: ActionForm) throws(PageError) {
         id = try form.text("id")
         queue = form.value("queue")
+        acceptsLost = form.value("lost") == "yes"
     }
 
     var subject: String { id }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
-        let repetition = try await TaskRepetition.find(id, monitor, queue: queue)
-        let new = try await repetition.send(monitor, as: identity)
-        return "\(repetition.name) was retried as \(new)."
+        var retries = TaskRetries(monitor)
+        switch try await retries.retry(id, as: identity, queue: queue, acceptsLost: acceptsLost) {
+        case .copied(let name, let new): return "\(name) was retried as \(new)."
+        case .step(let step, let process): return "Step \(step) is being retried by its process \(process)."
+        }
     }
 }

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import CeleryWorker
 
 /// All that rules look at, gathered at one moment.
 struct AlertInputs: Sendable {
@@ -7,10 +8,12 @@ struct AlertInputs: Sendable {
     /// When this monitor began to look.
     var began = -Double.infinity
     var broker = BrokerPicture()
+    var held = HeldCounts()
     /// Whether the settings name the broker's management API.
     var hasManagement = true
     /// Whether workers can be heard.
     var isListening = true
+    var dependencies: [DependencyStatus] = []
     var workers: [WorkerStatus] = []
     var reports: [String: WorkerReport] = [:]
     /// Of the error rate's time: see `ErrorRateRule.window`; nil: the history did not answer.

@@ -5,7 +5,8 @@ enum AlertRules {
         WorkerCPURule.self, WorkerMemoryRule.self, CacheHitsRule.self, RedisLagRule.self, ScheduleRule.self,
         BrokerAlarmRule.self, BrokerNodeRule.self, BrokerSilentRule.self, ServiceHealthRule.self,
         AutoscalerLimitRule.self, StuckProcessRule.self, ProcessDecisionRule.self,
-        ProcessFailedRule.self, ProcessCompletedRule.self,
+        DependencyRule.self, NoProgressRule.self,
+        ProcessFailedRule.self, ProcessCompletedRule.self, ParkedTasksRule.self, StuckDelaysRule.self,
     ]
 
     /// Those that tell what has happened.

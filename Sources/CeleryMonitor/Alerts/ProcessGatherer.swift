@@ -9,17 +9,19 @@ struct ProcessGatherer: Sendable {
     private static let most = 100
 
     let engine: ProcessEngine
+    let dependencies: DependencyWatch
+    let redaction: Redaction
     /// Seconds since 1970.
     let now: Double
 
     func stuck() async -> [AlertInputs.ProcessAtIssue]? {
         var filter = ProcessFilter()
         filter.statuses = [.stuck]
-        return try? await engine.processes(filter, limit: Self.most).map(Self.atIssue)
+        return await ask { [filter] in try await engine.processes(filter, limit: Self.most) }?.map(atIssue)
     }
 
     func decisions() async -> [AlertInputs.Decision]? {
-        try? await engine.approvals(limit: Self.most).map {
+        await ask { try await engine.approvals(limit: Self.most) }?.map {
             .init(
                 process: $0.process.displayID,
                 title: "\($0.process.name) \($0.process.version)",
@@ -37,25 +39,31 @@ struct ProcessGatherer: Sendable {
         let since = Timestamp(microsecondsSince1970: Int64((now - AlertPost.maxAge) * 1e6))
         var found: OrderedDictionary<String, AlertInputs.ProcessAtIssue> = [:]
         for audience in Set(audiences) {
-            let processes = try? await engine.ended(
-                as: status,
-                since: since,
-                names: audience.processes.map(\.text),
-                projects: audience.projects,
-                limit: Self.most
-            )
+            let processes = await ask {
+                try await engine.ended(
+                    as: status,
+                    since: since,
+                    names: audience.processes.map(\.text),
+                    projects: audience.projects,
+                    limit: Self.most
+                )
+            }
             guard let processes else { return nil }
-            for process in processes { found[process.id] = Self.atIssue(process) }
+            for process in processes { found[process.id] = atIssue(process) }
         }
         return Array(found.values)
     }
 
-    private static func atIssue(_ process: ProcessSummary) -> AlertInputs.ProcessAtIssue {
+    private func ask<Answer: Sendable>(_ body: @escaping @Sendable () async throws -> Answer) async -> Answer? {
+        try? await dependencies.ask(.processes, body)
+    }
+
+    private func atIssue(_ process: ProcessSummary) -> AlertInputs.ProcessAtIssue {
         .init(
             id: process.displayID,
             title: "\(process.name) \(process.version)",
-            reason: Format.short(process.reason ?? "", 300),
-            topic: topic(process)
+            reason: Format.short(redaction.text(process.reason ?? ""), 300),
+            topic: Self.topic(process)
         )
     }
 

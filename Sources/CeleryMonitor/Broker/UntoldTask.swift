@@ -14,10 +14,12 @@ struct UntoldTask: Sendable {
     ///   - held: What workers say of it: `{id: [state, info]}`.
     ///   - meta: What the result store has of it.
     init?(_ id: String, held: [String: Inspector.Held], meta: ResultMeta?, _ monitor: Monitor, now: Double) async {
-        let redaction = Redaction(monitor.settings.redactedFields)
+        let redaction = monitor.redaction
         if let (worker, held) = held.min(by: { ($0.value.state, $0.key) < ($1.value.state, $1.key) }) {
             (record, origin) = (TaskRecord(held: held, by: worker, id: id, redaction, now: now), worker)
-            if held.state == "scheduled" { record.eta = await monitor.inspector.eta(of: id, at: worker) }
+            if held.state == "scheduled" {
+                record.eta = try? await monitor.ask(.workers) { await monitor.inspector.eta(of: id, at: worker) }
+            }
             return
         }
         let members = (try? await monitor.history.members(ofChord: id, limit: 1)) ?? []
@@ -32,7 +34,7 @@ struct UntoldTask: Sendable {
             (record, origin) = (TaskRecord(id: id, timestamp: now), "the members of its chord")
             record.join(member)
             isBody = true
-        } else if let found = await monitor.delays.find(id) {
+        } else if let found = try? await monitor.ask(.broker, { await monitor.delays.find(id) }) {
             (record, origin) = (found, "the broker")
         } else {
             return nil

@@ -44,6 +44,8 @@ struct TaskTraces: Sendable {
     var delayed: Int?
     /// Messages of its queue that wait for others: for a turn, or for the end of a pause.
     var parked = 0
+    /// The pause that applies to it.
+    var pause: Pause?
     /// In the dead letters of its queue: why.
     var deadReason: String?
     /// Dead letters that were looked through; nil: they could not be.
@@ -60,9 +62,11 @@ extension TaskTraces {
     init(of id: String, _ monitor: Monitor) async {
         self.init(now: WallClock.seconds)
         record = try? await monitor.history.task(id)
-        async let asked = Result.of { try await monitor.inspector.query(id, workers: monitor.workersAlive) }
+        async let asked = Result.of {
+            try await monitor.ask(.workers) { try await monitor.inspector.query(id, workers: monitor.workersAlive) }
+        }
         async let stored = Result.of { try await monitor.storedResult(id) }
-        async let revoked = try? monitor.celery.isRevoked(id)
+        async let revoked = try? monitor.ask(.redis) { try await monitor.celery.isRevoked(id) }
         var (held, meta): ([String: Inspector.Held], ResultMeta?) = ([:], nil)
         switch await asked {
         case .success(let found): held = found
@@ -85,13 +89,14 @@ extension TaskTraces {
         workers = max(known.count, holders.count)
         let broker = monitor.broker.picture
         brokerProblem = broker.problem
+        pause = record.flatMap { monitor.phaseRules(now: now).pause(of: $0) }
         let place = record.flatMap(monitor.queue)
         (queueName, queueDoubt) = (place?.name, place?.doubt)
         if let name = queueName {
             queue = broker.queue(name)
             parked = broker.queues.reduce(0) { $0 &+ (QueueNaming.isWaitingRoom($1.name, of: name) ? $1.ready : 0) }
             let settings = monitor.celery.configuration.catalogue.queue(named: name)
-            if let letters = try? await monitor.deadLetters.snapshot(of: settings.deadLetterQueue, age: 5) {
+            if let letters = try? await monitor.deadLetters(in: settings.deadLetterQueue, age: 5) {
                 deadSeen = letters.letters.count
                 deadReason = letters.letters.first { $0.taskID == id }?.reasonText
             }

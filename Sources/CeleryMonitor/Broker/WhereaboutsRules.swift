@@ -1,4 +1,5 @@
 import CeleryProtocol
+import CeleryWorker
 
 /// What the traces of a task mean. Pure.
 enum WhereaboutsRules {
@@ -48,6 +49,7 @@ enum WhereaboutsRules {
             return "It is probably in \(queueText(traces)), which the broker does not list."
         }
         if queue.isPaused { return "It is probably in queue \(queue.name), which is paused." }
+        if let pause = traces.pause { return "It is held by the pause of \(pause.subject). See the Flow page." }
         if queue.ready == 0, traces.parked > 0 {
             return "It is probably parked by a pause or a concurrency limit. Queue \(queue.name) has "
                 + "\(Format.number(traces.parked, "parked task")). See the Flow page."

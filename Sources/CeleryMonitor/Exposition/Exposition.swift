@@ -31,6 +31,8 @@ struct Exposition: Sendable {
         }
         write(workers, to: &text)
         writeQueues(to: &text)
+        writeHeld(to: &text)
+        writeDependencies(to: &text)
         await writeCluster(to: &text)
         await writeMonitor(state, to: &text)
         Self.writeProcess(to: &text)

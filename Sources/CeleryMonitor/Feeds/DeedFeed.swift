@@ -31,7 +31,7 @@ struct DeedFeed: Sendable {
                     outcome: Audit.line(deed.outcome, 1000),
                     isError: deed.isError
                 )
-                try await monitor.history.add(entry, from: place)
+                try await monitor.history.add(monitor.redaction.entry(entry), from: place)
             }
             monitor.changes.announce(.audit)
         }

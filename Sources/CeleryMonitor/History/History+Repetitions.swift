@@ -12,17 +12,55 @@ struct Repetition: Sendable, Hashable {
 extension History {
     private static let type = "sent-again"
 
-    func add(_ repetition: Repetition, of id: String) async throws {
+    /// Records retries by the IDs of the retried tasks. Tasks that are not in the history are ignored.
+    func add(_ repetitions: [(id: String, repetition: Repetition)]) async throws {
+        guard !repetitions.isEmpty else { return }
+        _ = try await write("recording retries", byAnybody: true) { db in
+            for (id, repetition) in repetitions { try Self.insert(repetition, of: id, db) }
+        }
+    }
+
+    /// Records a retry before it is sent, so that only one of several simultaneous requests sends it.
+    ///
+    /// - Parameter earlier: The retries that the caller knew of when it decided.
+    /// - Returns: False if there has been another one since.
+    func claim(_ repetition: Repetition, of id: String, after earlier: [Repetition]) async throws -> Bool {
+        try await write("recording the retry of \(id)", byAnybody: true) { db in
+            let last = try String.fetchOne(
+                db,
+                sql: "SELECT text FROM moments WHERE \(Self.ofTask) ORDER BY number DESC LIMIT 1",
+                arguments: [id, Self.type]
+            )
+            guard last == earlier.last?.newID else { return false }
+            try Self.insert(repetition, of: id, db)
+            return true
+        } ?? false
+    }
+
+    /// Corrects a claim.
+    ///
+    /// - Parameter newID: The ID that the retry really has; nil: it was not sent.
+    func amend(_ repetition: Repetition, of id: String, newID: String?) async throws {
         _ = try await write("recording the retry of \(id)", byAnybody: true) { db in
             try db.execute(
-                sql: """
-                    INSERT INTO moments (task, number, type, time, worker, text)
-                    SELECT number, (SELECT coalesce(max(number), 0) + 1 FROM moments WHERE task = tasks.number), ?, ?, ?, ?
-                    FROM tasks WHERE id = ?
-                    """,
-                arguments: [Self.type, repetition.time, repetition.who, repetition.newID, id]
+                sql: "DELETE FROM moments WHERE \(Self.ofTask) AND text = ?",
+                arguments: [id, Self.type, repetition.newID]
             )
+            guard let newID else { return }
+            try Self.insert(Repetition(newID: newID, who: repetition.who, time: repetition.time), of: id, db)
         }
+    }
+
+    private static let ofTask = "task = (SELECT number FROM tasks WHERE id = ?) AND type = ?"
+
+    private static func insert(_ repetition: Repetition, of id: String, _ db: Database) throws {
+        try db.cachedStatement(
+            sql: """
+                INSERT INTO moments (task, number, type, time, worker, text)
+                SELECT number, (SELECT coalesce(max(number), 0) + 1 FROM moments WHERE task = tasks.number), ?, ?, ?, ?
+                FROM tasks WHERE id = ?
+                """
+        ).execute(arguments: [type, repetition.time, repetition.who, repetition.newID, id])
     }
 
     /// The newest last, by the ids of those that were sent again.

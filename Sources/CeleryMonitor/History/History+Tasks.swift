@@ -2,7 +2,7 @@ import GRDB
 
 extension History {
     /// A page is no longer than this.
-    private static let maxPage = 1000
+    static let maxPage = 1000
 
     /// - Parameters:
     ///   - after: `TaskPage.next` of the page before.
@@ -14,19 +14,9 @@ extension History {
         limit: Int,
         countsStates: Bool = false
     ) async throws -> TaskPage {
-        let place = try after.map { text in
-            guard let place = TaskPlace(text, filter.order) else {
-                throw PageError.badRequest("this page of tasks no longer exists; start again from the first page")
-            }
-            return place
-        }
-        let limit = min(max(limit, 1), Self.maxPage)
-        return try await database.read { db in
+        try await database.read { db in
             let query = try TaskSelect(filter, db)
-            let rows = try query.rows(after: place, limit: limit + 1)
-            let page = rows.prefix(limit)
-            let next = rows.count > limit ? page.last.map { TaskPlace($0, filter.order).text } : nil
-            var found = TaskPage(tasks: page.map(\.record), next: next, total: try query.total())
+            var found = try query.page(after: after, limit: limit)
             if countsStates {
                 var all = filter
                 all.states = []

@@ -16,12 +16,15 @@ final class History: Sendable {
     let settings: MonitorSettings
     /// Found out once for all who look.
     let slowness = Remembered<[String: Slowness]>()
+    let recentActivity = Remembered<QueueActivity>()
     /// Failures by their cause, by how far back they are looked for.
     let causes = Dictionary(
         uniqueKeysWithValues: TaskSearch.spans.map { ($0.key, Remembered<[FailureGroup]>()) }
     )
     /// The newest of them, for the Overview.
     let newestCauses = Dictionary(uniqueKeysWithValues: TimeRange.allCases.map { ($0, Remembered<[FailureGroup]>()) })
+    /// Whether an autoscaler has ever reported. The navigation reads it on every request.
+    let hasAutoscaler = Atomic(false)
     /// Of the file, from the root; `:memory:` for none.
     let path: String
     let database: any DatabaseWriter
@@ -54,6 +57,8 @@ final class History: Sendable {
         database = try HistoryFile.open(path)
         lock = WriterLock(path: isKept ? "\(path).lock" : nil)
         try lock.take()
+        let reports = try? database.read { try Int.fetchOne($0, sql: "SELECT count(*) FROM autoscalers") }
+        hasAutoscaler.store(reports ?? 0 > 0, ordering: .relaxed)
         if isKept { logger.info("using the history file \(path)") }
     }
 
@@ -122,6 +127,7 @@ final class History: Sendable {
 }
 
 struct WorkflowRow: Sendable {
+    var id: String
     /// Its first task where no other has all of them in common.
     var root: TaskRecord
     var tasks: Int
@@ -132,6 +138,12 @@ struct WorkflowRow: Sendable {
     var isChord = false
     /// The name of a chord's body.
     var bodyName: String?
+    /// The number of members, if it has only one group.
+    var width: Int?
+    /// Whether its root has children.
+    var isFollowed = false
+    /// The IDs of the first durable processes that its tasks started.
+    var startedProcesses: [String] = []
 
     /// As Celery calls it; tasks that were sent by another one are its calls.
     var kind: String { isChord ? "chord" : hasGroup ? "group" : isChain ? "chain" : "calls" }

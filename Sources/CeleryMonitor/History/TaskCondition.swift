@@ -6,7 +6,7 @@ struct TaskCondition {
     typealias Arguments = [any DatabaseValueConvertible]
 
     enum Kind: Hashable {
-        case state, name, worker, queue, tenant, id, root, arrived, runtime, text, exception, log
+        case state, name, worker, queue, tenant, id, root, arrived, runtime, text, exception, log, numbers
     }
 
     var kind: Kind
@@ -73,6 +73,19 @@ struct TaskCondition {
         return condition
     }
 
+    /// A list is bounded, so it always counts as few. What is left without a list never does.
+    static func numbers(_ numbers: TaskFilter.Numbers, few: Int) -> TaskCondition {
+        let (list, comparison, count) =
+            switch numbers {
+            case .only(let list): (list, "IN", min(list.count, few))
+            case .except(let list): (list, "NOT IN", few + 1)
+            }
+        let json = "[\(list.map(String.init).joined(separator: ","))]"
+        var condition = TaskCondition(.numbers, "number \(comparison) (SELECT value FROM json_each(?))", [json])
+        condition.knownCount = count
+        return condition
+    }
+
     /// No task meets it.
     static func nothing(_ kind: Kind = .text) -> TaskCondition {
         var condition = TaskCondition(kind, "0", [])
@@ -109,7 +122,7 @@ struct TaskCondition {
         ) ?? 0
     }
 
-    var indexed: String { kind == .text ? "NOT INDEXED" : index.map { "INDEXED BY \($0)" } ?? "" }
+    var indexed: String { kind == .text || kind == .numbers ? "NOT INDEXED" : index.map { "INDEXED BY \($0)" } ?? "" }
 
     /// Whether any task of that state meets a range.
     func exists(in state: String, _ db: Database) throws -> Bool {

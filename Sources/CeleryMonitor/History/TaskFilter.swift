@@ -8,6 +8,12 @@ struct TaskFilter: Sendable, Hashable {
         case started, runtime, name, state, worker
     }
 
+    /// Rows of the history, as `OpenTasks` selects them.
+    enum Numbers: Sendable, Hashable {
+        case only([Int64])
+        case except([Int64])
+    }
+
     /// Any of these; empty: all.
     var states: Set<String> = []
     /// Of names, workers and queues: exactly, or with `*` for any characters.
@@ -31,6 +37,7 @@ struct TaskFilter: Sendable, Hashable {
     var minimalRuntime: Double?
     var order = Order.received
     var isDescending = true
+    var numbers: Numbers?
 }
 
 /// A page of tasks.

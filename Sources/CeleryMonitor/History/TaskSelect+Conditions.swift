@@ -37,6 +37,7 @@ extension TaskSelect {
         if let least = filter.minimalRuntime {
             all.append(.range(.runtime, "runtime >= ?", [max(least, 0)], states: states, index: "tasks_state_runtime"))
         }
+        if let numbers = filter.numbers { all.append(.numbers(numbers, few: few)) }
         if let exception = filter.exception { all.append(.exception(exception, few: few)) }
         if let log = filter.log { all.append(try searchLog(log, db, few: few)) }
         if let known {

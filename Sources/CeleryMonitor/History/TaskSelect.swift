@@ -44,6 +44,22 @@ struct TaskSelect {
 
     // MARK: Rows
 
+    /// - Parameter after: `TaskPage.next` of the page before.
+    /// - Throws: `PageError.badRequest` for a place that is none.
+    func page(after: String?, limit: Int) throws -> TaskPage {
+        let place = try after.map { text in
+            guard let place = TaskPlace(text, filter.order) else {
+                throw PageError.badRequest("this page of tasks no longer exists; start again from the first page")
+            }
+            return place
+        }
+        let limit = min(max(limit, 1), History.maxPage)
+        let rows = try rows(after: place, limit: limit + 1)
+        let page = rows.prefix(limit)
+        let next = rows.count > limit ? page.last.map { TaskPlace($0, filter.order).text } : nil
+        return TaskPage(tasks: page.map(\.record), next: next, total: try total())
+    }
+
     func rows(after place: TaskPlace?, limit: Int) throws -> [TaskRow] {
         guard !states.isEmpty else { return [] }
         if let words, words.isBroad { return try rows(with: words.expression, after: place, limit: limit) }
@@ -162,7 +178,7 @@ struct TaskSelect {
     /// Nil when counting would take too long.
     func total() throws -> Int? {
         guard let driver else { return Int(try Facts.number("tasks", db) ?? 0) }
-        if conditions.count == 1 {
+        if conditions.count == 1, driver.condition.kind != .numbers {
             if driver.condition.kind == .state { return try filter.states.reduce(0) { try $0 + tasks(in: $1) } }
             guard !driver.condition.isLimited else { return nil }
             let limit = driver.condition.kind == .text ? few : 200_000
@@ -190,6 +206,13 @@ struct TaskSelect {
         )
         while let row = try rows.next() { counts[row[0]] = row[1] }
         return counts
+    }
+
+    /// The rows that match, where `countsByState` could count them; nil: all rows.
+    func fewNumbers() throws -> Set<Int64>? {
+        guard let driver, driver.count <= few else { return nil }
+        let (sql, arguments) = matching(driver.condition)
+        return try Int64.fetchSet(db, sql: "SELECT number \(sql)", arguments: StatementArguments(arguments))
     }
 
     private func tasks(in state: String) throws -> Int { Int(try Facts.number(Facts.tasks(in: state), db) ?? 0) }

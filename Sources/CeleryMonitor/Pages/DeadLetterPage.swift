@@ -28,9 +28,7 @@ struct DeadLetterPage: Page {
         var facts: FactGroup
         var headers: [Pair]
         var deaths: [Death]
-        var args: [Pair]
-        var kwargs: [Pair]
-        var hasArguments: Bool
+        var arguments: KeyValues?
         var argumentsProblem: String?
         var canOperate: Bool
         /// Bytes may hold secrets, which only operators see.
@@ -75,7 +73,7 @@ struct DeadLetterPage: Page {
     func model(_ monitor: Monitor) async throws -> Model {
         let found: DeadMessage?
         do {
-            found = try await monitor.deadLetters.message(key, in: queue)
+            found = try await monitor.ask(.broker) { try await monitor.deadLetters.message(key, in: queue) }
         } catch {
             throw DeadLetters.pageError(error, queue)
         }
@@ -85,7 +83,7 @@ struct DeadLetterPage: Page {
                     + "or a job is processing it."
             )
         }
-        let redaction = Redaction(monitor.settings.redactedFields)
+        let redaction = monitor.redaction
         let headers = letter.properties?.headers ?? [:]
         let editProblem = DeadEdit.objection(to: letter)
         return Model(
@@ -100,19 +98,7 @@ struct DeadLetterPage: Page {
             facts: facts(letter),
             headers: headers.filter { $0.key != "x-death" }.prefix(200).map { header($0.key, $0.value, redaction) },
             deaths: deaths(headers),
-            args: (letter.arguments?.args ?? []).prefix(100).enumerated().map {
-                Pair(
-                    pairName: "\($0.offset)",
-                    pairValue: PythonRepr.repr(redaction.value($0.element), maxLength: 2000)
-                )
-            },
-            kwargs: (letter.arguments?.kwargs ?? [:]).prefix(100).map {
-                Pair(
-                    pairName: $0.key,
-                    pairValue: PythonRepr.repr(redaction.value($0.value, named: $0.key), maxLength: 2000)
-                )
-            },
-            hasArguments: letter.arguments != nil,
+            arguments: letter.arguments.flatMap { KeyValues(args: $0.args, kwargs: $0.kwargs, redaction) },
             argumentsProblem: letter.argumentsProblem.map { Format.short($0, 500) },
             canOperate: canOperate,
             bytes: maySeeBytes ? bytes(letter) : nil,
@@ -184,12 +170,5 @@ struct DeadLetterPage: Page {
             bodyEdit: body,
             bodyRows: min(20, max(4, body.utf8.count / 80))
         )
-    }
-}
-
-extension Redaction {
-    /// The value of an argument or a header of that name.
-    fileprivate func value(_ value: CeleryValue, named name: String) -> CeleryValue {
-        isSecret(name.utf8) ? .string(Self.mark) : self.value(value)
     }
 }

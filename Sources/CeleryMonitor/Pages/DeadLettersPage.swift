@@ -70,7 +70,7 @@ struct DeadLettersPage: Page {
             groups: []
         )
         do {
-            let snapshot = try await monitor.deadLetters.snapshot(of: queue.name, age: 15)
+            let snapshot = try await monitor.deadLetters(in: queue.name, age: 15)
             let groups = DeadGroup.groups(snapshot.letters)
             card.groups = groups.prefix(Self.most.groups).map { DeadGroupRow($0, queue: queue.name) }
             card.oldestText = snapshot.letters.compactMap(\.time).min().map {

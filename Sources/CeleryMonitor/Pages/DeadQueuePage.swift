@@ -45,7 +45,7 @@ struct DeadQueuePage: Page {
 
     func model(_ monitor: Monitor) async throws -> Model {
         do {
-            let snapshot = try await monitor.deadLetters.snapshot(of: queue, age: 5)
+            let snapshot = try await monitor.deadLetters(in: queue, age: 5)
             return model(snapshot, jobs: monitor.deadLetters.jobs(of: queue))
         } catch {
             throw DeadLetters.pageError(error, queue)
@@ -77,6 +77,13 @@ struct DeadQueuePage: Page {
             selectionText: chosen.map { "this group (\(Format.count($0.count)))" } ?? "all \(Format.count(count))",
             groupsPath: "/dead-letters/\(Format.path(queue))"
         )
+    }
+}
+
+extension Monitor {
+    /// A snapshot for a page, which does not wait for a broker that hangs.
+    func deadLetters(in queue: String, age: Double) async throws -> DeadSnapshot {
+        try await ask(.broker) { try await deadLetters.snapshot(of: queue, age: age) }
     }
 }
 

@@ -5,6 +5,8 @@ struct FlowPage: Page {
     struct PauseRow: Sendable {
         var pauseID: String
         var subject: String
+        /// Resuming a queue also gives it back to Celery's workers.
+        var wholeQueue: String?
         var reason: String
         var who: String
         var since: FormattedTime
@@ -53,51 +55,54 @@ struct FlowPage: Page {
 
     func model(_ monitor: Monitor) async throws -> Model {
         let flow = try monitor.flow()
-        let (pauses, rules, lines): ([Pause], [FlowControl.Rule], [FlowControl.Line])
+        let rules: [FlowControl.Rule]
         do {
-            (pauses, rules, lines) = (try await flow.pauses(), try await flow.rules(), try await flow.lines())
+            rules = try await monitor.ask(.redis) {
+                // A pause from the command line shows at once.
+                await monitor.holds.look(unlessNewerThan: 1)
+                return try await flow.rules()
+            }
         } catch {
             throw PageError.unavailable(
                 "Cannot read pauses from Redis: \(error). Start Redis, or check result_backend.url."
             )
         }
-        let picture = monitor.broker.picture
-        func waiting(_ line: FlowControl.Line) -> Int { picture.queue(line.room)?.ready ?? 0 }
-        let held = Dictionary(lines.filter { $0.task == nil }.map { ($0.key, waiting($0)) }, uniquingKeysWith: +)
-        let limited = lines.filter { $0.task != nil }.sorted { (waiting($0), $1.key) > (waiting($1), $0.key) }
-        let now = Format.now
+        let held = monitor.holds.current
         return Model(
-            pauses: pauses.map { pause in
-                let inQueue = pause.isOfWholeQueue ? picture.queue(pause.queue ?? "")?.ready : nil
-                return PauseRow(
-                    pauseID: pause.id,
-                    subject: pause.subject,
-                    reason: pause.reason,
-                    who: pause.who,
-                    since: Format.time(pause.since.secondsSince1970, now: now),
-                    untilText: pause.until.map { Format.ago(now - $0.secondsSince1970) }
-                        ?? "resumed",
-                    until: pause.until.map { Format.time($0.secondsSince1970, now: now) },
-                    waiting: Format.count(inQueue ?? held[pause.id] ?? 0)
-                )
-            },
+            pauses: held.pauses.map { PauseRow($0.pause, count: $0.count) },
             rules: rules.map { RuleRow(taskName: $0.task, definition: $0.definition) },
-            lines: limited.prefix(Self.mostLines).map { line in
+            lines: held.lines.prefix(Self.mostLines).enumerated().map { place, line in
                 LineRow(
-                    lineKey: "\(line.queue) \(line.task ?? "") \(line.key)",
-                    taskName: line.task ?? "",
-                    tasksPath: "/tasks\(Format.query([("name", line.task ?? "")]))",
+                    lineKey: "\(line.queue) \(line.task) \(line.key.contains(Redaction.mark) ? "\(place)" : line.key)",
+                    taskName: line.task,
+                    tasksPath: "/tasks\(Format.query([("name", line.task)]))",
                     key: line.key.isEmpty ? "(all)" : line.key,
                     queueName: line.queue,
                     queuePath: "/queues/\(Format.path(line.queue))",
                     running: Format.count(line.running),
-                    waiting: Format.count(waiting(line))
+                    waiting: Format.count(line.count)
                 )
             },
-            linesNote: limited.count > Self.mostLines
-                ? "Showing the \(Self.mostLines) longest of \(Format.count(limited.count))." : nil,
-            isEmpty: pauses.isEmpty && rules.isEmpty && limited.isEmpty,
+            linesNote: held.lines.count > Self.mostLines
+                ? "Showing the \(Self.mostLines) longest of \(Format.count(held.lines.count))." : nil,
+            isEmpty: held.isEmpty && rules.isEmpty,
             canOperate: canOperate
+        )
+    }
+}
+
+extension FlowPage.PauseRow {
+    init(_ pause: Pause, count: Int, now: Double = Format.now) {
+        self.init(
+            pauseID: pause.id,
+            subject: pause.subject,
+            wholeQueue: pause.isOfWholeQueue ? pause.queue : nil,
+            reason: pause.reason,
+            who: pause.who,
+            since: Format.time(pause.since.secondsSince1970, now: now),
+            untilText: pause.until.map { Format.ago(now - $0.secondsSince1970) } ?? "resumed",
+            until: pause.until.map { Format.time($0.secondsSince1970, now: now) },
+            waiting: Format.count(count)
         )
     }
 }

@@ -12,6 +12,9 @@ struct QueuePage: Page {
     struct Model: Sendable {
         var row: QueueRow
         var figures: [Figure]
+        var flowText: String
+        /// Pauses of some of its tasks.
+        var pauses: [FlowPage.PauseRow]
         var ranges: [TimeRange.Choice]
         var charts: [ChartModel]
         var changes: Changes?
@@ -62,9 +65,14 @@ struct QueuePage: Page {
         // Workers that begin to consume what is paused are to be seen soon.
         let reports = monitor.inspector.known(age: paused == nil ? 15 : 3)
         let claiming = reports.filter { $0.value.queueNames?.contains(name) == true }.keys.sorted()
+        let states = await QueueStates(monitor)
         return Model(
             row: QueueRow(queue, in: picture),
-            figures: figures(queue, picture),
+            figures: states.figures(of: [queue], name: name),
+            flowText: flow(queue, picture),
+            pauses: states.held.pauses.filter { !$0.pause.isOfWholeQueue && $0.queues[name] ?? 0 > 0 }.map {
+                FlowPage.PauseRow($0.pause, count: $0.queues[name] ?? 0)
+            },
             ranges: range.choices(),
             charts: await charts(monitor),
             changes: try await Changes(monitor, range, of: name),
@@ -76,7 +84,7 @@ struct QueuePage: Page {
             policy: group("Policy \(queue.policy ?? "")", queue.effectivePolicy),
             pausedText: paused.map { paused in
                 "Paused by \(paused.who) \(Format.ago(Format.now - paused.since))"
-                    + (paused.reason.map { $0.isEmpty ? "" : ": \($0)" } ?? "") + "; "
+                    + (paused.reason.map { $0.isEmpty ? "" : ": \(monitor.redaction.text($0))" } ?? "") + "; "
                     + (paused.until.map { "it resumes \(Format.ago(Format.now - $0))" }
                         ?? "\(Format.number(paused.consumers.count, "worker")) will consume it when resumed") + "."
             },
@@ -91,20 +99,19 @@ struct QueuePage: Page {
         )
     }
 
-    private func figures(_ queue: QueuePicture, _ picture: BrokerPicture) -> [Figure] {
+    /// The broker's view in one line.
+    private func flow(_ queue: QueuePicture, _ picture: BrokerPicture) -> String {
         let row = QueueRow(queue, in: picture)
-        return [
-            Figure("Ready", row.ready, under: queue.bytes.map { "\(Format.bytes($0)) total" } ?? ""),
-            Figure("Unacknowledged", row.unacknowledged, under: "held by workers"),
-            Figure("In", row.inRate, under: "published"),
-            Figure("Out", row.outRate, under: "acknowledged \(Format.rate(queue.acknowledged))"),
-            Figure("Consumers", row.consumers, under: row.stateText, kind: row.isBad ? "critical" : ""),
-            Figure("Oldest message", row.oldest, under: queue.oldestIsAtLeast ? "at least" : ""),
-        ]
+        var parts = [Format.number(queue.consumers, "consumer"), "\(row.ready) ready"]
+        if !picture.isPartial {
+            parts += ["\(row.unacknowledged) unacknowledged", "in \(row.inRate)", "out \(row.outRate)"]
+        }
+        if queue.oldest != nil { parts.append("oldest \(queue.oldestIsAtLeast ? "at least " : "")\(row.oldest)") }
+        return parts.joined(separator: " · ")
     }
 
     private func charts(_ monitor: Monitor) async -> [ChartModel] {
-        let depths = await QueueDepths(monitor, span: range.length, step: range.step, queue: name)
+        let depths = await QueueDepths(monitor, range: range, queue: name)
         return [
             ChartModel(
                 "Messages",
@@ -116,7 +123,7 @@ struct QueuePage: Page {
                     .init(name: "ready", color: "series-1", values: depths.values(name) { Double($0.ready) }),
                     .init(
                         name: "unacknowledged",
-                        color: "series-5",
+                        color: "series-3",
                         values: depths.values(name) { Double($0.unacknowledged) }
                     ),
                 ]
@@ -129,7 +136,7 @@ struct QueuePage: Page {
                 times: depths.times,
                 series: [
                     .init(name: "in", color: "series-1", values: depths.values(name) { $0.published }),
-                    .init(name: "out", color: "series-4", values: depths.values(name) { $0.delivered }),
+                    .init(name: "out", color: "series-3", values: depths.values(name) { $0.delivered }),
                 ]
             ),
         ]
@@ -163,6 +170,7 @@ struct QueuePage: Page {
             "Details",
             [
                 ("Type", queue.type),
+                ("Size", queue.bytes.map { Format.bytes($0) }),
                 ("Broker state", queue.state),
                 ("Leader", queue.leader),
                 ("Replicas", queue.members.isEmpty ? nil : queue.members.joined(separator: ", ")),

@@ -1,3 +1,5 @@
+import CeleryWorker
+
 /// All tasks of the history, searched by an address that can be kept.
 struct TasksPage: Page {
     struct Model: Sendable {
@@ -23,7 +25,13 @@ struct TasksPage: Page {
         /// What they are, as far as this page shows: `40 × shop.charge_card`.
         var bulkNames: String
         var mostAtOnce: String
-        var hasDetails: Bool
+        /// How many filters are set besides the text.
+        var filterCount: String?
+        var filterText: String?
+        var partialNote: String?
+        /// Whether the list can contain tasks that the action applies to.
+        var canRetry: Bool
+        var canRevoke: Bool
         /// Why nothing is found though something is typed.
         var searchNote: String?
         /// Where those go of which nothing tells the queue.
@@ -77,18 +85,20 @@ struct TasksPage: Page {
         canOperate = !request.isReadOnly
     }
 
-    var topics: Set<Topic> { [.tasks, .every(seconds: 15)] }
+    var topics: Set<Topic> { [.tasks, .every(seconds: 5)] }
 
     func title(_ model: Model) -> String { "Tasks" }
 
     func model(_ monitor: Monitor) async throws -> Model {
         let now = Format.now
-        let (page, note) = try await found(monitor, now)
+        let held = monitor.holds.current
+        let (found, note) = try await found(monitor, PhaseRules(held, now: now), now)
+        let page = found.page
         let repeated = try await monitor.history.repetitions(of: page.tasks.map(\.id))
         let names = try await monitor.history.taskNames()
-        let details = ["queue", "tenant", "root", "exception", "log", "from", "to", "runtime", "id"].contains { query.fields[$0] != nil }
+        let filters = query.formFields.filter { $0.key != "q" }.map { "\($0.key): \($0.value)" }.sorted()
         return Model(
-            chips: chips(page.states),
+            chips: chips(found),
             search: query.formFields,
             zone: ReaderZone.current.name,
             hidden: hidden,
@@ -100,7 +110,7 @@ struct TasksPage: Page {
                 Choice(choiceKey: $0.rawValue, choiceText: $0.title, isChosen: query.columns.contains($0))
             },
             columns: columns,
-            rows: page.tasks.map { row($0, repeated[$0.id] != nil, monitor.settings.urlPrefix, now) },
+            rows: page.tasks.map { row($0, repeated[$0.id] != nil, monitor.settings.urlPrefix, held, now) },
             summary: summary(page),
             newerQuery: query.trail.isEmpty ? nil : query.link(trail: query.trail.dropLast()),
             olderQuery: page.next.map { query.link(trail: query.trail + [$0]) },
@@ -112,7 +122,13 @@ struct TasksPage: Page {
             bulkCount: page.total.map { Format.number($0, "task") } ?? "all matching tasks",
             bulkNames: Self.names(page),
             mostAtOnce: Format.count(BulkTasks.most),
-            hasDetails: details,
+            filterCount: filters.isEmpty ? nil : "\(filters.count)",
+            filterText: filters.isEmpty ? nil : Format.short(filters.joined(separator: " · "), 200),
+            partialNote: found.isPartial
+                ? "Only the newest \(Format.count(OpenTasks.most)) unfinished tasks are checked for ETAs, pauses and "
+                    + "limits. Older ones count as queued. The Queues page has the broker's counts." : nil,
+            canRetry: query.phase.map { $0.isFinal } ?? true,
+            canRevoke: query.phase.map { !$0.isFinal } ?? true,
             searchNote: note,
             queueChoices: monitor.inspector.servedQueues,
             asksQueue: canOperate && page.tasks.contains { !$0.knowsQueue }
@@ -120,19 +136,23 @@ struct TasksPage: Page {
     }
 
     /// What the search finds, and why it finds nothing. A field that can't be read leaves the form as it was typed.
-    private func found(_ monitor: Monitor, _ now: Double) async throws -> (TaskPage, String?) {
+    private func found(_ monitor: Monitor, _ rules: PhaseRules, _ now: Double) async throws -> (PhasedPage, String?) {
         let filter: TaskFilter
         do {
             filter = try query.filter(now: now)
         } catch PageError.badRequest(let text) {
-            return (TaskPage(tasks: []), text)
+            return (PhasedPage(page: TaskPage(tasks: [])), text)
         }
         let page = try await monitor.history.tasks(
             filter,
+            in: query.phase,
+            rules,
             after: query.trail.last,
-            limit: Self.perPage,
-            countsStates: true
+            limit: Self.perPage
         )
+        if let state = query.unknownStates.first {
+            return (page, "“\(state)” is not a known state. Choose one of the states above.")
+        }
         guard let text = filter.text, SearchWords.words(text).isEmpty else { return (page, nil) }
         let short = Format.short(text, 60)
         return (page, "“\(short)” has no searchable words. Use letters or digits.")
@@ -157,28 +177,26 @@ struct TasksPage: Page {
         return query.pairs().filter { own.contains($0.key) }.map { Pair(pairKey: $0.key, pairValue: $0.value) }
     }
 
-    private func chips(_ counts: [String: Int]?) -> [Chip] {
-        var chips = [
+    private func chips(_ found: PhasedPage) -> [Chip] {
+        func chip(_ text: String, _ state: String?, _ count: Int?, isCurrent: Bool) -> Chip {
             Chip(
-                chipText: "All",
-                chipClass: "",
-                chipQuery: query.link(states: []),
-                isCurrent: query.states.isEmpty
+                chipText: text,
+                chipClass: count == 0 ? "zero" : "",
+                chipCount: count.map(Format.count),
+                chipQuery: query.link(states: state.map { isCurrent ? [] : [$0] } ?? []),
+                isCurrent: isCurrent
             )
-        ]
-        for state in TaskSearch.states {
-            let total = counts.map { $0[state] ?? 0 }
+        }
+        var chips = [chip("all", nil, nil, isCurrent: query.states.isEmpty)]
+        for phase in TaskPhase.allCases where phase != .other {
+            let (count, isCurrent) = (found.counts.map { max(0, $0[phase] ?? 0) }, query.phase == phase)
+            guard QueueStates.phases.contains(phase) || isCurrent || count ?? 0 > 0 else { continue }
+            chips.append(chip(phase.title, phase.rawValue, count, isCurrent: isCurrent))
+        }
+        let others = (found.page.states ?? [:]).filter { $1 > 0 && TaskPhase(state: $0) == .other }.keys
+        for state in Set(others).union(query.phase == nil ? query.states : []).sorted().prefix(20) {
             let isCurrent = query.states.contains(state)
-            if total == 0, !isCurrent, state == "REJECTED" { continue }
-            chips.append(
-                Chip(
-                    chipText: state,
-                    chipClass: Format.stateClass(state),
-                    chipCount: total.map(Format.count),
-                    chipQuery: query.link(states: isCurrent ? query.states.filter { $0 != state } : [state]),
-                    isCurrent: isCurrent
-                )
-            )
+            chips.append(chip(state.lowercased(), state, found.page.states?[state], isCurrent: isCurrent))
         }
         return chips
     }
@@ -195,14 +213,18 @@ struct TasksPage: Page {
         }
     }
 
-    private func row(_ task: TaskRecord, _ isRepeated: Bool, _ prefix: String, _ now: Double) -> Row {
-        let line = TaskLine(task, now: now)
-        var cells = query.columns.map { cell($0, line, prefix) }
+    private func row(_ task: TaskRecord, _ isRepeated: Bool, _ prefix: String, _ held: HeldCounts, _ now: Double) -> Row {
+        let line = TaskLine(task, now: now, held: held)
+        var cells = query.columns.map { column in
+            var cell = cell(column, task, line, prefix)
+            cell.cellClass += " col-\(column.rawValue)"
+            return cell
+        }
         if isRepeated, !cells.isEmpty { cells[0].cellHTML += " <span class=\"tag\" data-again>retried</span>" }
         return Row(id: task.id, cells: cells)
     }
 
-    private func cell(_ column: TaskSearch.Column, _ line: TaskLine, _ prefix: String) -> Cell {
+    private func cell(_ column: TaskSearch.Column, _ task: TaskRecord, _ line: TaskLine, _ prefix: String) -> Cell {
         func cell(_ style: String, _ html: String?) -> Cell {
             Cell(cellClass: style, cellLabel: column.title, cellHTML: html ?? "")
         }
@@ -218,11 +240,9 @@ struct TasksPage: Page {
         case .name: return link("name", line.taskName, line.path)
         case .id: return link("mono nowrap", line.shortID, line.path)
         case .state:
-            if let due = line.due {
-                return cell("nowrap", "<span class=\"state pending\" title=\"\(line.state)\">scheduled</span> \(due)")
-            }
-            let lost = line.isLost ? " <span class=\"tag\">lost</span>" : ""
-            return cell("", "<span class=\"state \(line.stateClass)\">\(Sparkline.escape(line.state))</span>\(lost)")
+            let (state, phase) = (Sparkline.escape(line.state), Sparkline.escape(line.phase))
+            let due = line.due.map { " \($0)" } ?? ""
+            return cell("nowrap", "<span class=\"state \(line.phaseClass)\" title=\"\(state)\">\(phase)</span>\(due)")
         case .received: return moment(line.received ?? line.sent)
         case .started: return moment(line.started)
         case .ended: return moment(line.ended)
@@ -231,9 +251,9 @@ struct TasksPage: Page {
         case .worker: return link("break", line.worker, line.workerPath)
         case .queue: return link("break", line.queue, line.queue.map { "/queues/\(Format.path($0))" })
         case .tenant: return text("break", line.tenant)
-        case .args: return text("line mono", line.arguments)
-        case .kwargs: return text("line mono", line.kwargs)
-        case .result: return text("line mono", line.result)
+        case .args: return cell("line", KeyValues.line(args: task.args, kwargs: task.kwargs))
+        case .kwargs: return cell("line", KeyValues.line(args: nil, kwargs: task.kwargs))
+        case .result: return cell("line", KeyValues.line(text: task.result))
         case .exception: return text("wide mono", line.exception)
         case .retries: return text("num", Format.count(line.retries))
         case .client: return text("break", line.client)

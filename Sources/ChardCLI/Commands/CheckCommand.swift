@@ -15,8 +15,10 @@ struct CheckCommand: AsyncParsableCommand {
         let configuration = try settings.load()
         var findings = Self.settings(configuration)
         findings += await CheckBroker.findings(configuration)
+        findings = SettingsCheck.adding(await CheckFlow.held(configuration), to: findings)
         findings += await CheckResultBackend.findings(configuration)
         findings += await CheckProcesses.findings(configuration)
+        findings += await CheckOutbox.findings(configuration)
         findings += await CheckConsul.findings(configuration)
         let count = findings.count { $0.level == .problem }
         var table = TextTable("state", "what", "finding")

@@ -33,7 +33,11 @@ package struct CommandTask: Sendable {
 
     package func run(_ context: TaskContext) async throws -> [UInt8] {
         let logger = context.logger
-        let output = CommandOutput(maxBytes: maxOutput, takesCheckpoints: onCheckpoint != nil) { logger.info("\($0)") }
+        let output = CommandOutput(maxBytes: maxOutput, takesCheckpoints: onCheckpoint != nil) { line in
+            // The task's page shows standard error even if the worker's log level hides it.
+            guard logger.logLevel <= .info else { return context.services.events.logged(context.run, .info, line) }
+            logger.info("\(line)")
+        }
         let process = CommandProcess(
             try request(),
             input: try input ?? context.externalRequest() + [UInt8(ascii: "\n")],

@@ -39,7 +39,7 @@ struct QueueGauge: Sendable {
         sample.arrivalRate = rates.reduce(0) { $0 + ($1?.published ?? 0) }
         sample.finishRate = rates.reduce(0) { $0 + ($1?.acknowledged ?? 0) }
         let ages = zip(queues, rates).map { age(of: $0, finished: $1?.acknowledged ?? 0, now: now, time: time) }
-        sample.oldestMessage = ages.max()
+        sample.oldestMessage = ages.max() ?? 0
     }
 
     /// Of the message at the queue's head, where its sender wrote the time. Celery writes none: then it is how long those

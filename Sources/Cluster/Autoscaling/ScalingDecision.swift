@@ -38,6 +38,8 @@ struct ScalingDecision: Sendable, Hashable {
             grow(demand, sample, rules, history, now)
         } else {
             shrink(sample, rules, history, now)
+            let held = (sample.paused ?? 0) + (sample.parked ?? 0)
+            if held > 0 { reason += "; more replicas would not help \(ScalingNeed.text(held)) paused or parked tasks" }
         }
     }
 

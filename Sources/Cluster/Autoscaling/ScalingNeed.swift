@@ -28,7 +28,7 @@ struct ScalingNeed: Sendable, Hashable {
         let rules = service.rules
         let demands = [
             Self.cpu(rules, sample), Self.memory(rules, sample), Self.active(rules, sample),
-            Self.backlog(service, sample), Self.latency(service, sample),
+            Self.backlog(service, sample), Self.latency(service, sample), Self.parked(sample),
         ].compactMap { $0 }.filter { $0.replicas > sample.replicas }
         demand = demands.max { $0.replicas < $1.replicas }
         fewest = Self.fewest(rules, sample)
@@ -75,6 +75,11 @@ struct ScalingNeed: Sendable, Hashable {
             replicas: replicas,
             reason: "\(queues(service)) \(text(length)) messages, \(limit); \(why)"
         )
+    }
+
+    private static func parked(_ sample: ServiceSample) -> Demand? {
+        guard let parked = sample.parked, parked > 0 else { return nil }
+        return Demand(rule: .queueLength, replicas: 1, reason: "\(text(parked)) parked tasks need a worker to release them")
     }
 
     /// A message that waits while slots are free is on its way, and more of them would not help.
@@ -149,7 +154,7 @@ struct ScalingNeed: Sendable, Hashable {
         }
         // Idle processes need some time of processors, too.
         // Messages that are held, such as those put off by a rate limit, would go back and call for a replica again.
-        guard length + arriving + busy + (sample.held ?? 0) > 0 else { return .replicas(0) }
+        guard length + arriving + busy + (sample.held ?? 0) + (sample.parked ?? 0) > 0 else { return .replicas(0) }
         let needs: [Double] = [
             1,
             busy / slots / headroom,

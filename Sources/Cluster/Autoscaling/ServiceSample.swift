@@ -29,6 +29,10 @@ struct ServiceSample: Sendable, Hashable {
     var consumers: Int?
     /// Messages that workers have fetched and not answered yet: of tasks that run, that wait, or that are put off.
     var held: Double?
+    /// Tasks of queues that are paused as a whole. They need no replica.
+    var paused: Double?
+    /// Tasks in holding queues. More replicas do not help them, but only a worker can release them.
+    var parked: Double?
     /// Tasks that run, in all workers.
     var busy: Double?
     /// Tasks that one replica can run at once.

@@ -43,6 +43,7 @@ extension ServiceSample {
         [
             ("cpu", cpu), ("memory", memory), ("queue_length", queueLength), ("oldest_message", oldestMessage),
             ("arrival_rate", arrivalRate), ("finish_rate", finishRate), ("active", busy), ("slots", slots),
+            ("paused", paused), ("parked", parked),
         ]
     }
 

@@ -22,6 +22,8 @@ struct ServiceSurvey: Sendable {
     private let virtualHost: String
     private var workers = WorkerGauge()
     private var queues = QueueGauge()
+    /// The queues that are paused as a whole; the last known ones while Redis is unavailable.
+    private var paused: Set<String> = []
 
     init(_ celery: Celery, _ settings: AutoscaleSettings, _ docker: DockerClient) {
         self.celery = celery
@@ -39,6 +41,10 @@ struct ServiceSurvey: Sendable {
         async let swarm = Self.attempt { [docker, settings] in try await Self.ask(docker, settings) }
         async let broker = Self.attempt { [management, virtualHost] in try await Self.ask(management, virtualHost) }
         async let fleet = Self.attempt { [celery] in try await WorkerGauge.ask(celery) }
+        async let pauses = try? withTimeout(.seconds(2), "reading pauses") { [celery] in
+            try await FlowControl(celery).pauses()
+        }
+        if let pauses = await pauses { paused = Set(pauses.filter(\.isOfWholeQueue).compactMap(\.queue)) }
         let (found, queues, answers) = (await swarm, await broker, await fleet)
         var result = Result(dockerProblem: found.problem)
         result.figuresProblem = queues.problem ?? answers.problem
@@ -54,7 +60,9 @@ struct ServiceSurvey: Sendable {
             sample.placeProblem = tasks.first(where: \.hasNoPlace).map { $0.problem ?? "no node has accepted them yet" }
             describeEnd(service, docker, &sample)
             if let all = queues.value {
-                self.queues.add(service.queues, of: all, to: &sample, now: now, time: WallClock.seconds)
+                let flowing = service.queues.filter { !paused.contains($0) }
+                self.queues.add(flowing, of: all, to: &sample, now: now, time: WallClock.seconds)
+                HoldGauge.add(service.queues, of: all, paused: paused, to: &sample)
                 sample.held = service.queues.reduce(0) { $0 + Double(all[$1]?.messagesUnacknowledged ?? 0) }
             } else {
                 sample.missing.append(queues.problem ?? "management.url is not set")

@@ -21,9 +21,11 @@ enum TaskAnswer {
     }
 
     /// `result`, and for a failure `traceback`; an exception is shown as Python's `repr`.
-    static func add(_ meta: ResultMeta, to answer: inout CeleryMap, _ monitor: Monitor) {
-        let redaction = Redaction(monitor.settings.redactedFields)
-        answer["result"] = redaction.value(meta.exception.map { .string($0.pythonRepr) } ?? meta.result)
+    ///
+    /// - Parameter result: For a returned value. Errors are always redacted, because they can hold the worker's secrets.
+    static func add(_ meta: ResultMeta, to answer: inout CeleryMap, _ monitor: Monitor, result: Redaction) {
+        let redaction = monitor.redaction
+        answer["result"] = meta.exception.map { .string(redaction.text($0.pythonRepr)) } ?? result.value(meta.result)
         if meta.status == .failure {
             answer["traceback"] = redaction.text(meta.traceback).map(CeleryValue.string) ?? .null
         }

@@ -20,7 +20,7 @@ enum TaskApplyAPI: API {
                 result.id,
                 timeout: TaskAnswer.wait(posting.timeout ?? TaskPosting.maxWait)
             )
-            TaskAnswer.add(meta, to: &answer, monitor)
+            TaskAnswer.add(meta, to: &answer, monitor, result: .nothing)
             answer["state"] = .string(meta.status.rawValue)
         } catch CeleryError.timedOut {
             answer["state"] = .string(try await TaskAnswer.state(result.id, monitor))
@@ -29,6 +29,6 @@ enum TaskApplyAPI: API {
         } catch {
             throw TaskAnswer.unavailable(error)
         }
-        return .json(.map(answer))
+        return .json(.map(answer)).sending([(name, result.id)])
     }
 }

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import CeleryWorker
 import HTTPTypes
 
 /// `POST /api/task/async-apply/<name>`: sends a task that some worker knows (`flower/api/tasks.py`).
@@ -11,6 +12,7 @@ enum TaskAsyncApplyAPI: API {
         let name = try request.parameter("name")
         let posting = try TaskPosting(request.body)
         try await monitor.expectTask(name)
-        return .json(.map(try await TaskAnswer.sent(posting.send(name, monitor), monitor)))
+        let result = try await posting.send(name, monitor)
+        return .json(.map(try await TaskAnswer.sent(result, monitor))).sending([(name, result.id)])
     }
 }

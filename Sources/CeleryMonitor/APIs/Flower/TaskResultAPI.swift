@@ -36,7 +36,10 @@ enum TaskResultAPI: API {
             }
             var answer: CeleryMap = ["task-id": .string(result.id)]
             answer["state"] = .string((meta?.status ?? .pending).rawValue)
-            if let meta, meta.status.isReady { TaskAnswer.add(meta, to: &answer, monitor) }
+            if let meta, meta.status.isReady {
+                let redaction = await monitor.redaction(ofResult: result.id, for: request.identity)
+                TaskAnswer.add(meta, to: &answer, monitor, result: redaction)
+            }
             return .json(.map(answer))
         } catch let error as MonitorError {
             throw APIError(.contentTooLarge, error.description)

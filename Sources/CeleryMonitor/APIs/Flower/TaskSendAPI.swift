@@ -1,4 +1,5 @@
 import CeleryProtocol
+import CeleryWorker
 import HTTPTypes
 
 /// `POST /api/task/send-task/<name>`: sends a task whether or not anybody knows it (`flower/api/tasks.py`).
@@ -9,6 +10,8 @@ enum TaskSendAPI: API {
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
         let posting = try TaskPosting(request.body)
-        return .json(.map(try await TaskAnswer.sent(posting.send(request.parameter("name"), monitor), monitor)))
+        let name = try request.parameter("name")
+        let result = try await posting.send(name, monitor)
+        return .json(.map(try await TaskAnswer.sent(result, monitor))).sending([(name, result.id)])
     }
 }

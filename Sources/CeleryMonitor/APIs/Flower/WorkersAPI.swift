@@ -26,7 +26,7 @@ enum WorkersAPI: API {
             let workers = monitor.fleet.workers.map { ($0.name, CeleryValue.bool($0.isAlive)) }
             return .json(.map(CeleryMap(workers, uniquingKeysWith: { $1 })))
         }
-        let redaction = Redaction(monitor.settings.redactedFields)
+        let redaction = monitor.redaction
         if let name {
             if isFresh || monitor.isWorker(name) {
                 let report = try await monitor.inspector.report(name, age: isFresh ? 0 : 60)

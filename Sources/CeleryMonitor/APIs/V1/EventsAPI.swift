@@ -42,7 +42,7 @@ enum EventsAPI: API {
             states: Set(list("state").map { $0.uppercased() }),
             workers: list("worker")
         )
-        let redaction = Redaction(monitor.settings.redactedFields)
+        let redaction = monitor.redaction
         return .events { writer in
             let reader = monitor.eventStream.read(filter)
             // Shows when nobody listens any more.

@@ -24,14 +24,15 @@ enum FlowAPI: API {
         let flow = try FlowControl(monitor.celery)
         let picture = monitor.broker.picture
         return .json([
-            "pauses": .array(try await flow.pauses().map(value)),
+            "pauses": .array(try await flow.pauses().map(monitor.redaction.pause).map(value)),
             "rules": .array(
                 try await flow.rules().map { ["task": .string($0.task), "definition": .string($0.definition)] }
             ),
             "lines": .array(
                 try await flow.lines().filter { $0.task != nil }.map { line in
                     [
-                        "task": CeleryValue(line.task), "key": .string(line.key), "queue": .string(line.queue),
+                        "task": CeleryValue(line.task), "key": .string(monitor.redaction.flowKey(line.key)),
+                        "queue": .string(line.queue),
                         "running": .int(line.running), "waiting": .int(picture.queue(line.room)?.ready ?? 0),
                     ]
                 }

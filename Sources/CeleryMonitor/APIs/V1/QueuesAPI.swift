@@ -1,4 +1,5 @@
 import CeleryProtocol
+import CeleryWorker
 import HTTPTypes
 import OrderedCollections
 
@@ -16,21 +17,21 @@ enum QueuesAPI: API {
                 ("unacknowledged", "integer"), ("consumers", "integer"), ("published", "number"),
                 ("delivered", "number"), ("acknowledged", "number"), ("oldest", "number?"), ("leader", "string?"),
                 ("members", "array"), ("policy", "string?"), ("bytes", "integer?"), ("priority", "integer?"),
-                ("is_paused", "boolean"),
+                ("is_paused", "boolean"), ("paused", "integer"), ("waiting_for_slot", "integer"),
             ]),
             more: ["time": ["type": "number"], "problem": ["type": ["string", "null"]]]
         )
     )
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
-        let picture = monitor.broker.picture
+        let (picture, held) = (monitor.broker.picture, monitor.holds.current)
         return .json([
             "time": .double(picture.time), "problem": CeleryValue(picture.problem),
-            "queues": .array(picture.queues.map(value)),
+            "queues": .array(picture.queues.map { value($0, held[$0.name]) }),
         ])
     }
 
-    private static func value(_ queue: QueuePicture) -> CeleryValue {
+    private static func value(_ queue: QueuePicture, _ held: HeldCounts.Counts) -> CeleryValue {
         [
             "name": .string(queue.name), "type": .string(queue.type), "state": CeleryValue(queue.state),
             "ready": .int(queue.ready), "unacknowledged": .int(queue.unacknowledged),
@@ -39,7 +40,8 @@ enum QueuesAPI: API {
             "oldest": CeleryValue(queue.oldest), "leader": CeleryValue(queue.leader),
             "members": .array(queue.members.map { .string($0) }), "policy": CeleryValue(queue.policy),
             "bytes": CeleryValue(queue.bytes), "priority": CeleryValue(queue.priority),
-            "is_paused": .bool(queue.isPaused),
+            "is_paused": .bool(queue.isPaused), "paused": .int(held.paused),
+            "waiting_for_slot": .int(held.waitingForSlot),
         ]
     }
 }

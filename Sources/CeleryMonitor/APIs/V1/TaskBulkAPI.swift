@@ -44,7 +44,9 @@ enum TaskBulkAPI: API {
             }
         }
         do {
-            return .json(["ids": .array(try await monitor.celery.send(calls).map { .string($0) })])
+            let ids = try await monitor.celery.send(calls)
+            let sent = zip(tasks, ids).map { (name: $0["name"]?.stringValue ?? "", id: $1) }
+            return .json(["ids": .array(ids.map { .string($0) })]).sending(sent)
         } catch {
             throw APIError.unavailable("cannot send \(Format.number(calls.count, "task")): \(error)")
         }

@@ -16,7 +16,7 @@ enum TaskPagesAPI: API {
         query: [
             .init(name: "after", text: "`next` from the previous page"),
             .init(name: "limit", type: "integer", text: "Page size, 1 to \(maxLimit) (default 100)"),
-            .init(name: "state", text: "One or more states, separated by commas"),
+            .init(name: "state", text: "One or more of Celery's states, separated by commas"),
             .init(name: "name", text: "Task name (* is a wildcard)"),
             .init(name: "worker", text: "Worker name (* is a wildcard)"),
             .init(name: "queue", text: "Queue name (* is a wildcard)"), .init(name: "tenant", text: "Tenant"),
@@ -54,7 +54,8 @@ enum TaskPagesAPI: API {
     private static func filter(_ request: APIRequest) throws -> TaskFilter {
         var filter = TaskFilter()
         let states = request.text("state")?.uppercased().split(separator: ",").map(String.init) ?? []
-        filter.states = Set(states)
+        // FAILED is a common slip for FAILURE, and an empty list would read as "no failures".
+        filter.states = Set(states + states.flatMap { TaskPhase(rawValue: $0.lowercased())?.states ?? [] })
         filter.name = request.text("name")
         filter.worker = request.text("worker")
         filter.queue = request.text("queue")

@@ -1,14 +1,17 @@
+import CeleryWorker
+
 /// Messages that nobody takes.
 enum OldestMessageRule: AlertRule {
     static let name = "oldest-message"
     static let summary =
-        "Age of a queue's oldest message. Without timestamps, a lower bound based on the messages consumed."
+        "Age of a queue's oldest message, including paused tasks. Without timestamps, a lower bound."
     static let unit = AlertUnit.seconds
     static let defaults = AlertRuleSettings(threshold: 300, hold: 60, severity: .warning)
 
     static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
-        guard inputs.hasBroker else { return nil }
+        guard inputs.hasBroker || inputs.isAMQPEnough && inputs.held.time > 0 else { return nil }
         return inputs.taskQueues.compactMap { queue in
+            if let paused = paused(queue, inputs, settings) { return paused }
             guard let oldest = queue.oldest else { return nil }
             let age = max(0, inputs.now - oldest)
             return AlertReading(
@@ -17,13 +20,33 @@ enum OldestMessageRule: AlertRule {
                 level: AlertReading.above(settings.threshold, age),
                 text: "the oldest message in \(queue.name) has waited for \(queue.oldestIsAtLeast ? "at least " : "")"
                     + Format.duration(age),
-                advice: "add workers, or check whether this queue's workers are stuck"
+                advice: queue.isPaused
+                    ? "resume the queue" : "add workers, or check whether this queue's workers are stuck"
             )
         }
     }
 
+    /// Nil unless a pause holds the queue's oldest task.
+    private static func paused(_ queue: QueuePicture, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> AlertReading? {
+        guard let held = inputs.held.oldestPause(in: queue.name), var since = held.holdingSince else { return nil }
+        if let oldest = queue.oldest, oldest < since {
+            guard held.pause.isOfWholeQueue else { return nil }
+            since = oldest
+        }
+        let age = max(0, inputs.now - since)
+        return AlertReading(
+            subject: queue.name,
+            value: age,
+            level: AlertReading.above(settings.threshold, age),
+            text: "\(queue.name) has \(Format.number(inputs.held[queue.name].paused, "paused task")); the oldest has "
+                + "waited for at least \(Format.duration(age))",
+            advice: "resume \(held.pause.subject) on the Flow page, or run chard resume \(held.pause.id)"
+        )
+    }
+
     /// How long messages without a time have waited is counted anew after a while without a monitor.
     static func canTell(_ subject: String, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
+        if inputs.held[subject].paused > 0 { return inputs.watched >= settings.threshold }
         guard let queue = inputs.broker.queue(subject), queue.ready > 0 else { return true }
         return inputs.watched >= settings.threshold || queue.oldest != nil && !queue.oldestIsAtLeast
     }

@@ -16,6 +16,10 @@ final class DeadJob: Sendable {
         var done = 0
         /// Left where they are, since their queue is not there.
         var refused = 0
+        /// Left where they are, since their tasks could run twice.
+        var skipped = SkippedTasks()
+        /// Of those that are done, the steps that their processes have retried.
+        var steps = 0
         /// Why it ended before all was done, or why it waits.
         var problem: String?
         var isRunning = true
@@ -31,14 +35,19 @@ final class DeadJob: Sendable {
     /// Seconds since 1970.
     let started = WallClock.seconds
     private let deliveryLimit: Int?
+    /// nil for a drop.
+    private let screen: RequeueScreen?
     private let state = Mutex(Progress())
+
+    private typealias Taken = (tag: UInt64, message: DeadMessage, batch: AMQPDeliveryBatch)
 
     private static let channel: UInt16 = 7
     /// How many are under way at once.
     private static let batch = 50
     private static let tries = 20
 
-    init(id: Int, order: DeadOrder, deliveryLimit: Int?) {
+    init(id: Int, order: DeadOrder, deliveryLimit: Int?, screen: RequeueScreen? = nil) {
+        self.screen = order.deed.isDrop ? nil : screen
         self.id = id
         self.order = order
         self.deliveryLimit = deliveryLimit
@@ -90,19 +99,24 @@ final class DeadJob: Sendable {
         let limit = state.withLock { progress -> Int in
             let rest = progress.total.map { max(0, $0 - progress.done) } ?? there
             progress.total = progress.total ?? there
+            progress.skipped = SkippedTasks()
             return min(rest, there)
         }
-        var (seen, published, isOver) = (0, UInt64(0), false)
+        var (seen, published, isOver, screen) = (0, UInt64(0), false, screen)
         while seen < limit, !isOver, !progress.isCancelled {
             let size = min(order.rate.map { max(1, min(Self.batch, Int($0 / 4))) } ?? Self.batch, limit - seen)
             let begin = ContinuousClock.now
-            let (count, tag, done, ended) = try await connection.perform {
-                [published] (connection, _) throws(AMQPError) in
-                try self.step(connection, size, published)
+            let taken = try await connection.perform { [published] (connection, _) throws(AMQPError) in
+                try self.take(size, self.channel(connection, published))
             }
-            seen += count
-            published = tag
-            isOver = ended
+            var verdicts: [RequeueScreen.Verdict] = []
+            for one in taken.chosen { verdicts.append(try await screen?.judge(one.message, order) ?? .requeue) }
+            let finished = try await connection.perform { [verdicts] (connection, _) throws(AMQPError) in
+                try self.finish(Array(zip(taken.chosen, verdicts)), self.channel(connection, taken.published))
+            }
+            await screen?.record(finished.sent.compactMap { $0 }, by: order.who)
+            let done = finished.sent.count
+            (seen, published, isOver) = (seen + taken.seen, finished.published, taken.isOver)
             changed()
             if let rate = order.rate, done > 0 {
                 try? await Task.sleep(until: begin + .seconds(Double(done) / rate), clock: .continuous)
@@ -112,44 +126,61 @@ final class DeadJob: Sendable {
         try await connection.perform { (connection, _) in connection.closeChannel(Self.channel) }
     }
 
-    /// One batch: take, send on, wait for the confirms, acknowledge.
-    private func step(
-        _ connection: AMQPConnection,
-        _ size: Int,
-        _ published: UInt64
-    ) throws(AMQPError) -> (seen: Int, published: UInt64, done: Int, isOver: Bool) {
-        var dead = DeadChannel(
+    private func channel(_ connection: AMQPConnection, _ published: UInt64) -> DeadChannel {
+        DeadChannel(
             connection: connection,
             channel: Self.channel,
             queue: order.queue,
             deliveryLimit: deliveryLimit,
             published: published
         )
-        var chosen: [(tag: UInt64, message: AMQPMessage)] = []
-        var (seen, isOver) = (0, false)
+    }
+
+    /// Takes one batch, and returns those that the order selects.
+    private func take(
+        _ size: Int,
+        _ channel: DeadChannel
+    ) throws(AMQPError) -> (chosen: [Taken], seen: Int, published: UInt64, isOver: Bool) {
+        var (dead, chosen, seen, isOver) = (channel, [Taken](), 0, false)
         while seen < size, !isOver {
-            guard let (tag, message, batch) = try dead.next() else {
+            guard let one = try dead.next() else {
                 isOver = true
                 break
             }
             seen += 1
-            if order.selects(message) {
-                chosen.append((tag, order.publication(of: message, batch)))
+            if order.selects(one.message) {
+                chosen.append(one)
                 if case .one = order.selection { isOver = true }
             } else {
-                _ = try dead.renewIfWorn(tag, message, batch)
+                _ = try dead.renewIfWorn(one.tag, one.message, one.batch)
             }
         }
-        let refused = order.deed.isDrop ? [] : try dead.publish(chosen.map(\.message))
-        try dead.acknowledge(chosen.indices.filter { !refused.contains($0) }.map { chosen[$0].tag })
-        let done = chosen.count - refused.count
+        state.withLock { $0.seen += seen }
+        return (chosen, seen, dead.published, isOver)
+    }
+
+    /// Sends a batch on, waits for the confirms and acknowledges it.
+    ///
+    /// - Returns: The task IDs of those that were sent or dropped.
+    private func finish(
+        _ judged: [(Taken, RequeueScreen.Verdict)],
+        _ channel: DeadChannel
+    ) throws(AMQPError) -> (sent: [String?], published: UInt64) {
+        var dead = channel
+        let chosen = judged.filter { $1 == .requeue }.map(\.0)
+        let steps = judged.filter { $1 == .retriedAsStep }.map(\.0.tag)
+        let refused = order.deed.isDrop ? [] : try dead.publish(chosen.map { order.publication(of: $0.message, $0.batch) })
+        let sent = chosen.indices.filter { !refused.contains($0) }.map { chosen[$0] }
+        try dead.acknowledge(sent.map(\.tag) + steps)
         state.withLock { progress in
-            progress.seen += seen
-            progress.done += done
+            progress.done += sent.count + steps.count
+            progress.steps += steps.count
             progress.refused += refused.count
-            if let last = chosen.last { progress.target = last.message.routingKey }
+            if let last = chosen.last { progress.target = last.message.source }
+            for case (_, .skip(let reason)) in judged { progress.skipped.add(reason) }
         }
-        return (seen, dead.published, done, isOver)
+        for case (let one, .skip) in judged { _ = try dead.renewIfWorn(one.tag, one.message, one.batch) }
+        return (sent.map(\.message.taskID), dead.published)
     }
 }
 
@@ -183,11 +214,12 @@ extension DeadJob {
             progress.isRunning ? "\(progress.done) \(verb)" : "\(Format.number(progress.done, "message")) \(verb)"
         if let total = progress.total, progress.isRunning { text += ", \(progress.seen) of \(total) checked" }
         if !order.deed.isDrop, let target = progress.target { text += " to \(target)" }
+        if progress.steps > 0 { text += "; \(Format.number(progress.steps, "step")) retried by the durable process" }
         if progress.refused > 0 { text += "; \(progress.refused) skipped because the target queue does not exist" }
         if progress.isCancelled { text += progress.isRunning ? "; cancelling" : "; cancelled" }
         if let problem = progress.problem {
             text += "; \(progress.isRunning ? "waiting" : "stopped early"): \(problem)"
         }
-        return text + "."
+        return text + "." + progress.skipped.text
     }
 }

@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardAMQP
+import ProcessEngine
 
 /// What the command line does with a queue of dead letters; each call has a connection of its own.
 package struct DeadLetterQueue: Sendable {
@@ -8,8 +9,12 @@ package struct DeadLetterQueue: Sendable {
         package var done: Int
         /// Left where they are, since the queue that they come from is not there.
         package var refused: Int
+        /// Why some were left where they are although their queue exists.
+        package var skipped: String?
         /// Why it ended before all was done.
         package var problem: String?
+
+        package var isComplete: Bool { refused == 0 && skipped == nil && problem == nil }
     }
 
     package let name: String
@@ -27,7 +32,7 @@ package struct DeadLetterQueue: Sendable {
     /// - Parameter count: How many are looked at, at most.
     /// - Returns: And how many lie behind them.
     package func letters(_ filter: DeadFilter, count: Int) async throws -> (letters: [DeadMessage], unread: Int) {
-        let redaction = Redaction(configuration.section(MonitorSettings.self).redactedFields)
+        let redaction = configuration.section(MonitorSettings.self).redaction
         let reader = DeadLetters.connection(configuration)
         defer { reader.stop() }
         return try await reader.perform { [name] (connection, channel) throws(AMQPError) in
@@ -77,10 +82,16 @@ package struct DeadLetterQueue: Sendable {
         _ rate: Double?,
         _ progress: @escaping @Sendable (Int) -> Void
     ) async -> Outcome {
-        let order = DeadOrder(queue: name, selection: .matching(filter), deed: deed, rate: rate, who: "")
-        let job = DeadJob(id: 0, order: order, deliveryLimit: Self.deliveryLimit)
+        let order = DeadOrder(queue: name, selection: .matching(filter), deed: deed, rate: rate, who: "chard dead requeue")
+        let celery = Celery(configuration: configuration)
+        defer { celery.close() }
+        let processes = configuration.section(ProcessSettings.self).url.map { ProcessEngine(celery, $0) }
+        let screen = RequeueScreen(history: nil, processes: processes)
+        let job = DeadJob(id: 0, order: order, deliveryLimit: Self.deliveryLimit, screen: screen)
         await job.run(DeadLetters.connection(configuration)) { progress(job.progress.done) }
+        await processes?.close()
         let end = job.progress
-        return Outcome(done: end.done, refused: end.refused, problem: end.problem)
+        let skipped = end.skipped.count > 0 ? String(end.skipped.text.dropFirst()) : nil
+        return Outcome(done: end.done, refused: end.refused, skipped: skipped, problem: end.problem)
     }
 }

@@ -163,7 +163,7 @@ final class DeadLetters: Sendable {
     /// Begins to requeue or drop, and returns when it has ended, or after `patience`.
     ///
     /// - Throws: `PageError.badRequest` while another job works on the same queue.
-    func start(_ order: DeadOrder, patience: Duration = .seconds(2)) async throws -> DeadJob {
+    func start(_ order: DeadOrder, screen: RequeueScreen? = nil, patience: Duration = .seconds(2)) async throws -> DeadJob {
         guard broker.isDeadLetterQueue(order.queue) else {
             throw PageError.badRequest("cannot change \(order.queue): it is not a dead-letter queue")
         }
@@ -173,7 +173,8 @@ final class DeadLetters: Sendable {
                     "another job is running on \(order.queue); wait for it to finish or cancel it"
                 )
             }
-            let job = DeadJob(id: state.nextJob, order: order, deliveryLimit: deliveryLimit(of: order.queue))
+            let limit = deliveryLimit(of: order.queue)
+            let job = DeadJob(id: state.nextJob, order: order, deliveryLimit: limit, screen: screen)
             state.nextJob += 1
             state.jobs.append(job)
             if state.jobs.count > Self.keptJobs { state.jobs.removeFirst(state.jobs.count - Self.keptJobs) }

@@ -35,6 +35,7 @@ extension DeadJob {
         guard !progress.isRunning else { return "In progress: \(line) This page shows the job's progress." }
         if let problem = progress.problem { throw .unavailable("\(line) No messages were lost. \(problem)") }
         if progress.done == 0, progress.refused > 0 { throw .unavailable(line) }
+        if progress.done == 0, progress.skipped.count > 0 { throw .badRequest(line) }
         if progress.done == 0 { throw .notFound("No matching message was found in \(order.queue).") }
         return line
     }

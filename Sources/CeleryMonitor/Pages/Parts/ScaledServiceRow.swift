@@ -64,7 +64,7 @@ struct ScaledServiceRow: Sendable {
     private static let names: [(name: String, label: String, text: @Sendable (Double) -> String)] = [
         ("queue_length", "waiting", plain), ("oldest_message", "oldest", { Format.duration($0) }),
         ("arrival_rate", "arriving", Format.rate), ("finish_rate", "finished", Format.rate),
-        ("active", "running", plain),
+        ("active", "running", plain), ("paused", "paused", plain), ("parked", "parked", plain),
         ("cpu", "CPU", { Format.percent($0 / 100) }), ("memory", "memory", { Format.percent($0 / 100) }),
     ]
 

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import CeleryWorker
 
 /// A task as a row of a table.
 struct TaskLine: Sendable {
@@ -10,6 +11,9 @@ struct TaskLine: Sendable {
     var namesakesPath: String?
     var state: String
     var stateClass: String
+    /// The state as the pages name it, and the class of its badge.
+    var phase: String
+    var phaseClass: String
     /// `in 59 min`: it waits for its time.
     var due: String?
     /// Its worker is gone, and nobody will tell how it ended.
@@ -40,7 +44,9 @@ struct TaskLine: Sendable {
     var routingKey: String?
 
     /// - Parameter now: Seconds since 1970.
-    init(_ task: TaskRecord, now: Double = Format.now) {
+    init(_ task: TaskRecord, now: Double = Format.now, held: HeldCounts = HeldCounts()) {
+        let phase = PhaseRules(held, now: now).phase(of: task)
+        (self.phase, phaseClass) = (phase == .other ? task.state.lowercased() : phase.title, phase.style)
         id = task.id
         shortID = task.id.count > 13 ? String(task.id.prefix(8)) : task.id
         path = "/tasks/\(Format.path(task.id))"

@@ -8,12 +8,13 @@ struct TaskSearch: Sendable {
             exception, retries, client, root, parent, eta, routingKey
 
         /// Unless somebody chooses: what tells most of tasks in that state.
-        static func usual(for states: [String]) -> [Column] {
-            switch states {
-            case ["FAILURE"]: [.name, .id, .exception, .ended, .worker, .queue, .args]
-            case ["SUCCESS"]: [.name, .id, .args, .result, .ended, .runtime, .worker]
-            case ["STARTED"]: [.name, .id, .args, .started, .worker, .queue]
-            case ["PENDING"], ["RECEIVED"]: [.name, .id, .state, .args, .received, .worker, .queue]
+        static func usual(for phase: TaskPhase?) -> [Column] {
+            switch phase {
+            case .failed: [.name, .id, .exception, .args, .ended, .worker, .queue]
+            case .retrying: [.name, .id, .state, .exception, .args, .retries, .queue]
+            case .succeeded: [.name, .id, .args, .result, .ended, .runtime, .worker]
+            case .running: [.name, .id, .args, .started, .worker, .queue]
+            case .scheduled, .queued, .paused, .waiting: [.name, .id, .state, .args, .received, .queue]
             default: [.name, .id, .state, .args, .received, .runtime, .worker, .queue]
             }
         }
@@ -21,7 +22,7 @@ struct TaskSearch: Sendable {
         var title: String {
             switch self {
             case .name: "Task"
-            case .id: "Id"
+            case .id: "ID"
             case .runtime: "Run time"
             case .args: "Arguments"
             case .kwargs: "Kwargs"
@@ -56,6 +57,7 @@ struct TaskSearch: Sendable {
     /// How long a field may be.
     private static let longest = 1000
 
+    /// As the address names them: phases in lower case, and Celery's states in upper case.
     var states: [String]
     var fields: [String: String] = [:]
     var columns: [Column]
@@ -72,8 +74,12 @@ struct TaskSearch: Sendable {
     ]
 
     init(_ value: (String) -> [String]) {
-        let named = value("state").flatMap { $0.uppercased().split(separator: ",").map(String.init) }
-        states = Self.states.filter(named.contains)
+        let named = value("state").flatMap { $0.split(separator: ",") }.prefix(20).map { word in
+            let word = word.prefix(64).trimmingCharacters(in: .whitespaces).uppercased()
+            return Self.states.contains(word) ? word : Self.phase(named: word)?.rawValue ?? word
+        }
+        states = Set(named).filter { !$0.isEmpty }.sorted()
+        let only = states.count == 1 ? Self.phase(named: states[0]) ?? TaskPhase(state: states[0]) : nil
         for key in Self.texts {
             guard let text = value(key).last?.trimmingCharacters(in: .whitespaces), !text.isEmpty else { continue }
             fields[key] = String(text.prefix(Self.longest))
@@ -87,7 +93,7 @@ struct TaskSearch: Sendable {
         }
         let chosen = value("cols").compactMap(Column.init(rawValue:))
         hasColumns = !chosen.isEmpty
-        columns = chosen.isEmpty ? Column.usual(for: states) : Column.allCases.filter(chosen.contains)
+        columns = chosen.isEmpty ? Column.usual(for: only) : Column.allCases.filter(chosen.contains)
         order = value("order").last.flatMap(TaskFilter.Order.init(rawValue:)) ?? .received
         isDescending = value("dir").last != "asc"
         trail = value("at").filter { $0.utf8.count <= 2000 }.suffix(40)
@@ -101,6 +107,20 @@ struct TaskSearch: Sendable {
         self.init { key in items.filter { $0.name == key }.compactMap(\.value) }
     }
 
+    private static func phase(named word: String) -> TaskPhase? {
+        TaskPhase(rawValue: word.lowercased()).flatMap { $0 == .other ? nil : $0 }
+    }
+
+    /// The phase that is asked for, if it is the only state.
+    var phase: TaskPhase? {
+        guard states.count == 1 else { return nil }
+        let usual = TaskPhase(state: states[0])
+        return usual.isFinal ? usual : Self.phase(named: states[0])
+    }
+
+    /// States that neither Celery nor the pages know. Only tasks with custom events can have them.
+    var unknownStates: [String] { states.filter { !Self.states.contains($0) && Self.phase(named: $0) == nil } }
+
     /// The fields as the form shows them: times by the reader's clock.
     var formFields: [String: String] {
         var fields = fields
@@ -110,12 +130,16 @@ struct TaskSearch: Sendable {
         return fields
     }
 
-    /// What to ask the history.
+    /// What to ask the history, together with `phase`.
     ///
     /// - Parameter now: Seconds since 1970.
     func filter(now: Double) throws(PageError) -> TaskFilter {
         var filter = TaskFilter()
-        filter.states = Set(states)
+        for state in phase == nil ? states : [] {
+            let phase = Self.phase(named: state)
+            guard phase?.isFinal != false else { throw .badRequest("\(state) cannot be combined with other states.") }
+            filter.states.formUnion(phase?.states ?? [state])
+        }
         (filter.text, filter.name, filter.id) = (fields["q"], fields["name"], fields["id"])
         (filter.worker, filter.queue) = (fields["worker"], fields["queue"])
         (filter.tenant, filter.root) = (fields["tenant"], fields["root"])
@@ -131,7 +155,7 @@ struct TaskSearch: Sendable {
         filter.log = fields["log"]
         if let exception = fields["exception"] {
             filter.exception = exception
-            if filter.states.isEmpty { filter.states = ["FAILURE"] }
+            if states.isEmpty { filter.states = ["FAILURE"] }
         }
         (filter.order, filter.isDescending) = (order, isDescending)
         return filter

@@ -89,7 +89,7 @@ struct DeadDeed: ParsableArguments {
             for (queue, outcome) in outcomes where outcome.done > 0 {
                 print("\(queue): \(outcome.done) message\(outcome.done == 1 ? "" : "s") \(past)")
             }
-            if outcomes.allSatisfy({ $0.outcome.done == 0 && $0.outcome.refused == 0 && $0.outcome.problem == nil }) {
+            if outcomes.allSatisfy({ $0.outcome.done == 0 && $0.outcome.isComplete }) {
                 print("No dead letters match; nothing was \(past).")
             }
         }
@@ -102,8 +102,9 @@ struct DeadDeed: ParsableArguments {
                     """
                 )
             }
+            if let skipped = outcome.skipped { StandardError.write("error: \(queue): \(skipped)") }
             if let problem = outcome.problem { StandardError.write("error: processing \(queue) failed: \(problem)") }
         }
-        if outcomes.contains(where: { $0.outcome.refused > 0 || $0.outcome.problem != nil }) { throw ExitCode.failure }
+        if outcomes.contains(where: { !$0.outcome.isComplete }) { throw ExitCode.failure }
     }
 }

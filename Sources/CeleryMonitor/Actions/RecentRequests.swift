@@ -1,0 +1,33 @@
+import Synchronization
+
+/// Makes a double click harmless: a request that repeats a running or just finished one gets the same response.
+final class RecentRequests: Sendable {
+    private struct Entry {
+        var work: Task<String, any Error>
+        var ended: ContinuousClock.Instant?
+    }
+
+    static let window = Duration.seconds(3)
+
+    private let entries = Mutex<[[String]: Entry]>([:])
+
+    /// The work continues if the client disconnects, as a browser does on the second click. A failure is forgotten.
+    func once(_ key: [String], _ body: @escaping @Sendable () async throws -> String) async throws -> String {
+        let (work, isFirst) = entries.withLock { entries in
+            entries = entries.filter { $0.value.ended.map { .now - $0 < Self.window } ?? true }
+            if let entry = entries[key] { return (entry.work, false) }
+            let work = Task(operation: body)
+            entries[key] = Entry(work: work)
+            return (work, true)
+        }
+        guard isFirst else { return try await work.value + " The repeated request was ignored." }
+        do {
+            let text = try await work.value
+            entries.withLock { $0[key]?.ended = .now }
+            return text
+        } catch {
+            entries.withLock { $0[key] = nil }
+            throw error
+        }
+    }
+}

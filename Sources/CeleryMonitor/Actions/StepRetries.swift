@@ -1,0 +1,106 @@
+import CeleryWorker
+import ChardDurableProcesses
+import ProcessEngine
+
+extension TaskRecord {
+    /// Whether its IDs look like those that a durable process gives a task. `rootID` is then the process.
+    var isProcessStep: Bool {
+        guard let rootID, rootID != id, ProcessID.isUUID(rootID), ProcessID.isUUID(id) else { return false }
+        // A Python task that retries itself becomes its own parent.
+        return Array(id.utf8)[14] == UInt8(ascii: "5") && (parentID == nil || parentID == id)
+    }
+}
+
+/// Retries steps through their durable processes. A copy of a step's task would not report to the process, which would
+/// then run the step a second time.
+///
+/// It reads each process once, however many of its tasks are retried.
+struct StepRetries: Sendable {
+    enum Standing: Sendable, Hashable {
+        /// The process is waiting for this very task.
+        case awaited
+        /// The process is stuck on it.
+        case retryable(process: String, step: String)
+        case refused(String)
+    }
+
+    typealias Read = @Sendable (_ process: String) async throws -> ProcessDetails?
+
+    /// For recognizing a step by its ID alone.
+    private static let mostCalls = 2000
+
+    private let engine: ProcessEngine?
+    private let read: Read
+    private var processes: [String: Result<[String: Standing]?, any Error>] = [:]
+    private var retried: Set<String> = []
+
+    init(_ engine: ProcessEngine?, read: Read? = nil) {
+        self.engine = engine
+        self.read = read ?? { try await engine?.process($0) }
+    }
+
+    /// - Returns: nil if the task is not a step.
+    mutating func standing(of task: TaskRecord) async -> Standing? {
+        guard task.isProcessStep, let process = task.rootID else { return nil }
+        if processes[process] == nil {
+            do {
+                processes[process] = .success(try await read(process).map(Self.standings))
+            } catch {
+                processes[process] = .failure(error)
+            }
+        }
+        if case .success(let standings?)? = processes[process] {
+            return standings[task.id] ?? .refused("It belongs to a durable process. Use the page of the process.")
+        }
+        guard (0...Self.mostCalls).contains(where: { ProcessID.of(call: $0, by: process) == task.id }) else {
+            return nil
+        }
+        if case .failure? = processes[process] {
+            return .refused("It is a step of a durable process, and the process database is unavailable.")
+        }
+        return .refused(
+            engine == nil
+                ? "It is a step of a durable process. Set processes.url to retry it through its process."
+                : "It is a step of a durable process that has been deleted."
+        )
+    }
+
+    /// Retries all failed steps of the process, unless this has done so already.
+    mutating func retry(_ process: String, by who: String) async throws(PageError) {
+        guard !retried.contains(process) else { return }
+        do {
+            // Naming the step would restart it if another operator has just retried it.
+            try await engine?.perform(.retry(step: nil, input: nil, by: who), on: process)
+            retried.insert(process)
+        } catch let refusal as ProcessRefusal {
+            throw .badRequest("Its process rejected the retry: \(refusal).")
+        } catch {
+            throw .unavailable("Cannot retry the step through its process: \(error)")
+        }
+    }
+
+    /// By task ID.
+    private static func standings(_ details: ProcessDetails) -> [String: Standing] {
+        let status = details.summary.status
+        var standings: [String: Standing] = [:]
+        for step in details.steps {
+            let latest = Dictionary(step.attempts.map { ($0.job, $0.id) }) { $1 }
+            for attempt in step.attempts {
+                let hasFailed = attempt.outcome == .failed || attempt.outcome == .inDoubt
+                standings[attempt.id] =
+                    if attempt.outcome == .running {
+                        .awaited
+                    } else if latest[attempt.job] != attempt.id {
+                        .refused("Its process has already retried the step.")
+                    } else if !hasFailed {
+                        .refused("It is a step that has succeeded. Use the page of its process.")
+                    } else if status == .stuck, step.state.job.status == .failed, !step.definition.isOptional {
+                        .retryable(process: details.summary.id, step: step.name)
+                    } else {
+                        .refused("Its process is not stuck on this step. Use the page of the process.")
+                    }
+            }
+        }
+        return standings
+    }
+}

@@ -1,0 +1,77 @@
+import CeleryWorker
+import ChardIO
+import Synchronization
+
+/// Counts the tasks that pauses and concurrency limits hold, in the background, so that no page waits for Redis.
+final class HoldWatch: Sendable {
+    private static let timeout = Duration.seconds(5)
+
+    private let flow: FlowControl?
+    private let broker: BrokerWatch
+    private let interval: Duration
+    private let redaction: Redaction
+    private let changes: ChangeHub
+    private let state = Mutex(HeldCounts())
+
+    init(celery: Celery, broker: BrokerWatch, interval: Duration, redaction: Redaction, changes: ChangeHub) {
+        flow = try? FlowControl(celery)
+        (self.broker, self.interval, self.redaction, self.changes) = (broker, interval, redaction, changes)
+    }
+
+    /// Redacted. While Redis is unavailable, these are the last known counts.
+    var current: HeldCounts { state.withLock { $0 } }
+
+    func run() async {
+        while flow != nil, !Task.isCancelled {
+            await look()
+            try? await Task.sleep(for: interval)
+        }
+    }
+
+    /// Counts now. Actions call it, so that the next page shows what they did.
+    ///
+    /// - Parameter age: In seconds. Counts that are newer than this are kept.
+    func look(unlessNewerThan age: Double = 0) async {
+        let began = WallClock.seconds
+        guard let flow, age == 0 || began - current.time >= age else { return }
+        do {
+            let new = try await withTimeout(Self.timeout, "counting held tasks") { try await self.count(flow) }
+            // A slower look that began earlier must not bring back a pause that has just ended.
+            state.withLock { if began >= $0.time { $0 = new.redacted(redaction).following($0, at: began) } }
+        } catch {
+            guard !Task.isCancelled else { return }
+            state.withLock { $0.problem = "\(error)" }
+        }
+        if age == 0 { changes.announce(.queues) }
+    }
+
+    private func count(_ flow: FlowControl) async throws -> HeldCounts {
+        let (pauses, lines) = (try await flow.pauses(), try await flow.lines(limit: HeldCounts.mostLines))
+        let picture = broker.picture
+        let depths = Dictionary(picture.queues.map { ($0.name, $0.ready) }) { first, _ in first }
+        // Without the management API, the picture has no holding queues.
+        let asksBroker = picture.isPartial || picture.time == 0
+        return try await HeldCounts(pauses: pauses, lines: lines) { name in
+            if let depth = depths[name] { return depth }
+            return asksBroker ? try await broker.status(name)?.messages ?? 0 : 0
+        }
+    }
+}
+
+extension HeldCounts {
+    /// Carries over since when each pause has held tasks.
+    func following(_ earlier: HeldCounts, at now: Double) -> HeldCounts {
+        var held = self
+        held.time = now
+        for (index, paused) in pauses.enumerated() where paused.count > 0 {
+            held.pauses[index].holdingSince =
+                earlier.pauses.first { $0.pause.id == paused.pause.id }?.holdingSince ?? now
+        }
+        return held
+    }
+
+    /// The pause that has held tasks of the queue for the longest time.
+    func oldestPause(in queue: String) -> Paused? {
+        pauses.filter { $0.queues[queue] ?? 0 > 0 }.min { $0.holdingSince ?? .infinity < $1.holdingSince ?? .infinity }
+    }
+}

@@ -1,0 +1,86 @@
+import GRDB
+
+/// The unfinished tasks whose phase is not the usual one for their Celery state: scheduled, paused, waiting for a
+/// slot, waiting for a retry, or lost.
+///
+/// Phases change without an event, so they are not stored. Only the newest tasks of each state are examined.
+struct OpenTasks {
+    struct Entry {
+        var number: Int64
+        var state: String
+        var queue: String?
+        var phase: TaskPhase
+    }
+
+    static let most = 10_000
+
+    private(set) var entries: [Entry] = []
+    /// Whether there are older tasks that were not examined, and count as queued or running.
+    private(set) var isPartial = false
+
+    init(_ rules: PhaseRules, _ db: Database, most: Int = Self.most) throws {
+        for state in ["PENDING", "RECEIVED", "STARTED"] {
+            let count = try Facts.number(Facts.tasks(in: state), db) ?? 0
+            guard count > 0 else { continue }
+            if count > Double(most) { isPartial = true }
+            let rows = try Row.fetchCursor(db, sql: Self.sql(state, rules), arguments: [state, most])
+            while let row = try rows.next() {
+                var task = TaskRecord(id: "", name: row[1], state: state, timestamp: 0)
+                (task.queue, task.eta, task.isOrphaned, task.retries) = (row[2], row[3], row[4], row[5])
+                (task.args, task.kwargs) = (row[6], row[7])
+                let phase = rules.phase(of: task)
+                guard !phase.states.contains(state) else { continue }
+                entries.append(Entry(number: row[0], state: state, queue: task.queue, phase: phase))
+            }
+        }
+    }
+
+    static func sql(_ state: String, _ rules: PhaseRules) -> String {
+        let waits = state != "STARTED"
+        let reads = waits && rules.readsArguments
+        return """
+            SELECT t.*, \(reads ? "x.args, x.kwargs" : "NULL, NULL") FROM (
+              SELECT number, name, queue, eta, orphaned, retries FROM tasks INDEXED BY tasks_state_arrived
+              WHERE state = ? ORDER BY arrived DESC LIMIT ?
+            ) t \(reads ? "LEFT JOIN texts x ON x.number = t.number" : "")
+            WHERE \(!waits ? "orphaned" : rules.holdsAny ? "1" : "orphaned OR eta IS NOT NULL")
+            """
+    }
+
+    /// Restricts a filter to a phase.
+    func narrow(_ filter: TaskFilter, to phase: TaskPhase, _ db: Database) throws -> TaskFilter {
+        var filter = filter
+        var own = entries.filter { $0.phase == phase }.map(\.number)
+        if own.isEmpty, !phase.states.isEmpty {
+            filter.states = phase.states
+            let others = entries.filter { phase.states.contains($0.state) }.map(\.number)
+            filter.numbers = others.isEmpty ? nil : .except(others)
+            return filter
+        }
+        for state in phase.states {
+            own += try Int64.fetchAll(
+                db,
+                sql: """
+                    SELECT number FROM tasks INDEXED BY tasks_state_arrived WHERE state = ?
+                    ORDER BY arrived DESC LIMIT ?
+                    """,
+                arguments: [state, Self.most]
+            )
+        }
+        filter.numbers = .only(own)
+        return filter
+    }
+
+    /// Turns counts by Celery state into counts by phase.
+    ///
+    /// - Parameter isCounted: Whether a task is among those that were counted.
+    func phases(_ states: [String: Int], isCounted: (Entry) -> Bool) -> [TaskPhase: Int] {
+        var counts: [TaskPhase: Int] = [:]
+        for (state, count) in states { counts[TaskPhase(state: state), default: 0] += count }
+        for entry in entries where isCounted(entry) {
+            counts[TaskPhase(state: entry.state), default: 0] -= 1
+            counts[entry.phase, default: 0] += 1
+        }
+        return counts
+    }
+}

@@ -1,0 +1,108 @@
+import CeleryProtocol
+import CeleryWorker
+
+/// A task's state as the pages name it. The history and the API keep Celery's states.
+enum TaskPhase: String, CaseIterable, Sendable {
+    case scheduled, queued, paused, waiting, running, retrying, failed, succeeded, revoked
+    /// Its worker is gone.
+    case lost
+    /// REJECTED, or a custom state.
+    case other
+
+    var title: String { self == .waiting ? "waiting for a slot" : rawValue }
+
+    /// The class of its badge.
+    var style: String { self == .lost ? "warning" : rawValue }
+
+    /// What a Celery state means, unless an ETA, a pause, a limit or a lost worker says more.
+    init(state: String) {
+        self = Self.allCases.first { $0.states.contains(state) } ?? .other
+    }
+
+    /// The Celery states whose tasks are in this phase by default.
+    var states: Set<String> {
+        switch self {
+        case .queued: ["PENDING", "RECEIVED"]
+        case .running: ["STARTED"]
+        case .retrying: ["RETRY"]
+        case .failed: ["FAILURE"]
+        case .succeeded: ["SUCCESS"]
+        case .revoked: ["REVOKED"]
+        case .scheduled, .paused, .waiting, .lost, .other: []
+        }
+    }
+
+    /// Whether it is just another name for a Celery state.
+    var isFinal: Bool { [.failed, .succeeded, .revoked].contains(self) }
+}
+
+/// Gives tasks their phases. No event says that a task was parked, so that follows from the pauses and limits.
+struct PhaseRules: Sendable {
+    private struct Line: Hashable {
+        var task: String
+        var queue: String?
+    }
+
+    private let pauses: [(pause: Pause, pattern: GlobPattern?)]
+    private let lines: Set<Line>
+    private let now: Double
+
+    /// - Parameter now: Seconds since 1970.
+    init(_ held: HeldCounts = HeldCounts(), now: Double) {
+        pauses = held.pauses.map { ($0.pause, $0.pause.task.map { GlobPattern($0) }) }
+        lines = Set(held.lines.map { Line(task: $0.task, queue: $0.queue) })
+        self.now = now
+    }
+
+    var holdsAny: Bool { !pauses.isEmpty || !lines.isEmpty }
+    var readsArguments: Bool { pauses.contains { !$0.pause.arguments.isEmpty } }
+
+    func phase(of task: TaskRecord) -> TaskPhase {
+        let usual = TaskPhase(state: task.state)
+        guard usual == .queued else { return usual == .running && task.isOrphaned ? .lost : usual }
+        if let eta = task.eta.flatMap(Timestamp.init(iso:)), eta.secondsSince1970 > now {
+            return task.retries > 0 ? .retrying : .scheduled
+        }
+        if pause(of: task) != nil { return .paused }
+        if task.state == "RECEIVED", lines.contains(Line(task: task.name ?? "", queue: task.queue)) { return .waiting }
+        return task.isOrphaned ? .lost : .queued
+    }
+
+    /// The pause that keeps the task from starting.
+    func pause(of task: TaskRecord) -> Pause? {
+        pauses.first { pause, pattern in
+            (pause.queue == nil || pause.queue == task.queue) && pattern?.matches(task.name ?? "") != false
+                && pause.arguments.allSatisfy { task.hasArgument($0, value: $1) }
+        }?.pause
+    }
+}
+
+extension TaskRecord {
+    /// Events do not name positional arguments, so for a name that is not a keyword, any of them may have the value.
+    fileprivate func hasArgument(_ name: String, value: String) -> Bool {
+        let isWord = ["true", "false", "null"].contains(value)
+        guard isWord || kwargs?.contains(value) == true || args?.contains(value) == true else { return false }
+        let positions = args.flatMap { try? PythonReprReader.arguments($0) } ?? []
+        guard let keywords = try? PythonReprReader.keywords(kwargs ?? "{}") else {
+            // Celery has truncated the text.
+            return [", ", "}"].contains { end in
+                ["", "'"].contains { kwargs?.contains("'\(name)': \($0)\(value)\($0)\(end)") == true }
+            }
+        }
+        let first = String(name.prefix { $0 != "." })
+        let isNamed = keywords[name] != nil || keywords[first] != nil || Int(first) != nil
+        let candidates =
+            isNamed
+            ? [FlowArguments(args: positions, kwargs: keywords, parameters: [])]
+            : positions.map { FlowArguments(args: [$0], kwargs: [:], parameters: [first]) }
+        return candidates.contains { arguments in
+            arguments.key([name]) == "\(name)=\(value)" || arguments[name].map { PythonRepr.repr($0) } == value
+        }
+    }
+}
+
+extension Monitor {
+    func phase(of task: TaskRecord, now: Double = Format.now) -> TaskPhase { phaseRules(now: now).phase(of: task) }
+
+    func phaseRules(now: Double = Format.now) -> PhaseRules { PhaseRules(holds.current, now: now) }
+}

@@ -1,0 +1,93 @@
+/// Tasks that a pause or a concurrency limit holds back. Most of them are in holding queues, so the depth of their own
+/// queue does not include them.
+package struct HeldCounts: Sendable {
+    package struct Paused: Sendable {
+        package var pause: Pause
+        /// The tasks that it holds, by their queue.
+        package var queues: [String: Int]
+        /// Since when it has been seen to hold tasks, in seconds since 1970.
+        package var holdingSince: Double?
+
+        package var count: Int { queues.values.reduce(0, &+) }
+    }
+
+    /// Tasks of one name and key that wait for a concurrency slot.
+    package struct Line: Sendable {
+        package var task: String
+        package var key: String
+        package var queue: String
+        package var running: Int
+        package var count: Int
+    }
+
+    package struct Counts: Sendable, Hashable {
+        /// Includes the ready messages of a queue that is paused as a whole.
+        package var paused = 0
+        package var waitingForSlot = 0
+        /// They have a slot, or their pause has ended, and they only need a worker.
+        package var released = 0
+    }
+
+    /// Lines that are read for each queue. Each costs a request to Redis.
+    package static let mostLines = 500
+
+    package var pauses: [Paused] = []
+    /// The longest first.
+    package var lines: [Line] = []
+    package private(set) var queues: [String: Counts] = [:]
+    /// When they were counted, in seconds since 1970; 0: never.
+    package var time = 0.0
+    /// Why they could not be counted again.
+    package var problem: String?
+
+    package init() {}
+
+    /// - Parameter depth: The ready messages of a queue in the broker.
+    package init(
+        pauses: [Pause],
+        lines: [FlowControl.Line],
+        depth: (String) async throws -> Int
+    ) async rethrows {
+        var held = Dictionary(pauses.map { ($0.id, [String: Int]()) }) { first, _ in first }
+        for pause in pauses where pause.isOfWholeQueue {
+            guard let queue = pause.queue, queues[queue] == nil else { continue }
+            let count = try await depth(queue)
+            (held[pause.id], queues[queue]) = ([queue: count], Counts(paused: count))
+        }
+        for (queue, lines) in Dictionary(grouping: lines, by: \.queue) {
+            var counts = queues[queue] ?? Counts()
+            var depths: [String: Int] = [:]
+            // Lines can share a holding queue, which counts once, and for a pause first.
+            for line in lines.filter({ $0.task == nil }) + lines.filter({ $0.task != nil }) {
+                let isNew = depths[line.room] == nil
+                if isNew { depths[line.room] = try await depth(line.room) }
+                let count = depths[line.room] ?? 0
+                if let task = line.task {
+                    self.lines.append(
+                        Line(task: task, key: line.key, queue: queue, running: line.running, count: count)
+                    )
+                    if isNew { counts.waitingForSlot &+= count }
+                } else if isNew, held[line.key] != nil {
+                    held[line.key]?[queue] = count
+                    counts.paused &+= count
+                } else if isNew {
+                    counts.released &+= count
+                }
+            }
+            for number in 0..<(lines.count < Self.mostLines ? 0 : HoldLimits.rooms) {
+                let room = ParkedMessage.room(number, of: queue)
+                if depths[room] == nil { counts.waitingForSlot &+= try await depth(room) }
+            }
+            counts.released &+= try await depth(ParkedMessage.turns(of: queue))
+            queues[queue] = counts
+        }
+        self.pauses = pauses.map { Paused(pause: $0, queues: held[$0.id] ?? [:]) }
+        self.lines.sort { ($1.count, $0.task, $0.key) < ($0.count, $1.task, $1.key) }
+    }
+
+    package subscript(queue: String) -> Counts { queues[queue] ?? Counts() }
+
+    package var isEmpty: Bool { pauses.isEmpty && lines.isEmpty }
+    package var paused: Int { queues.values.reduce(0) { $0 &+ $1.paused } }
+    package var waitingForSlot: Int { queues.values.reduce(0) { $0 &+ $1.waitingForSlot } }
+}

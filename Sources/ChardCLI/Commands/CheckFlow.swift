@@ -1,0 +1,24 @@
+import CeleryMonitor
+import CeleryWorker
+
+/// Counts the tasks that pauses and concurrency limits hold, for `chard check`.
+enum CheckFlow {
+    /// Nothing is held as far as it can tell if Redis or the broker fails. Their own checks report that.
+    static func held(_ configuration: WorkerConfiguration) async -> HeldCounts {
+        let celery = Celery(configuration: configuration.quiet)
+        defer { celery.close() }
+        guard let flow = try? FlowControl(celery),
+            let (pauses, lines) = try? await withTimeout(
+                .seconds(5),
+                "reading pauses",
+                { (try await flow.pauses(), try await flow.lines(limit: HeldCounts.mostLines)) }
+            ), !pauses.isEmpty || !lines.isEmpty,
+            let (admin, _) = try? await AMQPBrokerAdmin.connect(configuration.broker, name: "chard check")
+        else { return HeldCounts() }
+        let held = try? await HeldCounts(pauses: pauses, lines: lines) {
+            try await admin.status(ofQueue: $0)?.messages ?? 0
+        }
+        await admin.close()
+        return (held ?? HeldCounts()).redacted(as: configuration)
+    }
+}

@@ -1,0 +1,47 @@
+import CeleryProtocol
+import CeleryWorker
+import Synchronization
+import Testing
+
+@testable import CeleryMonitor
+
+/// What keeps a retry from running a task twice.
+@Suite struct RetrySafetyTests {
+    @Test func aDoubleClickRunsOnce() async throws {
+        let (recent, runs) = (RecentRequests(), Mutex(0))
+        @Sendable func click(_ key: String) async throws -> String {
+            try await recent.once([key]) { "Run \(runs.withLock { $0 += 1
+return $0 })."
+            }
+        }
+        async let one = click("a")
+        async let two = click("a")
+        #expect(try await [one, two].sorted() == ["Run 1.", "Run 1. The repeated request was ignored."])
+        #expect(try await click("b") == "Run 2.")
+        await #expect(throws: PageError.self) { try await recent.once(["c"]) { throw PageError.badRequest("no") } }
+        #expect(try await click("c") == "Run 3.")
+    }
+
+    @Test func onlyOneOfTwoOperatorsGetsTheClaim() async throws {
+        let history = try Fixture.history()
+        try await history.add(Fixture.run("x", "n", at: Fixture.now), now: Fixture.now)
+        let (first, second) = (Repetition(newID: "a", who: "ann", time: 1), Repetition(newID: "b", who: "bo", time: 1))
+        #expect(try await history.claim(first, of: "x", after: []))
+        #expect(try await !history.claim(second, of: "x", after: []))
+        #expect(try await history.claim(second, of: "x", after: [first]))
+        try await history.amend(second, of: "x", newID: nil)
+        #expect(try await history.repetitions(of: ["x"]) == ["x": [first]])
+    }
+
+    @Test func aStepIsNeverCopiedWithoutItsDatabase() async {
+        let process = TaskID.make()
+        var task = TaskRecord(id: TaskID.named("\(process).3"), timestamp: 1)
+        task.rootID = process
+        var (unset, down) = (StepRetries(nil), StepRetries(nil) { _ in throw MonitorError("down") })
+        for standing in [await unset.standing(of: task), await down.standing(of: task)] {
+            if case .refused? = standing {} else { Issue.record("\(String(describing: standing))") }
+        }
+        task.id = TaskID.named("a task of a chain")
+        #expect(await unset.standing(of: task) == nil)
+    }
+}

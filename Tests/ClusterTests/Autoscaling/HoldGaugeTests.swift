@@ -1,0 +1,37 @@
+import ChardHTTP
+import Testing
+
+@testable import Cluster
+
+@Suite("Tasks that more replicas cannot help with")
+struct HoldGaugeTests {
+    private func need(replicas: Int, paused: Set<String>, _ depths: [String: Int]) -> (ServiceSample, ScalingNeed) {
+        var all: [String: RabbitMQManagement.Queue] = [:]
+        for (name, depth) in depths {
+            var queue = RabbitMQManagement.Queue(name: name)
+            (queue.messagesReady, queue.rates, queue.consumers) = (depth, .zero, replicas)
+            all[name] = queue
+        }
+        var (sample, gauge) = (ServiceSample(replicas: replicas, running: replicas), QueueGauge())
+        (sample.cpu, sample.memory, sample.busy, sample.slots) = (1, 1, 0, 8)
+        gauge.add(["q"].filter { !paused.contains($0) }, of: all, to: &sample, now: 0, time: 0)
+        HoldGauge.add(["q"], of: all, paused: paused, to: &sample)
+        return (sample, ScalingNeed(.init(name: "s", queues: ["q"], rules: ScalingRules()), sample))
+    }
+
+    @Test(arguments: [0, 3]) func aPausedQueueNeedsNoReplica(replicas: Int) {
+        let (sample, need) = need(replicas: replicas, paused: ["q"], ["q": 50_000, "chard.waiting.q.0": 5])
+        #expect(sample.paused == 50_005 && need.demand == nil && need.fewest == .replicas(0))
+    }
+
+    @Test func parkedTasksNeedExactlyOne() {
+        let depths = ["q": 0, "chard.waiting.q.0": 0, "chard.waiting.q.1": 50_000, "chard.waiting.q.b.0": 9]
+        let (sample, some) = need(replicas: 3, paused: [], depths)
+        #expect(sample.parked == 50_000 && some.demand == nil && some.fewest == .replicas(1))
+        #expect(need(replicas: 0, paused: [], depths).1.demand?.replicas == 1)
+    }
+
+    @Test func tasksWithASlotAreBacklog() {
+        #expect(need(replicas: 1, paused: [], ["q": 2, "chard.turn.q": 3]).0.queueLength == 5)
+    }
+}
