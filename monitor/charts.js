@@ -22,14 +22,22 @@ function color(name, alpha = 1) {
 
 function figure(value, unit) {
   if (value === null || !Number.isFinite(value)) return "–";
-  if (unit === "s") {
-    if (value === 0) return "0 s";
-    if (value < 0.001) return `${trim(value * 1e6)} µs`;
-    if (value < 1) return `${trim(value * 1e3)} ms`;
-    return value < 60 ? `${trim(value)} s` : value < 3600 ? `${trim(value / 60)} min` : `${trim(value / 3600)} h`;
-  }
+  if (unit === "s") return duration(value);
   const text = value >= 1e6 ? `${trim(value / 1e6)} M` : value >= 1e4 ? `${trim(value / 1e3)} k` : trim(value);
   return unit === "%" ? `${text} %` : text + unit;
+}
+
+/** The same units as Format.duration: `1 min 40 s`, not `1.67 min`. */
+function duration(seconds) {
+  if (seconds === 0) return "0 s";
+  if (seconds < 0.0009995) return `${trim(seconds * 1e6)} µs`;
+  if (seconds < 0.9995) return `${trim(seconds * 1e3)} ms`;
+  if (seconds < 59.95) return `${trim(seconds)} s`;
+  const whole = Math.round(seconds);
+  const [size, unit, restSize, restUnit] =
+    whole < 3600 ? [60, "min", 1, "s"] : whole < 86400 ? [3600, "h", 60, "min"] : [86400, "d", 3600, "h"];
+  const rest = Math.floor((whole % size) / restSize);
+  return `${Math.floor(whole / size)} ${unit}${rest ? ` ${rest} ${restUnit}` : ""}`;
 }
 
 const trim = (value) => String(Number(value.toPrecision(value >= 100 ? 4 : 3)));
@@ -37,12 +45,12 @@ const trim = (value) => String(Number(value.toPrecision(value >= 100 ? 4 : 3)));
 /** By the clock that the page tells. */
 const zone = () => ({ timeZone: document.body.dataset.zone || "UTC" });
 
-function clock(seconds, span) {
+function clock(seconds, interval) {
   const date = new Date(seconds * 1000);
-  if (span > 2 * 86400) return date.toLocaleDateString([], { day: "numeric", month: "short", ...zone() });
+  if (interval >= 86400) return date.toLocaleDateString([], { day: "numeric", month: "short", ...zone() });
   const parts = { hour: "2-digit", minute: "2-digit", hourCycle: "h23", ...zone() };
-  if (span <= 900) parts.second = "2-digit";
-  return date.toLocaleTimeString([], parts);
+  if (interval < 60) parts.second = "2-digit";
+  return date.toLocaleTimeString("en-GB", parts);
 }
 
 const changed = () => [...document.querySelectorAll("li[data-changed]")];
@@ -84,19 +92,49 @@ const markLines = {
   },
 };
 
-/** Where nothing is known yet, the ground is another. */
-const unknown = {
-  id: "unknown",
-  beforeDatasetsDraw(chart) {
-    const { ctx, chartArea: area, data, scales } = chart;
-    const begins = Math.min(...data.datasets.map(({ data: all }) => all.findIndex((value) => value != null)).filter((at) => at >= 0));
-    if (!(begins > 0) || !Number.isFinite(begins)) return;
+const isEmpty = (data) => data.series.every(({ values }) => values.every((value) => value == null));
+
+const emptyNote = {
+  id: "empty",
+  afterDraw({ ctx, width, height }, _, { isShown }) {
+    if (!isShown) return;
     ctx.save();
-    ctx.fillStyle = color("sunken");
-    ctx.fillRect(area.left, area.top, scales.x.getPixelForValue(begins) - area.left, area.bottom - area.top);
+    ctx.font = `13px ${Chart.defaults.font.family}`;
+    ctx.textAlign = "center";
+    ctx.fillStyle = color("muted");
+    ctx.fillText("No data in this period", width / 2, height / 2);
     ctx.restore();
   },
 };
+
+/** Labels for a logarithmic axis of seconds: round durations, not powers of ten. */
+const roundDurations = [1e-6, 1e-5, 1e-4, 0.001, 0.01, 0.1, 1, 10, 60, 600, 3600, 21600, 86400, 864000];
+
+function durationTicks(data) {
+  const values = data.series.flatMap((one) => one.values).filter((value) => value > 0);
+  const first = Math.max(0, roundDurations.findLastIndex((tick) => tick <= Math.min(...values)));
+  const last = roundDurations.findIndex((tick) => tick >= Math.max(...values));
+  return roundDurations.slice(first, last < 0 ? undefined : Math.max(last, first + 1) + 1);
+}
+
+/** Seconds between labels on the time axis, so that they fall on round times and do not touch. */
+function labelInterval(span, step, width) {
+  const intervals = [10, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 14400, 21600, 43200, 86400, 172800];
+  return intervals.find((one) => one >= step && (span + step) / one <= width / 64) ?? intervals.at(-1);
+}
+
+/** Labels the points in which a round time on the reader's clock falls. */
+function timeTicks(times, width) {
+  if (times.length < 2) return times.map((time, value) => ({ value, label: clock(time, 60) }));
+  const step = times[1] - times[0];
+  const interval = labelInterval(times.at(-1) - times[0], step, width);
+  const [hours, minutes] = clock(times[0], 60).split(":").map(Number);
+  const offset = hours * 3600 + minutes * 60 - Math.floor(times[0] / 60) * 60;
+  return times.flatMap((time, value) => {
+    const round = Math.ceil((time + offset) / interval) * interval - offset;
+    return round < time + step ? [{ value, label: clock(round, interval) }] : [];
+  });
+}
 
 /** What a click at a point leads to: its failures where it has some, else all its tasks. */
 const linkAt = (data, place) => data.series.find((one) => one.link && one.values[place] > 0)?.link ?? "";
@@ -111,7 +149,12 @@ function datasets(data) {
       borderColor: color(name),
       backgroundColor: data.type === "area" ? color(name, 0.16) : color(name),
       fill: data.type === "area" ? (data.stacked && place > 0 ? "-1" : "origin") : false,
-      borderWidth: isBar ? 0 : 1.75,
+      borderWidth: isBar ? 0 : 1.5,
+      borderJoinStyle: "round",
+      // Dashes mark the sum of the rest, and a line whose colour is already taken.
+      borderDash: name === "series-8" || data.series.findIndex((one) => one.color === name) < place ? [4, 3] : [],
+      categoryPercentage: 1,
+      barPercentage: 0.82,
       // A lone point has no line to be seen by.
       pointRadius: ({ dataIndex: at, dataset: { data: all } }) =>
         all[at] != null && all[at - 1] == null && all[at + 1] == null ? 2 : 0,
@@ -125,9 +168,11 @@ function datasets(data) {
 }
 
 function options(data) {
-  const span = data.times?.length > 1 ? data.times.at(-1) - data.times[0] : 0;
-  const lines = marks(data);
-  const grid = { color: color("line"), drawBorder: false };
+  const hasData = !isEmpty(data);
+  const lines = hasData ? marks(data) : [];
+  const logTicks = data.isLogarithmic && hasData ? durationTicks(data) : undefined;
+  // A fixed width, so that nothing moves when the scale changes.
+  const axisWidth = data.unit === "s" ? 52 : 46;
   const ticks = { color: color("muted"), font: { size: 11 }, maxRotation: 0, autoSkipPadding: 24 };
   return {
     animation: false,
@@ -143,32 +188,47 @@ function options(data) {
       location.href = `${document.body.dataset.prefix}${data.link}${linkAt(data, items[0].index)}from=${from}&to=${from + step}`;
     },
     onHover: (event, items) => (event.native.target.style.cursor = data.link && items.length ? "pointer" : ""),
+    layout: { padding: { right: 4 } },
     scales: {
       x: {
+        display: hasData,
         stacked: data.stacked ?? false,
-        grid: { display: false, drawBorder: false },
-        ticks: data.times ? { ...ticks, callback: (_, place) => clock(data.times[place], span) } : ticks,
+        grid: { display: false, drawBorder: false, tickLength: 4 },
+        ticks: { ...ticks, autoSkip: !data.times },
+        afterTickToLabelConversion: (axis) => {
+          if (data.times) axis.ticks = timeTicks(data.times, axis.chart.width - axisWidth);
+        },
       },
       y: {
-        type: data.isLogarithmic ? "logarithmic" : "linear",
+        display: hasData,
+        type: logTicks ? "logarithmic" : "linear",
         stacked: data.stacked ?? false,
-        beginAtZero: true,
-        suggestedMax: data.isLogarithmic ? undefined : data.unit === "s" ? 0.001 : 1,
-        grid,
-        // Of a logarithmic scale only the powers of ten are told.
-        ticks: { ...ticks, maxTicksLimit: 5, callback: (value) =>
-          data.isLogarithmic && !/^1(e|0*$|$)|^0\.0*1$/.test(String(value)) ? null : figure(value, data.unit ?? "") },
-        // The same room for every figure, so that nothing moves when the scale changes.
-        afterFit: (axis) => (axis.width = 64),
+        beginAtZero: !logTicks,
+        min: logTicks?.[0],
+        max: logTicks?.at(-1),
+        suggestedMax: data.unit === "s" ? 0.001 : data.unit === "/s" ? 0.1 : 1,
+        grid: { color: color("line"), drawBorder: false, drawTicks: false },
+        afterBuildTicks: (axis) => logTicks && (axis.ticks = logTicks.map((value) => ({ value }))),
+        ticks: {
+          ...ticks,
+          padding: 6,
+          autoSkipPadding: 4,
+          maxTicksLimit: logTicks ? undefined : 5,
+          // Counts have no fractions.
+          precision: data.unit ? undefined : 0,
+          callback: (value) => figure(value, data.unit ?? ""),
+        },
+        afterFit: (axis) => hasData && (axis.width = axisWidth),
       },
     },
     plugins: {
       marks: { lines },
+      empty: { isShown: !hasData },
       legend: {
-        display: data.series.length > 1,
+        display: hasData && data.series.length > 0,
         position: "bottom",
         align: "start",
-        labels: { color: color("muted"), boxWidth: 10, boxHeight: 10, padding: 12, font: { size: 11 } },
+        labels: { color: color("muted"), boxWidth: 8, boxHeight: 8, padding: 10, font: { size: 11 } },
       },
       tooltip: {
         backgroundColor: color("text"),
@@ -213,7 +273,7 @@ function draw(canvas, isForced) {
     return;
   }
   const type = data.type === "bar" ? "bar" : "line";
-  const chart = new Chart(canvas, { type, data: { labels, datasets: datasets(data) }, options: options(data), plugins: [unknown, markLines] });
+  const chart = new Chart(canvas, { type, data: { labels, datasets: datasets(data) }, options: options(data), plugins: [emptyNote, markLines] });
   charts.set(canvas, { chart, text });
 }
 
@@ -231,6 +291,7 @@ function fetchLibrary() {
 
 function drawAll(isForced = false) {
   if (!window.Chart) return fetchLibrary();
+  Chart.defaults.font.family = getComputedStyle(document.body).fontFamily;
   for (const [canvas, { chart }] of charts) {
     if (canvas.isConnected) continue;
     chart.destroy();

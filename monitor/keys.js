@@ -6,6 +6,7 @@ const pages = {
   f: ["Workflows", "/workflows"], p: ["Processes", "/processes"], d: ["Dead letters", "/dead-letters"], s: ["Schedules", "/schedules"],
   v: ["Services", "/services"], u: ["Autoscaler", "/autoscaler"], b: ["Broker", "/broker"], a: ["Alerts", "/alerts"],
 };
+const isInMenu = (path) => [...document.querySelectorAll(".menu a")].some((link) => link.pathname.endsWith(path));
 let isGoing = false;
 let going = 0;
 
@@ -58,7 +59,8 @@ function help() {
   if (!dialog) {
     const rows = [
       ["/", "search"], ["j k", "next and previous row"], ["Enter", "open the row"],
-      ...Object.entries(pages).map(([key, [title]]) => [`g ${key}`, title]), ["?", "show shortcuts"], ["Esc", "close"],
+      ...Object.entries(pages).filter(([, [, path]]) => isInMenu(path))
+        .map(([key, [title]]) => [`g ${key}`, title]), ["?", "show shortcuts"], ["Esc", "close"],
     ];
     dialog = document.createElement("dialog");
     dialog.dataset.keys = "";

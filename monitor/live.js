@@ -283,8 +283,8 @@ document.addEventListener("input", (event) => {
   event.target.setCustomValidity(problem);
 });
 
-// On a phone navigation and tabs are strips: the page's own entry shall be in sight.
-for (const strip of document.querySelectorAll(".menu, .tabs")) {
+// On a phone tabs and chips scroll sideways: the page's own entry shall be in sight.
+for (const strip of document.querySelectorAll(".chips, .tabs")) {
   const current = strip.querySelector("[aria-current]");
   if (!current || strip.scrollWidth <= strip.clientWidth) continue;
   strip.scrollLeft += current.getBoundingClientRect().left - strip.getBoundingClientRect().left - strip.clientWidth / 3;

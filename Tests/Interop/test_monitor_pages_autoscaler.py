@@ -55,6 +55,7 @@ def test_the_page_can_be_read_and_used(house, sender, browser, look):
 def test_it_says_what_the_autoscaler_said(house, sender, browser):
     for event in (status(hostname="autoscaler@two", leader=False), last()):
         sender.send(event)
+    house.monitor.eventually("/", lambda answer: 'href="/autoscaler"' in answer.text, what="the entry in the menu")
     browser.open(f"{house.url}/")
     browser.click(".menu a:text-is('Autoscaler')")
     assert NAME in browser.wait_text(".lead", "The leader is")

@@ -32,7 +32,7 @@ def house(place, services, tmp_path_factory):
 
 @pytest.mark.parametrize("look", LOOKS)
 def test_empty_pages_can_be_read(house, browser, look):
-    names = {f"empty{path.replace('/', '-')}": path for path in [*ADVICE, "/broker"]}
+    names = {f"empty{path.replace('/', '-')}": path for path in [*ADVICE, "/broker", "/dependencies"]}
     found = flaws(browser, house.url, names, look)
     assert not found, json.dumps(found, indent=1)
 
@@ -44,6 +44,14 @@ def test_empty_pages_say_what_to_do(house, browser):
         if advice not in " ".join(browser.text("main").split()):
             silent[path] = browser.text("main")
     assert not silent, json.dumps(silent, indent=1)
+
+
+def test_unconfigured_pages_are_not_in_the_menu(house, browser):
+    def menu(path):
+        browser.open(house.url + path)
+        return set(browser.evaluate("[...document.querySelectorAll('.menu a')].map(link => link.pathname)"))
+    assert not menu("/") & {"/processes", "/approvals", "/services", "/autoscaler", "/shards"}
+    assert "/services" in menu("/services")
 
 
 def test_what_is_not_there_is_told(house, browser):

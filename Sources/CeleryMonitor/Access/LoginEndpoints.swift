@@ -43,7 +43,7 @@ struct LoginEndpoints: Sendable {
         return endpoints
     }
 
-    private struct Model: Sendable {
+    struct Model: Sendable {
         var problem: String?
         var name: String
         var next: String

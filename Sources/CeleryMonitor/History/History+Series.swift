@@ -45,6 +45,14 @@ extension History {
         return buckets[0]
     }
 
+    /// The time of the oldest data. Events can be older than the history if they waited in the broker.
+    func oldestData() async throws -> Double? {
+        let counted = try await database.read { db in
+            try Double.fetchOne(db, sql: "SELECT min(time) FROM series WHERE step = 10 AND kind = 0 AND key = ''")
+        }
+        return [counted, try await listenedSince()].compactMap { $0 }.min()
+    }
+
     private static func empty(_ from: Double, _ to: Double, _ width: Double) -> [SeriesBucket] {
         stride(from: (from / width).rounded(.down) * width, to: to, by: width).map { SeriesBucket(time: $0) }
     }

@@ -10,7 +10,7 @@ enum Sparkline {
     ///   - label: What a screen reader says, e.g. `depth, last hour: 12 now, 40 at most`. Escaped here.
     ///   - ceiling: The value at the top; nil: the greatest value, at least 1.
     static func svg(_ values: [Double?], label: String, ceiling: Double? = nil) -> String {
-        let drawn = values.suffix(300).map { $0.flatMap { $0.isFinite ? max(0, $0) : nil } }
+        let drawn = values.drop { $0 == nil }.suffix(300).map { $0.flatMap { $0.isFinite ? max(0, $0) : nil } }
         let top = max(ceiling ?? max(1, drawn.compactMap { $0 }.max() ?? 1), .leastNonzeroMagnitude)
         let step = width / Double(max(1, drawn.count - 1))
         var lines: [[(x: Double, y: Double)]] = [[]]

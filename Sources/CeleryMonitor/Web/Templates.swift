@@ -21,7 +21,10 @@ struct Templates: Sendable {
     static func sources(in folder: String) throws -> [String: String] {
         var sources: [String: String] = [:]
         for file in try FileManager.default.contentsOfDirectory(atPath: folder) where file.hasSuffix(".html") {
-            sources[String(file.dropLast(".html".count))] = try String(contentsOfFile: "\(folder)/\(file)", encoding: .utf8)
+            sources[String(file.dropLast(".html".count))] = try String(
+                contentsOfFile: "\(folder)/\(file)",
+                encoding: .utf8
+            )
         }
         return sources
     }
@@ -68,6 +71,8 @@ struct Templates: Sendable {
             /// Of the group that it begins.
             var heading: String?
             var title: String
+            /// A symbol in icons.svg.
+            var icon: String
             var path: String
             var isCurrent: Bool
             var badge: String?

@@ -20,6 +20,11 @@ struct ChartModel: Sendable {
         var cells: [String]
     }
 
+    /// A chart starts at its first value, but keeps this many points so that a few bars do not fill it.
+    static let minPoints = 6
+    /// More lines than this cannot be told apart by colour.
+    private static let lineColors = ["series-1", "series-3", "series-6", "series-5", "series-4"]
+
     var chartTitle: String
     var chartNote: String
     /// What a screen reader says instead of the picture.
@@ -56,9 +61,12 @@ struct ChartModel: Sendable {
     ) {
         chartTitle = title
         chartNote = note
+        let first = series.compactMap { $0.values.firstIndex { $0 != nil } }.min() ?? 0
+        let skipped = max(0, min(first, times.count - Self.minPoints))
+        let times = Array(times.dropFirst(skipped))
         let series = series.map { one in
             var one = one
-            one.values = one.values.map { $0.flatMap { $0.isFinite ? Self.rounded($0) : nil } }
+            one.values = one.values.dropFirst(skipped).map { $0.flatMap { $0.isFinite ? Self.rounded($0) : nil } }
             return one
         }
         let drawing = Drawing(
@@ -121,10 +129,17 @@ extension ChartModel {
         step: Double,
         _ range: TimeRange,
         since: Double?,
-        link: String = "/tasks?"
+        link: String = "/tasks?",
+        now: Double = Format.now
     ) -> ChartModel {
+        // The history widens a step that is finer than its counts.
+        let step = buckets.count > 1 ? buckets[1].time - buckets[0].time : step
+        // The newest bucket is not over yet. The lower bound keeps its first tasks from looking like a spike.
+        func seconds(_ bucket: SeriesBucket) -> Double {
+            now < bucket.time ? step : min(step, max(step / 4, now - bucket.time))
+        }
         func rate(_ count: KeyPath<SeriesBucket, Int>) -> [Double?] {
-            buckets.map { $0.time + step <= since ?? 0 && $0.isEmpty ? nil : Double($0[keyPath: count]) / step }
+            buckets.map { $0.time + step <= since ?? 0 && $0.isEmpty ? nil : Double($0[keyPath: count]) / seconds($0) }
         }
         return ChartModel(
             "Throughput",
@@ -135,7 +150,7 @@ extension ChartModel {
             link: link,
             times: buckets.map(\.time),
             series: [
-                Series(name: "succeeded", color: "series-4", values: rate(\.succeeded)),
+                Series(name: "succeeded", color: "series-quiet", values: rate(\.succeeded)),
                 Series(name: "failed", color: "series-2", values: rate(\.failed), link: "state=FAILURE&"),
                 Series(name: "retried", color: "series-3", values: rate(\.retried)),
                 Series(name: "revoked", color: "series-5", values: rate(\.revoked)),
@@ -154,10 +169,10 @@ extension ChartModel {
             link: link,
             times: buckets.map(\.time),
             series: [
-                Series(name: "run p50", color: "series-1", values: buckets.map(\.runtime?.p50)),
-                Series(name: "run p95", color: "series-5", values: buckets.map(\.runtime?.p95)),
-                Series(name: "run p99", color: "series-7", values: buckets.map(\.runtime?.p99)),
-                Series(name: "wait p95", color: "series-8", values: buckets.map(\.waiting?.p95)),
+                Series(name: "run p50", color: "series-6", values: buckets.map(\.runtime?.p50)),
+                Series(name: "run p95", color: "series-1", values: buckets.map(\.runtime?.p95)),
+                Series(name: "run p99", color: "series-5", values: buckets.map(\.runtime?.p99)),
+                Series(name: "wait p95", color: "series-3", values: buckets.map(\.waiting?.p95)),
             ]
         )
     }
@@ -168,7 +183,7 @@ extension ChartModel {
         return highest("Queue depth", note: "messages", kind: .line, values, times: times, step: step)
     }
 
-    /// A line for each name: of the highest seven, and of what the others have together.
+    /// A line for each name: of the highest five, and of what the others have together.
     static func highest(
         _ title: String,
         note: String,
@@ -191,22 +206,23 @@ extension ChartModel {
             return a == b ? one.key < other.key : a > b
         }
         // In order of name, so that one keeps its colour while it is among them.
-        var series = sorted.prefix(7).sorted { $0.key < $1.key }.enumerated().map { place, one in
+        var series = sorted.prefix(lineColors.count).sorted { $0.key < $1.key }.enumerated().map { place, one in
             Series(name: one.key, color: color(of: one.key, at: place), values: one.value)
         }
-        if sorted.count > 7 {
-            let rest = sorted.dropFirst(7).reduce(into: [Double?](repeating: nil, count: times.count)) { sum, one in
+        if sorted.count > lineColors.count {
+            let others = sorted.dropFirst(lineColors.count)
+            let rest = others.reduce(into: [Double?](repeating: nil, count: times.count)) { sum, one in
                 for (place, value) in one.value.enumerated() where value != nil {
                     sum[place] = (sum[place] ?? 0) + (value ?? 0)
                 }
             }
-            series.append(Series(name: "\(Format.number(sorted.count - 7, "other"))", color: "series-8", values: rest))
+            series.append(Series(name: Format.number(others.count, "other"), color: "series-8", values: rest))
         }
         return ChartModel(title, note: note, kind: kind, times: times, series: series)
     }
 
-    /// Red is for what is wrong, green for what has ended well.
+    /// Red is reserved for dead letters.
     private static func color(of name: String, at place: Int) -> String {
-        QueueNaming.isDeadLetter(name) ? "series-2" : "series-\([1, 6, 5, 7, 3, 8, 4][place % 7])"
+        QueueNaming.isDeadLetter(name) ? "series-2" : lineColors[place]
     }
 }

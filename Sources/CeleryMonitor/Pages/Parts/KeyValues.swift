@@ -1,4 +1,5 @@
 import CeleryProtocol
+import OrderedCollections
 
 /// Arguments, an input or a result as key-value pairs, for the partial `values.html`. Callers redact first.
 struct KeyValues: Sendable {
@@ -24,6 +25,12 @@ struct KeyValues: Sendable {
 
     /// From the reprs that events carry.
     init?(args: String?, kwargs: String?) { self.init(Self.entries(args: args, kwargs: kwargs)) }
+
+    /// From decoded arguments, which are redacted here.
+    init?(args: [CeleryValue], kwargs: CeleryMap, _ redaction: Redaction) {
+        let (args, kwargs) = (redaction.value(.array(args)), redaction.value(.map(kwargs)))
+        self.init(Self.entries(positional: LiteralText(args)) + Self.entries(LiteralText(kwargs)))
+    }
 
     /// From a Python repr or JSON.
     init?(text: String?) { self.init(Self.entries(text.map(LiteralText.init(parsing:)))) }
@@ -100,14 +107,12 @@ struct KeyValues: Sendable {
     }
 
     private static func entries(args: String?, kwargs: String?) -> [Entry] {
-        let parsed = args.map(LiteralText.init(parsing:))
-        var positional = entries(parsed)
-        if case .list(let items) = parsed {
-            positional = items.enumerated().map {
-                Entry(key: "arg \($0.offset + 1)", value: $0.element, isPositional: true)
-            }
-        }
-        return positional + entries(kwargs.map(LiteralText.init(parsing:)))
+        entries(positional: args.map(LiteralText.init(parsing:))) + entries(kwargs.map(LiteralText.init(parsing:)))
+    }
+
+    private static func entries(positional: LiteralText?) -> [Entry] {
+        guard case .list(let items) = positional else { return entries(positional) }
+        return items.enumerated().map { Entry(key: "arg \($0.offset + 1)", value: $0.element, isPositional: true) }
     }
 
     private static func entries(_ value: LiteralText?) -> [Entry] {

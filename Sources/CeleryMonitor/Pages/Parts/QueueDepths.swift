@@ -3,13 +3,11 @@ struct QueueDepths: Sendable {
     let times: [Double]
     private let samples: [String: [QueueSample?]]
 
-    /// - Parameters:
-    ///   - span: Seconds, up to now.
-    ///   - queue: nil: all.
-    init(_ monitor: Monitor, span: Double, step: Double, queue: String? = nil) async {
-        let to = ((Format.now / step).rounded(.down) + 1) * step
-        let from = to - span
-        let count = max(1, Int(span / step))
+    /// - Parameter queue: nil: all.
+    init(_ monitor: Monitor, range: TimeRange, queue: String? = nil) async {
+        let window = await ChartWindow(range, monitor.history)
+        let (from, to, step) = (window.from, window.to, window.step)
+        let count = window.times.count
         let found = (try? await monitor.history.depths(from: from, to: to, step: step, queue: queue)) ?? []
         var samples: [String: [QueueSample?]] = [:]
         for sample in found {
@@ -18,7 +16,7 @@ struct QueueDepths: Sendable {
             samples[sample.queue, default: Array(repeating: nil, count: count)][Int(place)] = sample
         }
         self.samples = samples
-        times = (0..<count).map { from + Double($0) * step }
+        times = window.times
     }
 
     func values(_ queue: String, _ value: (QueueSample) -> Double) -> [Double?] {
