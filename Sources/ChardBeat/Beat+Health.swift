@@ -10,6 +10,8 @@ struct BeatCondition: Sendable {
     var unsent: [String: String] = [:]
     /// Periodic tasks, with those that were set while beats run; nil: it has not led yet.
     var entries: Int?
+    /// The entries that do not allow overlaps.
+    var watched: [BeatEntry] = []
 }
 
 extension Beat: HealthSource {
@@ -35,6 +37,12 @@ extension Beat: HealthSource {
                 isCounter: true,
                 "Runs that this beat has sent",
                 Double(sentRuns.load(ordering: .relaxed))
+            ),
+            HealthMetric(
+                "chard_beat_overlap_skips_total",
+                isCounter: true,
+                "Runs that this beat has skipped because the previous run had not finished",
+                Double(skippedRuns.load(ordering: .relaxed))
             ),
             HealthMetric(
                 "chard_beat_last_run_timestamp_seconds",

@@ -6,6 +6,8 @@ import Synchronization
 extension Beat {
     /// Sends what is due until the lease is lost or the task is cancelled.
     func sendWhileHeld(_ keeper: LeaseKeeper) async {
+        let watching = Task { await watchRuns() }
+        defer { watching.cancel() }
         var term: BeatTerm?
         while keeper.isHeld, !Task.isCancelled {
             var pause = Duration.seconds(1)

@@ -20,6 +20,8 @@ public final class Beat: Service {
     /// Runs that the broker has confirmed, and when the last of them was, in seconds since 1970.
     let sentRuns = Atomic<Int>(0)
     let lastSent = Atomic<Int>(0)
+    /// Runs that were dropped because the previous run had not finished.
+    let skippedRuns = Atomic<Int>(0)
     public let name: String
 
     /// - Parameters:

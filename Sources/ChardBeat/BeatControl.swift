@@ -67,19 +67,6 @@ public struct BeatControl: Sendable {
         return try await store.set(nil, of: name)
     }
 
-    /// Sends the task of an entry at once; its schedule stays as it is.
-    ///
-    /// - Parameter name: Of the entry.
-    /// - Returns: The task's id.
-    /// - Throws: As `pause`, and what the broker says.
-    public func trigger(_ name: String) async throws -> String {
-        let entry = try await entry(name)
-        let now = Self.now
-        let id = try await sender.send(entry, at: now, isAgain: false)
-        try await store.note([now], of: name)
-        return id
-    }
-
     /// All entries: those of queues.yaml, and what was set while beats run.
     ///
     /// - Returns: In the order of the file, further ones by name.

@@ -33,8 +33,10 @@ struct BeatJob: Sendable {
         // Claimed and then put to sleep for long: the next leader has sent it.
         try keeper.checkHeld()
         beat.logger.info("Scheduler: Sending due task \(entry.name) (\(entry.task))")
+        let id: String
+        let own = beat.sender.id(of: entry.name, at: run)
         do {
-            let id = try await beat.sender.send(entry, at: run, isAgain: isAgain)
+            id = try await beat.sender.send(entry, at: run, isAgain: isAgain)
             beat.logger.debug("\(entry.task) sent. id->\(id)")
             beat.condition.withLock { $0.unsent[entry.name] = nil }
             beat.sentRuns.add(1, ordering: .relaxed)
@@ -43,6 +45,11 @@ struct BeatJob: Sendable {
             beat.logger.error("Scheduler: \(entry.name) could not be sent and will be sent again: \(error)")
             beat.condition.withLock { $0.unsent[entry.name] = "\(error)" }
             return false
+        }
+        if entry.overlap != .allow {
+            // Its countdown and expiry count from now, and what was learned while it was unsent is void.
+            if isAgain { _ = try await beat.overlaps.admit(beat.sender.run(own, of: entry), of: entry) }
+            try await beat.overlaps.correct(own, of: entry, to: id)
         }
         try await beat.store.confirm(entry.name, at: run)
         return true

@@ -16,6 +16,8 @@ public struct BeatListing: Sendable {
         public var isPending: Bool
         /// Somebody has paused it.
         public var pause: BeatPause?
+        /// The unfinished run that a due run would wait for or be skipped for, as the active beat last saw it.
+        public var blocker: BeatBlocker?
     }
 
     public var rows: [Row]
@@ -33,19 +35,22 @@ public struct BeatListing: Sendable {
         let prefix = celery.configuration.beatPrefix
         let memory: BeatMemory
         var pauses: [String: BeatPause] = [:]
+        var blockers: [String: BeatBlocker] = [:]
         var entries = settings.entries
+        let sender = BeatSender(celery: celery, prefix: prefix)
         if let client = celery.results?.client {
             let store = RedisBeatStore(client: client, prefix: prefix)
             memory = try await store.memory(timeout: Self.patience)
             pauses = try await store.pauses()
             entries = settings.entries(with: try await store.liveEntries())
+            let overlaps = OverlapGuard(store: store, sender: sender)
+            for entry in entries { blockers[entry.name] = try await overlaps.blocker(of: entry) }
             leader = try await Beat.lock(celery).holder()
             knowsLeader = true
         } else {
             memory = BeatMemory()
         }
         let now = Timestamp(microsecondsSince1970: WallClock.microseconds)
-        let sender = BeatSender(celery: celery, prefix: prefix)
         pauses = pauses.filter { !$0.value.isOver(at: now) }
         rows = entries.map { entry in
             let stored = memory.last[entry.name]
@@ -55,9 +60,11 @@ public struct BeatListing: Sendable {
                 entry: entry,
                 last: last,
                 lastID: last.map { sender.id(of: entry.name, at: $0) },
-                next: entry.isEnabled ? entry.schedule.next(after: from, anchor: from, in: entry.zone) : nil,
+                next: entry.isEnabled && entry.endTime.map { $0 > now } != false
+                    ? entry.next(after: from, anchor: from) : nil,
                 isPending: memory.pending[entry.name] != nil,
-                pause: pauses[entry.name]
+                pause: pauses[entry.name],
+                blocker: blockers[entry.name]
             )
         }
     }

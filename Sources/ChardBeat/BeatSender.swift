@@ -14,19 +14,33 @@ struct BeatSender: Sendable {
     /// Publishes the run; returns when the broker has confirmed it.
     ///
     /// - Parameters:
+    ///   - id: Nil for the one that follows from the time.
     ///   - isAgain: The message may have been sent before.
     ///   - isBackfill: The task is to know for which time it runs.
-    func send(_ entry: BeatEntry, at time: Timestamp, isAgain: Bool, isBackfill: Bool = false) async throws -> String {
-        let id = id(of: entry.name, at: time)
+    /// - Returns: The task's ID, or that of the original if it is a duplicate of a unique task.
+    func send(
+        _ entry: BeatEntry,
+        at time: Timestamp,
+        id: String? = nil,
+        isAgain: Bool,
+        isBackfill: Bool = false
+    ) async throws -> String {
+        let id = id ?? self.id(of: entry.name, at: time)
         if isAgain, await hasArrived(id) { return id }
         var options = entry.options
         options.id = id
         options.headers["celery_beat_task"] = true
         if isAgain { options.headers[TaskMessage.againHeader] = true }
-        if isBackfill { options.headers[Self.timeHeader] = .string(time.iso) }
+        if isBackfill {
+            options.headers[Self.timeHeader] = .string(time.iso)
+            // The runs for different times have equal arguments, but are no duplicates.
+            options.headers[FlowArguments.stepHeader] = true
+        }
+        if isBackfill || entry.overlap != .allow { options.headers[Celery.watchedHeader] = true }
+        // A result is the quickest sign that a run has ended.
+        if entry.overlap != .allow, celery.results != nil { options.ignoreResult = false }
         options.confirmTimeout = min(celery.configuration.broker.publishTimeout, .seconds(10))
-        try await celery.send(entry.task, args: entry.args, kwargs: entry.kwargs, options)
-        return id
+        return try await celery.send(entry.task, args: entry.args, kwargs: entry.kwargs, options).id
     }
 
     /// A worker has stored something for it.
@@ -36,8 +50,9 @@ struct BeatSender: Sendable {
     }
 
     /// The same for the same run, whoever sends it: a UUID of version 5 (RFC 9562) in shape.
-    func id(of entry: String, at time: Timestamp) -> String {
-        var digits = Array(Digest.hex(Digest.sha1(Array("\(prefix)\n\(entry)\n\(time.microsecondsSince1970)".utf8))).prefix(32))
+    func id(of entry: String, at time: Timestamp, attempt: Int = 0) -> String {
+        let text = "\(prefix)\n\(entry)\n\(time.microsecondsSince1970)" + (attempt == 0 ? "" : "\n\(attempt)")
+        var digits = Array(Digest.hex(Digest.sha1(Array(text.utf8))).prefix(32))
         digits[12] = "5"
         digits[16] = Array("89ab")[(digits[16].hexDigitValue ?? 0) & 3]
         var id = ""

@@ -27,6 +27,15 @@ package protocol BeatStore: Sendable {
     /// The entries that were set while beats run, as `LiveEntry` writes them, by name.
     func liveEntries() async throws -> [String: String]
 
+    /// Changes whenever an import has set a last run.
+    func importMark() async throws -> String?
+
+    /// The entry's `CurrentRun`, as it is stored.
+    func currentRun(of entry: String) async throws -> String?
+
+    /// Replaces it, unless it has changed. This needs no lease.
+    func swapCurrentRun(of entry: String, from old: String?, to new: String?) async throws -> Bool
+
     /// What is remembered, for those who only look.
     func memory() async throws -> BeatMemory
 }

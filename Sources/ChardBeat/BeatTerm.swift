@@ -14,8 +14,6 @@ struct BeatTerm: Sendable {
         /// Pending runs are not sent again before that.
         var retryAt: ContinuousClock.Instant?
         var failures = 0
-        /// The run that was really sent last.
-        var sent: Timestamp?
         /// The entry waits for the end of its last run, and is looked at again then.
         var waitsUntil: ContinuousClock.Instant?
     }
@@ -25,15 +23,17 @@ struct BeatTerm: Sendable {
     private var items: [Item] = []
     /// What was set while beats run, as this term knows it.
     private let live: [String: String]
+    private let importMark: String?
 
     /// Begins a term: takes over what the store remembers. Entries it does not know count from now on.
     init(_ beat: Beat, _ keeper: LeaseKeeper) async throws {
         self.beat = beat
         self.keeper = keeper
+        importMark = try await beat.store.importMark()
         let memory = try await beat.store.begin(keeper.lease)
         live = try await beat.store.liveEntries()
         let entries = beat.settings.entries(with: live) { beat.logger.error("beat: \($0)") }
-        beat.condition.withLock { $0.entries = entries.count }
+        beat.condition.withLock { ($0.entries, $0.watched) = (entries.count, entries.filter { $0.overlap != .allow }) }
         for entry in entries {
             guard entry.isEnabled else {
                 if memory.last[entry.name] != nil { try await beat.store.forget(entry.name, lease: keeper.lease) }
@@ -46,8 +46,8 @@ struct BeatTerm: Sendable {
                 try await reset(entry, to: last)
             }
             var item = Item(entry: entry, last: last, pending: memory.pending[entry.name])
-            item.next = entry.schedule.next(after: last, anchor: last, in: entry.zone)
-            item.sent = memory.begun[entry.name] ?? nil
+            item.next = entry.next(after: last, anchor: last)
+            try await beat.overlaps.adopt(entry, lastRun: memory.begun[entry.name] ?? nil)
             items.append(item)
         }
     }
@@ -59,6 +59,8 @@ struct BeatTerm: Sendable {
     mutating func tick() async throws -> Duration {
         if try await beat.store.liveEntries() != live {
             beat.logger.notice("beat: The periodic tasks were changed")
+            self = try await BeatTerm(beat, keeper)
+        } else if try await beat.store.importMark() != importMark {
             self = try await BeatTerm(beat, keeper)
         }
         let now = Self.now
@@ -81,26 +83,26 @@ struct BeatTerm: Sendable {
     /// Whether nothing is to be sent now since the last run has not ended; what is due is then dropped, or waits.
     private mutating func isHeldUp(_ index: Int, _ now: Timestamp) async throws -> Bool {
         let (item, entry) = (items[index], items[index].entry)
-        guard entry.overlap != .allow, item.pending == nil, let next = item.next, next <= now, let sent = item.sent
-        else { return false }
+        guard entry.overlap != .allow, item.pending == nil, let next = item.next, next <= now else { return false }
         if let waitsUntil = item.waitsUntil, waitsUntil > .now { return true }
         items[index].waitsUntil = nil
-        guard try await beat.sender.isUnderWay(entry, at: sent, now: now) else { return false }
-        switch entry.overlap {
-        case .allow: return false
+        guard let time = dueRuns(item, now).runs.first else { return false }
+        let run = beat.sender.run(beat.sender.id(of: entry.name, at: time), of: entry)
+        guard let other = try await beat.overlaps.admit(run, of: entry) else { return false }
+        let reason = "its previous \(BeatBlocker(other))"
+        // A backfill must not cost scheduled runs, and neither must catching up.
+        let isCatchingUp = entry.catchUp == .all && time.secondsSince1970 <= other.sent
+        switch other.isBackfill || isCatchingUp ? .queue : entry.overlap {
         case .replace:
-            beat.logger.notice("Scheduler: \(entry.name) is due; stopping its previous run from \(sent)")
-            try await beat.sender.stop(entry, at: sent)
-            return false
-        case .queue:
-            if item.waitsUntil == nil {
-                beat.logger.notice(
-                    "Scheduler: \(entry.name) is waiting because its previous run from \(sent) has not finished"
-                )
-            }
-            items[index].waitsUntil = .now + .seconds(1)
+            beat.logger.notice("Scheduler: \(entry.name) is due; stopping its previous run \(other.id)")
+            try await beat.sender.stop(other, of: entry)
+            return try await beat.overlaps.admit(run, of: entry, replacing: other.id) != nil
         case .skip:
-            try await leaveOut(index, now, "its previous run from \(sent) has not finished")
+            beat.skippedRuns.add(1, ordering: .relaxed)
+            try await leaveOut(index, now, reason)
+        case .queue, .allow:
+            if item.waitsUntil == nil { beat.logger.notice("Scheduler: \(entry.name) is waiting because \(reason)") }
+            items[index].waitsUntil = .now + .seconds(1)
         }
         return true
     }
@@ -115,6 +117,7 @@ struct BeatTerm: Sendable {
         try await reset(entry, to: due.last)
         items[index].last = due.last
         items[index].next = due.next
+        items[index].waitsUntil = nil
     }
 
     /// The runs to send of one entry; nil when nothing is to be done.
@@ -122,19 +125,28 @@ struct BeatTerm: Sendable {
         let item = items[index]
         if item.pending != nil { return (item.retryAt ?? .now) <= .now ? [] : nil }
         guard let next = item.next, next <= now else { return nil }
-        let due = DueRuns(
-            of: item.entry,
-            last: item.last,
-            now: now,
-            grace: beat.settings.lockTTL * 2,
-            deadline: beat.settings.cronStartingDeadline
-        )
+        let due = dueRuns(item, now)
         if due.dropped > 0 {
             beat.logger.notice("Scheduler: \(item.entry.name) missed runs up to \(due.last); sending \(due.runs.count)")
         }
         items[index].last = due.last
         items[index].next = due.next
         return due.runs.isEmpty ? nil : due.runs
+    }
+
+    private func dueRuns(_ item: Item, _ now: Timestamp) -> DueRuns {
+        var due = DueRuns(
+            of: item.entry,
+            last: item.last,
+            now: now,
+            grace: beat.settings.lockTTL * 2,
+            deadline: beat.settings.cronStartingDeadline
+        )
+        // Missed runs must not overlap each other either. The later ones stay due.
+        if item.entry.overlap != .allow, due.runs.count > 1 {
+            (due.runs, due.last, due.next) = ([due.runs[0]], due.runs[0], due.runs[1])
+        }
+        return due
     }
 
     private mutating func send(_ jobs: [Int: [Timestamp]]) async throws {
@@ -148,7 +160,6 @@ struct BeatTerm: Sendable {
                 }
             }
             for try await (index, pending) in group {
-                items[index].sent = pending ?? jobs[index]?.last ?? items[index].pending ?? items[index].sent
                 note(index, pending)
             }
         }
@@ -167,7 +178,7 @@ struct BeatTerm: Sendable {
         items[index].retryAt = .now + .seconds(min(2, items[index].failures))
         items[index].last = pending
         let entry = items[index].entry
-        items[index].next = entry.schedule.next(after: pending, anchor: pending, in: entry.zone)
+        items[index].next = entry.next(after: pending, anchor: pending)
     }
 
     private func pause() -> Duration {
@@ -191,7 +202,7 @@ struct BeatTerm: Sendable {
         )
         try await reset(entry, to: now)
         items[index].last = now
-        items[index].next = entry.schedule.next(after: now, anchor: now, in: entry.zone)
+        items[index].next = entry.next(after: now, anchor: now)
     }
 
     private func reset(_ entry: BeatEntry, to time: Timestamp) async throws {

@@ -17,7 +17,7 @@ struct DueRuns: Hashable {
     ///   - deadline: The age at which a crontab's run is dropped whatever its policy (`crontab.is_due`).
     init(of entry: BeatEntry, last: Timestamp, now: Timestamp, grace: Duration, deadline: Duration?) {
         self.last = last
-        let first = entry.schedule.next(after: last, anchor: last, in: entry.zone)
+        let first = entry.next(after: last, anchor: last)
         guard let first, first <= now else {
             next = first
             return
@@ -27,10 +27,12 @@ struct DueRuns: Hashable {
         var oldest = Duration.seconds(Int64.max / 4)
         if entry.catchUp == .skip { oldest = min(oldest, grace) }
         if case .crontab = entry.schedule, let deadline { oldest = min(oldest, deadline) }
-        runs = newest.filter { Self.age(of: $0, at: now) <= oldest }
+        // Runs that were missed before the end time are not made up for after it.
+        let hasEnded = entry.endTime.map { $0.advanced(by: grace) <= now } ?? false
+        runs = hasEnded ? [] : newest.filter { Self.age(of: $0, at: now) <= oldest }
         dropped = count - runs.count
         self.last = newest.last ?? last
-        next = entry.schedule.next(after: self.last, anchor: self.last, in: entry.zone)
+        next = entry.next(after: self.last, anchor: self.last)
     }
 
     /// The newest times after `last` and up to `now`. Looks back as far as it must, and not from a year ago on.
@@ -45,7 +47,7 @@ struct DueRuns: Hashable {
             let start = max(last, now.advanced(by: .zero - window))
             var times: [Timestamp] = []
             var time = start
-            while let next = entry.schedule.next(after: time, anchor: last, in: entry.zone), next <= now {
+            while let next = entry.next(after: time, anchor: last), next <= now {
                 times.append(next)
                 time = next
             }

@@ -1,10 +1,10 @@
 import Foundation
 
 /// Reads the files that settings come from.
-enum SettingsFile {
+package enum SettingsFile {
     /// Why a file can't be used, without its name.
-    struct Problem: Error, CustomStringConvertible {
-        var description: String
+    package struct Problem: Error, CustomStringConvertible {
+        package var description: String
     }
 
     /// The whole text, however it was saved; empty for an empty file.
@@ -26,7 +26,7 @@ enum SettingsFile {
     }
 
     /// UTF-8, or UTF-16 as Windows saves it; lines end with `\n`, and no byte order mark is left.
-    static func text(of bytes: [UInt8]) throws(Problem) -> String {
+    package static func text(of bytes: [UInt8]) throws(Problem) -> String {
         if let isBigEndian = utf16Order(bytes) {
             let units = stride(from: 0, to: bytes.count - 1, by: 2).map { index in
                 let (first, second) = (UInt16(bytes[index]), UInt16(bytes[index + 1]))

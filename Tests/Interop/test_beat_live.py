@@ -14,6 +14,7 @@ from redbeat import RedBeatSchedulerEntry
 from redis import Redis
 from support.beat_fixtures import beats  # noqa: F401
 from support.beats import Beats
+from support.waiting import eventually
 
 pytestmark = pytest.mark.chard
 DJANGO = Path(__file__).parent / "data/django-celery-beat.json"
@@ -87,12 +88,19 @@ def test_the_past_is_filled_once(beats: Beats, beat: Say, app: Celery) -> None:
     messages = beats.messages()
     assert [one.headers["id"] for one in messages] == ids
     assert [one.headers["scheduled_at"] for one in messages] == times
-    for task_id in ids[:2]:
-        app.backend.store_result(task_id, "done", "SUCCESS")
-    assert beat("backfill", "daily", *span).split() == ids
-    assert [one.headers["id"] for one in beats.messages()] == ids[2:], "what has a result is not sent again"
+    app.backend.store_result(ids[0], "done", "SUCCESS")
+    app.backend.mark_as_failure(ids[1], ValueError("no"))
+    said = beat("backfill", "daily", *span)
+    again = said.split()[:3]
+    assert again[::2] == ids[::2] and again[1] != ids[1], "the failed day has a new ID"
+    assert f"{times[0]} is not sent again" in said
+    assert [one.headers["id"] for one in beats.messages()] == again[1:]
     runs = json.loads(beat("runs", "daily", "--json"))
-    assert {run["id"]: run["state"] for run in runs} == {ids[0]: "SUCCESS", ids[1]: "SUCCESS", ids[2]: "not known"}
+    assert [(run["id"], run["state"]) for run in runs] == [
+        (ids[2], "not known"), (again[1], "not known"), (ids[1], "FAILURE"), (ids[0], "SUCCESS")]
+    assert "is in the future" in beat("backfill", "daily", "--from", "2100-01-01", "--to", "2100-01-05", status=1)
+    said = beat("backfill", "daily", "--from", day.isoformat(), "--to", "2100-01-01", "--dry-run")
+    assert said.count("T04:00") in (3, 4) and "--to is in the future" in said
 
 
 def test_the_last_twenty_runs_are_told(beats: Beats, beat: Say) -> None:
@@ -110,11 +118,11 @@ def test_redbeats_schedules_are_taken_over(beats: Beats, beat: Say, backend_url:
     beats.configure({})
     prefix = f"rb{uuid.uuid4().hex[:6]}:"
     other = Celery(broker="memory://", set_as_current=False)
-    other.conf.update(redbeat_redis_url=backend_url, redbeat_key_prefix=prefix)
+    other.conf.update(redbeat_redis_url=backend_url, redbeat_key_prefix=prefix, timezone="America/New_York")
     try:
         nights = crontab(hour="4", minute="*/15", day_of_week="mon,fri")
         RedBeatSchedulerEntry("nightly", "reports.nightly", nights, args=[1, "x"], kwargs={"deep": {"a": [1]}},
-                              options={"queue": "slow", "routing_key": "r"}, app=other).save()
+                              options={"queue": "slow", "routing_key": "r"}, app=other).save().reschedule()
         RedBeatSchedulerEntry("often", "mail.fetch", schedule(run_every=90), enabled=False, app=other).save()
         said = beat("import", "redbeat", "--prefix", prefix)
     finally:
@@ -122,6 +130,7 @@ def test_redbeats_schedules_are_taken_over(beats: Beats, beat: Say, backend_url:
     assert "routing_key is not supported" in said
     rows = listed(beat)
     assert rows["nightly"]["schedule"] == "crontab */15 4 * * mon,fri" and rows["nightly"]["args"] == [1, "x"]
+    assert rows["nightly"]["timezone"] == "America/New_York"
     assert rows["nightly"]["kwargs"] == {"deep": {"a": [1]}}
     assert rows["often"]["schedule"] == "every 90s" and not rows["often"]["enabled"]
     assert "no RedBeat schedule" in beat("import", "redbeat", "--prefix", "none:", status=64)
@@ -137,5 +146,26 @@ def test_djangos_schedules_are_taken_over(beats: Beats, beat: Say, tmp_path: Pat
     assert rows["weekly"]["args"] == [7] and rows["weekly"]["kwargs"] == {"format": "pdf"}
     assert rows["poll"]["schedule"] == "every 10m" and not rows["poll"]["enabled"]
     assert rows["lamps"]["schedule"] == "sunset at 52.5 13.4"
+    beat("set", "weekly", "queue: other")
+    assert "weekly: the existing entry is kept; it differs in queue" in beat("import", "django", str(DJANGO), status=1)
+    assert "weekly: it replaces" in beat("import", "django", str(DJANGO), "--overwrite", status=1)
     (tmp_path / "other.json").write_text("{}")
     assert "dumpdata" in beat("import", "django", str(tmp_path / "other.json"), status=1)
+
+
+def test_a_running_beat_continues_from_the_imported_last_run(beats: Beats, beat: Say, tmp_path: Path) -> None:
+    beats.configure({"filed": {"schedule": "30d"}}, max_interval="200ms")
+    process = beats.start()
+    eventually(lambda: beats.last("filed"), what="the leader")
+    now = datetime.now(UTC).replace(microsecond=0)
+    rows = [{"model": "django_celery_beat.intervalschedule", "pk": 1, "fields": {"every": 30, "period": "days"}}]
+    for name, days in (("tomorrow", 29), ("overdue", 31), ("filed", 31)):
+        rows.append({"model": "django_celery_beat.periodictask", "fields": {
+            "name": name, "task": "examples.echo", "interval": 1, "queue": beats.queue,
+            "last_run_at": (now - timedelta(days=days)).isoformat()}})
+    (tmp_path / "beat.json").write_text(json.dumps(rows), "utf-16")
+    said = beat("import", "django", str(tmp_path / "beat.json"))
+    assert "overdue: it has been due since" in said and "filed: the existing entry in queues.yaml is kept" in said
+    process.wait_for_log("Sending due task overdue")
+    process.wait_for_log("Sending due task filed")
+    assert datetime.fromisoformat(str(listed(beat)["tomorrow"]["next_run"])) == now + timedelta(days=1)

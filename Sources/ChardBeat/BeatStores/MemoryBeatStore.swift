@@ -4,6 +4,7 @@ import Synchronization
 /// Remembers until the process ends (`--no-lock`).
 final class MemoryBeatStore: BeatStore {
     private let state = Mutex(BeatMemory())
+    private let current = Mutex<[String: String]>([:])
 
     /// Remembers this and nothing else.
     func adopt(_ memory: BeatMemory) { state.withLock { $0 = memory } }
@@ -42,6 +43,18 @@ final class MemoryBeatStore: BeatStore {
     /// Nobody else can reach it.
     func pauses() -> [String: BeatPause] { [:] }
     func liveEntries() -> [String: String] { [:] }
+
+    func importMark() -> String? { nil }
+
+    func currentRun(of entry: String) -> String? { current.withLock { $0[entry] } }
+
+    func swapCurrentRun(of entry: String, from old: String?, to new: String?) -> Bool {
+        current.withLock { runs in
+            guard runs[entry] == old else { return false }
+            runs[entry] = new
+            return true
+        }
+    }
 
     func memory() -> BeatMemory { state.withLock { $0 } }
 }

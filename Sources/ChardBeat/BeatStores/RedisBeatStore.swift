@@ -6,7 +6,8 @@ import ChardRedis
 /// `leader` holds `<fence> <token>` of the lease that may write; `last` by entry the microseconds since 1970 of its
 /// last run and its fingerprint; `begun` those of the last run that really was one, or nothing for an entry that never ran;
 /// `pending` by entry those of a run that may not have been sent; `paused` by entry until when and why; `runs:NAME` the times of
-/// its last runs, the newest first; `entries` what `LiveEntries` keeps. Each script compares
+/// its last runs, the newest first; `current` by entry its `CurrentRun`; `imported` a mark that changes with each imported last
+/// run; `entries` what `LiveEntries` keeps. Each script compares
 /// the leader and writes in one step. What it knows it also remembers itself, for a Redis that forgets.
 struct RedisBeatStore: BeatStore {
     let client: RedisClient
@@ -15,6 +16,8 @@ struct RedisBeatStore: BeatStore {
     private let pendingKey: String
     private let begunKey: String
     private let pausedKey: String
+    private let currentKey: String
+    private let importedKey: String
     private let runsPrefix: String
     let live: LiveEntries
     private let own = MemoryBeatStore()
@@ -27,6 +30,8 @@ struct RedisBeatStore: BeatStore {
         pendingKey = prefix + "pending"
         begunKey = prefix + "begun"
         pausedKey = prefix + "paused"
+        currentKey = prefix + "current"
+        importedKey = prefix + "imported"
         runsPrefix = prefix + "runs:"
         live = LiveEntries(client: client, prefix: prefix)
     }
@@ -81,6 +86,25 @@ struct RedisBeatStore: BeatStore {
         """
         if redis.call('HGET', KEYS[1], ARGV[1]) ~= ARGV[2] then return 0 end
         return redis.call('HDEL', KEYS[1], ARGV[1])
+        """
+    )
+
+    private static let swapScript = RedisScript(
+        """
+        if (redis.call('HGET', KEYS[1], ARGV[1]) or '') ~= ARGV[2] then return 0 end
+        if ARGV[3] == '' then redis.call('HDEL', KEYS[1], ARGV[1]) else redis.call('HSET', KEYS[1], ARGV[1], ARGV[3]) end
+        return 1
+        """
+    )
+
+    /// Keys: last, begun, imported. It never takes back a run that Chard has sent by the same schedule.
+    private static let importScript = RedisScript(
+        """
+        local last, begun = redis.call('HGET', KEYS[1], ARGV[1]), redis.call('HGET', KEYS[2], ARGV[1])
+        if last and begun and begun ~= '' and string.match(last, ' (.*)') == ARGV[3] then return 0 end
+        redis.call('HSETNX', KEYS[2], ARGV[1], '')
+        redis.call('HSET', KEYS[1], ARGV[1], ARGV[2] .. ' ' .. ARGV[3])
+        return redis.call('INCR', KEYS[3])
         """
     )
 
@@ -149,25 +173,49 @@ struct RedisBeatStore: BeatStore {
 
     func liveEntries() async throws -> [String: String] { try await live.texts() }
 
-    /// The times of its last runs, the newest first.
-    func runs(of entry: String) async throws -> [Timestamp] {
-        let reply = try await client.send(RedisCommand("LRANGE", key: runsPrefix + entry, "0", "-1"))
-        return (reply.array ?? []).compactMap { $0.text.flatMap(Self.time) }
+    func importMark() async throws -> String? { try await client.send(RedisCommand("GET", key: importedKey)).text }
+
+    /// Makes the entry count from the last run of another scheduler.
+    func importLastRun(_ time: Timestamp, of entry: BeatEntry) async throws {
+        _ = try await client.evaluate(
+            Self.importScript,
+            keys: [lastKey, begunKey, importedKey],
+            arguments: [entry.name, Self.text(time), entry.fingerprint]
+        )
     }
 
-    /// Remembers runs that nobody has claimed: they were sent out of turn.
-    func note(_ runs: [Timestamp], of entry: String) async throws {
-        guard !runs.isEmpty else { return }
-        let times = runs.suffix(Self.keptRuns).map(Self.text)
+    func currentRun(of entry: String) async throws -> String? {
+        try await client.send(RedisCommand("HGET", key: currentKey, entry)).text
+    }
+
+    func swapCurrentRun(of entry: String, from old: String?, to new: String?) async throws -> Bool {
+        try await client.evaluate(Self.swapScript, keys: [currentKey], arguments: [entry, old ?? "", new ?? ""]).integer
+            == 1
+    }
+
+    /// Its last runs, the newest first. The ID is nil if it follows from the time.
+    func runs(of entry: String) async throws -> [(time: Timestamp, id: String?)] {
+        let reply = try await client.send(RedisCommand("LRANGE", key: runsPrefix + entry, "0", "-1"))
+        return (reply.array ?? []).compactMap { item in
+            let parts = (item.text ?? "").split(separator: " ", maxSplits: 1).map(String.init)
+            return parts.first.flatMap(Self.time).map { ($0, parts.dropFirst().first) }
+        }
+    }
+
+    /// Remembers a run that was sent outside the schedule.
+    func note(_ time: Timestamp, id: String, of entry: String) async throws {
+        let (key, text) = (runsPrefix + entry, "\(Self.text(time)) \(id)")
         _ = try await client.pipeline([
-            RedisCommand("LPUSH", key: runsPrefix + entry, arguments: times),
-            RedisCommand("LTRIM", key: runsPrefix + entry, "0", "\(Self.keptRuns - 1)"),
+            RedisCommand("LREM", key: key, "0", text), RedisCommand("LPUSH", key: key, text),
+            RedisCommand("LTRIM", key: key, "0", "\(Self.keptRuns - 1)"),
         ])
     }
 
     /// Forgets what is known of the runs of an entry that is no more.
     func forgetRuns(of entry: String) async throws {
-        let commands = [lastKey, pendingKey, begunKey, pausedKey].map { RedisCommand("HDEL", key: $0, entry) }
+        let commands = [lastKey, pendingKey, begunKey, pausedKey, currentKey].map {
+            RedisCommand("HDEL", key: $0, entry)
+        }
         _ = try await client.pipeline(commands + [RedisCommand("DEL", key: runsPrefix + entry)])
     }
 

@@ -72,8 +72,8 @@ extension BeatControl {
     public func runs(of name: String) async throws -> [BeatRun] {
         let entry = try await entry(name)
         var runs: [BeatRun] = []
-        for time in try await store.runs(of: name) {
-            let id = sender.id(of: entry.name, at: time)
+        for (time, own) in try await store.runs(of: name) {
+            let id = own ?? sender.id(of: entry.name, at: time)
             let meta = try await celery.results?.meta(of: id)
             runs.append(BeatRun(time: time, id: id, state: meta?.status, dateDone: meta?.dateDone))
         }
@@ -83,7 +83,18 @@ extension BeatControl {
     /// - Parameter map: Whole, as below `beat.entries`.
     /// - Throws: `ConfigurationError` with everything that is wrong, and then nothing has changed.
     @discardableResult
-    package func store(_ map: CeleryMap, _ name: String) async throws -> BeatEntry {
+    func store(_ map: CeleryMap, _ name: String, lastRun: Timestamp? = nil) async throws -> BeatEntry {
+        let (entry, live, isNew) = try await prepare(map, name)
+        // Of another one that had the name.
+        if isNew { try await store.forgetRuns(of: name) }
+        // First, or a running beat would count the entry from now.
+        if let lastRun { try await store.importLastRun(lastRun, of: entry) }
+        try await store.live.set(live.text, of: name, change: Self.change())
+        return entry
+    }
+
+    /// Validates a definition, without storing it.
+    func prepare(_ map: CeleryMap, _ name: String) async throws -> (entry: BeatEntry, live: LiveEntry, isNew: Bool) {
         guard (1...Self.longestName).contains(name.utf8.count), !name.unicodeScalars.contains(where: { $0.value < 32 })
         else {
             throw CeleryError.notRunning(
@@ -97,10 +108,7 @@ extension BeatControl {
         let live = LiveEntry(since: since, map)
         var entry = try BeatEntry(name, definition: live.definition, in: settings.zone)
         (entry.isLive, entry.since) = (true, since)
-        // Of another one that had the name.
-        if isNew { try await store.forgetRuns(of: name) }
-        try await store.live.set(live.text, of: name, change: Self.change())
-        return entry
+        return (entry, live, isNew)
     }
 
     private static func change() -> String { "\(now.microsecondsSince1970)-\(UInt32.random(in: 0 ... .max))" }

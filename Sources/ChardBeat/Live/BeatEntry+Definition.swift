@@ -31,6 +31,8 @@ extension BeatEntry {
         if catchUp != .once { map[keys.catchUp.name] = .string(catchUp.rawValue) }
         if catchUpLimit != 100 { map[keys.catchUpLimit.name] = .int(catchUpLimit) }
         if overlap != .allow { map[keys.overlap.name] = .string(overlap.rawValue) }
+        map[keys.startTime.name] = startTime.map { .string($0.iso) }
+        map[keys.endTime.name] = endTime.map { .string($0.iso) }
         return map.merging(options.definition) { $1 }
     }
 }

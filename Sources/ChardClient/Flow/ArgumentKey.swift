@@ -4,7 +4,7 @@ import OrderedCollections
 
 /// The arguments of a message, as far as a rule asks for them.
 package struct FlowArguments: Sendable {
-    /// Marks a task that Chard has sent as the next step of a workflow.
+    /// Marks a task that is a duplicate of nothing: the next step of a workflow, or a run of a backfill.
     package static let stepHeader = "x-chard-step"
     package static let none = FlowArguments(args: [], kwargs: [:], parameters: [])
 

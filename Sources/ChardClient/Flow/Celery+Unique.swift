@@ -88,6 +88,7 @@ extension Celery {
         let task = directory[draft.task]
         let settings = configuration.catalogue.settings(forTask: draft.task)?.flow
         guard let rule = FlowRules(task?.options ?? TaskOptions(), settings).unique, draft.retries == 0,
+            draft.headers[FlowArguments.stepHeader] == nil,
             case .values(let args, let kwargs) = draft.arguments
         else { return nil }
         let arguments = FlowArguments(args: args, kwargs: kwargs, parameters: task?.parameterNames ?? [])

@@ -69,6 +69,7 @@ package final class Postponement: WorkerPart {
         for wait: Duration,
         isFine: Bool = false
     ) async -> Bool {
+        await celery.note(message, in: .delayQueue, for: wait)
         let isRefused = Atomic<Bool>(false)
         let isMoved = await repeater.untilDone(delivery, false, "delaying \(message.label)", hasSlot: false) {
             // A worker's own queue is gone soon after it: what waits for its time waits here.
@@ -139,7 +140,8 @@ package final class Postponement: WorkerPart {
 
     /// Sends the next try of a run. False when its message went back to the broker before that was done.
     func sendRetry(of run: TaskRun, after delay: Duration, isOnlyCopy: Bool) async -> Bool {
-        await repeater.untilDone(run.delivery, isOnlyCopy, "sending the retry of \(run.message.label)") {
+        await celery.note(run.message, in: .delayQueue, for: delay)
+        return await repeater.untilDone(run.delivery, isOnlyCopy, "sending the retry of \(run.message.label)") {
             try await self.publishRetry(of: run, after: delay)
         }
     }

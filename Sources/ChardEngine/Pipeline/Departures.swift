@@ -46,6 +46,7 @@ struct Departures: WorkerPart {
     private func whileHolding(_ run: TaskRun, _ verdict: Verdict) async {
         if case .wait(.parked(let line, let limit)) = verdict {
             _ = await release.settle(run, as: .waiting)
+            await celery.note(run.message, in: .holdingQueue, for: .seconds(90 * 86_400))
             return parking.park(run, in: line, limit: limit)
         }
         parking.releasePlace(of: run.delivery)

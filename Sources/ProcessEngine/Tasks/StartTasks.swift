@@ -90,6 +90,7 @@ extension ProcessEngine {
             var start = try request()
             if start.parent == nil { (start.caller, start.replies) = (caller, storesResult && caller == nil) }
             try await submit(ProcessRequest(context.id, .start(start), isPatient: true))
+            await celery.note(message, in: .process, for: .seconds(90 * 86_400))
         } catch {
             guard let exception = ExceptionRecord(rejection: error) else { throw error }
             // A failure stored under the ID of an existing process would replace the result of its first start.

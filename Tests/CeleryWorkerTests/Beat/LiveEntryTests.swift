@@ -32,6 +32,8 @@ import Testing
               enabled: false
               catch_up: all
               catch_up_limit: 7
+              start_time: 2026-01-02T03:04
+              end_time: 2027-01-02T03:04:05+01:00
             light: {task: lamps.on, schedule: {solar: {event: sunset, latitude: 52.5, longitude: -13.4}}, overlap: queue}
             map: {task: m, schedule: {crontab: {minute: "*/15", hour: [8, 12], day_of_week: mon-fri}}, timezone: UTC}
             days: {task: d, schedule: {every: 2d}, relative: true}

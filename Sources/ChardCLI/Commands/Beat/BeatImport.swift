@@ -18,7 +18,10 @@ struct ImportOptions: ParsableArguments {
     @Flag(help: "Show the tasks without importing them.")
     var dryRun = false
 
-    /// Sets what can be read, and tells the others.
+    @Flag(help: "Replace existing periodic tasks of the same name. By default they are kept.")
+    var overwrite = false
+
+    /// Imports the tasks that can be imported, and reports the others.
     func take(_ schedules: [ForeignSchedule]) async throws {
         let celery = Celery(configuration: try settings.load().quiet)
         defer { celery.close() }
@@ -26,16 +29,17 @@ struct ImportOptions: ParsableArguments {
         var failed = 0
         for schedule in schedules {
             do {
-                let definition = try schedule.definition.get()
-                for note in schedule.notes { StandardError.write("\(schedule.name): \(note)") }
-                if dryRun {
-                    print(
-                        "\(schedule.name): \(String(decoding: YAMLEncoder.encode(.map(definition)), as: UTF8.self))",
-                        terminator: ""
-                    )
+                let plan = try await control.plan(schedule, overwrite: overwrite)
+                for note in plan.notes { StandardError.write("\(schedule.name): \(note)") }
+                if case .keep(let isEqual) = plan.action {
+                    if isEqual { StandardError.write("\(schedule.name): already exists with the same definition") }
+                    if !dryRun { try await control.apply(plan) }
+                } else if dryRun {
+                    let text = String(decoding: YAMLEncoder.encode(.map(plan.definition)), as: UTF8.self)
+                    print("\(schedule.name): \(text)", terminator: "")
                 } else {
                     try await celery.audited("schedule-set", schedule.name, details: "imported") {
-                        _ = try await control.store(definition, schedule.name)
+                        try await control.apply(plan)
                     }
                     print(schedule.name)
                 }
@@ -64,6 +68,14 @@ struct BeatImportRedBeat: AsyncParsableCommand {
     @Option(help: "The prefix of RedBeat's keys (redbeat_key_prefix).")
     var prefix = "redbeat:"
 
+    @Option(help: "The Celery app's time zone, for crontabs. Default: that of RedBeat's last run, or beat.timezone.")
+    var timezone: String?
+
+    func validate() throws {
+        guard let timezone, TimeZone(identifier: timezone) == nil else { return }
+        throw ValidationError("--timezone \(timezone) is not a known time zone; use a name such as Europe/Berlin")
+    }
+
     func run() async throws {
         let configuration = try options.settings.load().quiet
         guard let url = try url.map({ try RedisURL($0) }) ?? configuration.resultBackend.url else {
@@ -77,14 +89,17 @@ struct BeatImportRedBeat: AsyncParsableCommand {
                 "\(url) has no RedBeat schedule at \(prefix):schedule; check --url and --prefix"
             )
         }
-        var schedules: [ForeignSchedule] = []
+        var entries: [RedBeatEntry] = []
         for key in keys.compactMap(\.text) {
             guard let definition = try await client.send(RedisCommand("HGET", key: key, "definition")).bytes else {
                 continue
             }
-            schedules.append(ForeignSchedule(redBeat: definition, name: String(key.dropFirst(prefix.count))))
+            let meta = try await client.send(RedisCommand("HGET", key: key, "meta")).bytes
+            entries.append(RedBeatEntry(name: String(key.dropFirst(prefix.count)), definition: definition, meta: meta))
         }
-        try await options.take(schedules)
+        let zone = configuration.beat.zone
+        let fallback = zone == .gmt ? "UTC" : zone.identifier
+        try await options.take(ForeignSchedule.all(redBeat: entries, zone: timezone, fallback: fallback))
     }
 }
 
@@ -100,9 +115,10 @@ struct BeatImportDjango: AsyncParsableCommand {
     var file: String
 
     func run() async throws {
-        let data =
-            file == "-"
-            ? FileHandle.standardInput.readDataToEndOfFile() : try Data(contentsOf: URL(fileURLWithPath: file))
+        let handle = file == "-" ? FileHandle.standardInput : FileHandle(forReadingAtPath: file)
+        guard let handle, let data = try? handle.readToEnd() ?? Data() else {
+            throw CeleryError.notRunning("cannot read \(file); check its path and permissions")
+        }
         try await options.take(ForeignSchedule.all(django: Array(data)))
     }
 }

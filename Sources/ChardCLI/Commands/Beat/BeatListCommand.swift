@@ -32,6 +32,11 @@ struct BeatListCommand: AsyncParsableCommand {
         }
         if table.isEmpty { return print("No periodic tasks are defined in beat.entries or at run time.") }
         table.show()
+        for row in listing.rows {
+            guard let blocker = row.blocker else { continue }
+            let sent = BeatListing.text(blocker.sent, in: row.entry.zone)
+            print("\(row.entry.name) is blocked (overlap: \(row.entry.overlap.rawValue)): \(blocker), sent \(sent)")
+        }
     }
 
     private func next(_ row: BeatListing.Row) -> String {
@@ -67,6 +72,13 @@ struct BeatListCommand: AsyncParsableCommand {
             "next_run": text(row.next, row).map(CeleryValue.string) ?? .null,
             "pending": .bool(row.isPending),
             "live": .bool(row.entry.isLive),
+            "overlap": .string(row.entry.overlap.rawValue),
+            "blocked_by": row.blocker.map { blocker in
+                [
+                    "id": .string(blocker.id), "state": .string(blocker.state),
+                    "sent": .string(BeatListing.text(blocker.sent, in: row.entry.zone)),
+                ]
+            } ?? .null,
             "paused": .bool(row.pause != nil),
             "paused_until": text(row.pause?.until, row).map(CeleryValue.string) ?? .null,
         ]

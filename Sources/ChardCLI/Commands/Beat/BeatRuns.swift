@@ -46,8 +46,9 @@ struct BeatBackfillCommand: AsyncParsableCommand {
         commandName: "backfill",
         abstract: "Send a periodic task once for each time it was due in a past period.",
         discussion: """
-            Runs that already have a result are skipped. A task can read its scheduled time from the scheduled_at \
-            header.
+            Runs that have succeeded or are in progress are skipped, and failed ones are sent again. Unless the entry \
+            has overlap: allow, the command sends each run when the one before has finished. A task can read its \
+            scheduled time from the scheduled_at header.
             """
     )
 
@@ -72,13 +73,28 @@ struct BeatBackfillCommand: AsyncParsableCommand {
 
     func run() async throws {
         try await entry.steer(dryRun ? nil : "backfill") { control in
-            let end = to?.time ?? Timestamp(microsecondsSince1970: WallClock.microseconds)
+            let now = Timestamp(microsecondsSince1970: WallClock.microseconds)
+            let end = to?.time ?? now
             let times = try await control.times(of: entry.name, from: from.time, to: end, limit: limit)
+            if end > now { StandardError.write("--to is in the future; only past runs are included") }
+            if times.isEmpty { StandardError.write("\(entry.name) was not due in that period") }
             guard !dryRun else {
                 for time in times { print(time) }
                 return
             }
-            for id in try await control.backfill(entry.name, at: times) { print(id) }
+            _ = try await control.backfill(entry.name, at: times, progress: Self.show)
         }
+    }
+
+    private static func show(_ progress: BackfillProgress) {
+        switch progress {
+        case .sent(_, let id): print(id)
+        case .skipped(let time, let id):
+            print(id)
+            StandardError.write("\(time) is not sent again: its run has succeeded or is in progress")
+        case .waiting(let blocker): StandardError.write("waiting: \(blocker)")
+        }
+        // The command may wait for hours.
+        fflush(nil)
     }
 }

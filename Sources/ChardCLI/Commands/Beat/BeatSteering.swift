@@ -61,12 +61,21 @@ struct BeatResumeCommand: AsyncParsableCommand {
 struct BeatTriggerCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "trigger",
-        abstract: "Send a periodic task now and print its id. Its schedule does not change."
+        abstract: "Send a periodic task now and print its id. Its schedule does not change.",
+        discussion: """
+            If the previous run has not finished, the entry's overlap setting applies: skip sends nothing and fails, \
+            queue waits, and replace stops the previous run.
+            """
     )
 
     @OptionGroup var entry: SteeredEntry
 
+    @Flag(help: "Send the task even if the previous run has not finished.")
+    var force = false
+
     func run() async throws {
-        try await entry.steer("trigger") { print(try await $0.trigger(entry.name)) }
+        try await entry.steer("trigger", details: force ? "forced" : "") { control in
+            print(try await control.trigger(entry.name, force: force) { StandardError.write("waiting: \($0)") })
+        }
     }
 }

@@ -29,7 +29,7 @@ package struct LocalTime: Sendable, Hashable, Comparable {
     ///
     /// A time that comes twice, because the clock is set back, means the first of the two. A time that never comes,
     /// because the clock is set forward over it, means the end of the gap.
-    func moment(in zone: TimeZone) -> Timestamp {
+    package func moment(in zone: TimeZone) -> Timestamp {
         let before = zone.offset(at: seconds - Self.day)
         let after = zone.offset(at: seconds + Self.day)
         let candidates = [seconds - max(before, after), seconds - min(before, after)]

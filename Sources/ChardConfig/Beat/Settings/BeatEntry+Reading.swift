@@ -24,6 +24,8 @@ extension BeatEntry {
         if overlap != .allow, options.ignoreResult == true {
             reader.problem("needs the previous run's result; remove ignore_result", keys.overlap)
         }
+        let (start, end) = (reader.moment(keys.startTime, in: entryZone), reader.moment(keys.endTime, in: entryZone))
+        if let start, let end, end <= start { reader.problem("must be after start_time", keys.endTime) }
         guard let task, let schedule else { return nil }
         self.init(name: name, task: task, schedule: schedule, zone: entryZone)
         self.args = args ?? self.args
@@ -33,6 +35,7 @@ extension BeatEntry {
         self.catchUp = catchUp ?? self.catchUp
         catchUpLimit = limit ?? catchUpLimit
         self.overlap = overlap
+        (startTime, endTime) = (start, end)
     }
 }
 

@@ -16,6 +16,9 @@ public struct BeatEntry: Sendable {
     /// How many missed runs ``CatchUp/all`` sends at most; the newest.
     public var catchUpLimit = 100
     public var overlap = Overlap.allow
+    /// It runs only from `startTime` and before `endTime`.
+    public var startTime: Timestamp?
+    public var endTime: Timestamp?
     /// Whether it was set while beats run, and is not as in queues.yaml.
     public package(set) var isLive = false
     /// When it was made, where queues.yaml has none of that name.

@@ -63,8 +63,15 @@ extension ConfigKeys {
             "relative",
             "Whether run times of an interval are rounded down to its unit (day, hour or minute). Default: false."
         )
+        public static let startTime = ConfigKey(
+            "start_time",
+            "The task is not sent before this time, for example 2027-01-31T09:00. Without a UTC offset, the time is "
+                + "in the entry's time zone."
+        )
+        public static let endTime = ConfigKey("end_time", "The task is not sent from this time on.")
         public static let all =
             [task, schedule, args, kwargs, options, enabled, catchUp, catchUpLimit, overlap, timezone, relative]
+            + [startTime, endTime]
             + BeatOptions.all
     }
 

@@ -1,0 +1,129 @@
+import CeleryProtocol
+
+extension ForeignSchedule {
+    /// The rows' fields, by model and primary key.
+    private typealias Tables = [String: [String: CeleryValue]]
+
+    private static let units = [
+        "days": 86_400, "hours": 3600, "minutes": 60, "seconds": 1, "microseconds": 0.000_001,
+    ]
+    private static let advice = "create the file with `manage.py dumpdata django_celery_beat -o beat.json`"
+
+    /// - Parameter bytes: The output of `manage.py dumpdata django_celery_beat`, as JSON or JSON Lines.
+    package static func all(django bytes: [UInt8]) throws(Problem) -> [ForeignSchedule] {
+        var (tables, tasks) = (Tables(), [CeleryValue]())
+        for row in try rows(bytes) {
+            guard let model = row["model"]?.stringValue?.lowercased(), model.hasPrefix("django_celery_beat."),
+                let fields = row["fields"]
+            else { continue }
+            let table = String(model.dropFirst("django_celery_beat.".count))
+            if table == "periodictask" {
+                tasks.append(fields)
+            } else if let key = row["pk"] {
+                tables[table, default: [:]][PythonRepr.str(key)] = fields
+            }
+        }
+        guard !tasks.isEmpty else { throw Problem(description: "the file has no periodic tasks; \(advice)") }
+        return tasks.map { task in
+            var schedule = ForeignSchedule(name: task["name"]?.stringValue ?? "")
+            do throws(Problem) {
+                schedule.definition = .success(try schedule.read(task, tables))
+            } catch {
+                schedule.definition = .failure(error)
+            }
+            return schedule
+        }.sorted { $0.name < $1.name }
+    }
+
+    private static func rows(_ bytes: [UInt8]) throws(Problem) -> [CeleryValue] {
+        let text: [UInt8]
+        do {
+            text = Array(try SettingsFile.text(of: bytes).utf8)
+        } catch {
+            throw Problem(description: "cannot read the file: \(error)")
+        }
+        do {
+            let value = try JSONParser.parse(text)
+            return value.arrayValue ?? [value]
+        } catch {
+            let lines = text.split(separator: UInt8(ascii: "\n"))
+            let rows = lines.compactMap { try? JSONParser.parse(Array($0)) }.filter { $0.mapValue != nil }
+            guard rows.count == lines.count else {
+                throw Problem(description: "the file is not valid JSON (\(error)); \(advice)")
+            }
+            return rows
+        }
+    }
+
+    /// Follows `ModelEntry` in `django_celery_beat/schedulers.py`.
+    private mutating func read(_ task: CeleryValue, _ tables: Tables) throws(Problem) -> CeleryMap {
+        guard task["one_off"] != true, task["clocked"] ?? .null == .null else {
+            throw Problem(description: "it is a one-off task; send it with an eta")
+        }
+        var map: CeleryMap = ["task": task["task"] ?? .null]
+        for key in ["args", "kwargs", "headers"] { map[key] = try Self.json(task, key) }
+        // django-celery-results stores this header with each result.
+        let headers = map["headers"] == .null ? [:] : map["headers"]?.mapValue
+        if let headers { map["headers"] = .map(headers.merging(["periodic_task_name": .string(name)]) { $1 }) }
+        for key in ["queue", "priority"] { map[key] = task[key] }
+        if task["expire_seconds"] != 0 { map["expires"] = task["expire_seconds"] }
+        try readSchedule(task, tables, into: &map)
+        if task["enabled"] == false { map["enabled"] = false }
+        for key in ["exchange", "routing_key"] where ![nil, .null, ""].contains(task[key]) { noteRouting(key) }
+
+        let (start, end) = (try time(task, "start_time"), try time(task, "expires"))
+        map["end_time"] = end.map { .string($0.iso) }
+        if let end, end <= BeatControl.now { notes.append("it expired at \(end) and will not run") }
+        lastRun = try time(task, "last_run_at")
+        if let start, start > lastRun ?? start.advanced(by: .seconds(-1)) {
+            map["start_time"] = .string(start.iso)
+            lastRun = lastRun ?? start.advanced(by: .microseconds(-1))
+        }
+        if lastRun == nil { lastRun = try time(task, "date_changed") }
+        return Self.filled(map)
+    }
+
+    private mutating func readSchedule(_ task: CeleryValue, _ tables: Tables, into map: inout CeleryMap) throws(Problem)
+    {
+        guard let kind = ["interval", "crontab", "solar"].first(where: { task[$0] ?? .null != .null }) else {
+            throw Problem(description: "it has no schedule")
+        }
+        guard let fields = task[kind].flatMap({ tables["\(kind)schedule"]?[PythonRepr.str($0)] }) else {
+            throw Problem(description: "its \(kind) schedule is not in the file; \(Self.advice)")
+        }
+        switch kind {
+        case "interval":
+            let unit = fields["period"]?.stringValue.flatMap { Self.units[$0] } ?? 0
+            let every = fields["every"].flatMap { Double(PythonRepr.str($0)) }
+            map["schedule"] = try interval(seconds: every.map { $0 * unit })
+        case "crontab":
+            map["schedule"] = Self.crontab(fields)
+            map["timezone"] = fields["timezone"]
+            if [nil, .null, ""].contains(fields["timezone"]) {
+                notes.append("its crontab has no time zone in the file, so it uses beat.timezone")
+            }
+        default:
+            let place = (fields.mapValue ?? [:]).filter { ["event", "latitude", "longitude"].contains($0.key) }
+            map["schedule"] = ["solar": .map(place)]
+        }
+    }
+
+    /// A field that holds JSON in a string.
+    private static func json(_ task: CeleryValue, _ key: String) throws(Problem) -> CeleryValue {
+        guard let text = task[key]?.stringValue else { return task[key] ?? .null }
+        guard !text.allSatisfy(\.isWhitespace) else { return .null }
+        guard let value = try? JSONParser.parse(Array(text.utf8)) else {
+            throw Problem(description: "its field \(key) is not valid JSON; correct it in Django or in the file")
+        }
+        return value
+    }
+
+    private mutating func time(_ task: CeleryValue, _ key: String) throws(Problem) -> Timestamp? {
+        guard let value = task[key], value != .null, value != "" else { return nil }
+        guard let text = value.stringValue, let time = Timestamp(iso: text) else {
+            throw Problem(description: "its field \(key) is not a time in ISO 8601")
+        }
+        if !Timestamp.hasOffset(iso: text) { notes.append("\(key) has no time zone and is read as UTC") }
+        return time
+    }
+}

@@ -1,0 +1,116 @@
+import CeleryProtocol
+import Foundation
+
+/// The fields of one entry's hash in RedBeat (`redbeat/schedulers.py`).
+package struct RedBeatEntry: Sendable {
+    var name: String
+    var definition: CeleryValue?
+    var lastRun: CeleryValue?
+
+    package init(name: String, definition: [UInt8], meta: [UInt8]?) {
+        self.name = name
+        self.definition = try? JSONParser.parse(definition)
+        lastRun = meta.flatMap { try? JSONParser.parse($0) }?["last_run_at"]
+    }
+}
+
+extension ForeignSchedule {
+    private static let options: Set = [
+        "queue", "countdown", "expires", "priority", "soft_time_limit", "time_limit", "ignore_result", "headers",
+        "serializer", "shadow",
+    ]
+
+    /// RedBeat reads crontabs in the app's time zone, which it stores only as part of the last runs.
+    ///
+    /// - Parameters:
+    ///   - zone: The app's time zone, if the user has named it.
+    ///   - fallback: The name of `beat.timezone`.
+    package static func all(redBeat entries: [RedBeatEntry], zone: String?, fallback: String) -> [ForeignSchedule] {
+        let runs = entries.compactMap { entry in
+            entry.lastRun.flatMap(redBeatTime).flatMap { run in
+                entry.lastRun?["timezone"]?.stringValue.map { (time: run.time, zone: $0) }
+            }
+        }
+        let guess = runs.max { $0.time < $1.time }?.zone
+        let source = guess == nil ? "beat.timezone, because RedBeat has not recorded one" : "that of RedBeat's last run"
+        let note = "its time zone is \(guess ?? fallback) (\(source)); use --timezone if the app has another"
+        return entries.map { entry in
+            var schedule = ForeignSchedule(name: entry.name)
+            do throws(Problem) {
+                var map = try schedule.read(entry)
+                if map["schedule"]?["crontab"] != nil || map["relative"] != nil {
+                    map["timezone"] = .string(zone ?? guess ?? fallback)
+                    if zone == nil { schedule.notes.append(note) }
+                }
+                schedule.definition = .success(map)
+            } catch {
+                schedule.definition = .failure(error)
+            }
+            return schedule
+        }
+    }
+
+    private mutating func read(_ source: RedBeatEntry) throws(Problem) -> CeleryMap {
+        guard let entry = source.definition, let task = entry["task"], let schedule = entry["schedule"] else {
+            throw Problem(description: "its definition cannot be parsed")
+        }
+        var map: CeleryMap = ["task": task]
+        for key in ["args", "kwargs"] { map[key] = try Self.argument(entry[key] ?? .null) }
+        switch schedule["__type__"]?.stringValue {
+        case "crontab": map["schedule"] = Self.crontab(schedule)
+        case "interval":
+            map["schedule"] = try interval(seconds: schedule["every"]?.doubleValue)
+            if schedule["relative"] == true { map["relative"] = true }
+        case let type: throw Problem(description: "schedules of type \(type ?? "unknown") are not supported")
+        }
+        if entry["enabled"] == false { map["enabled"] = false }
+        for (key, value) in entry["options"]?.mapValue ?? [:] where !value.isNull {
+            if key == "expires", let end = Self.redBeatTime(value)?.time {
+                map["end_time"] = .string(end.iso)
+                notes.append("its runs expire at \(end), so that is its end_time")
+            } else if Self.options.contains(key), value["__type__"] == nil {
+                map[key] = try Self.argument(value)
+            } else if ["exchange", "routing_key"].contains(key) {
+                noteRouting(key)
+            } else {
+                notes.append("\(key) is not supported and was skipped")
+            }
+        }
+        lastRun = source.lastRun.flatMap(Self.redBeatTime)?.time
+        if lastRun == nil, map["enabled"] == nil {
+            notes.append("it has no last run; RedBeat would send it at once, but Chard waits until it is next due")
+        }
+        return Self.filled(map)
+    }
+
+    /// RedBeat stores Python objects in its own notation (`redbeat/decoder.py`).
+    private static func argument(_ value: CeleryValue) throws(Problem) -> CeleryValue {
+        switch value {
+        case .array(let items): return .array(try items.map(argument))
+        case .map(var map):
+            if let time = redBeatTime(value) { return .datetime(time.text) }
+            if let type = map["__type__"]?.stringValue,
+                ["datetime", "interval", "crontab", "weekday", "rrule"].contains(type)
+            {
+                throw Problem(description: "an argument is a Python object (\(type)) that Chard cannot send")
+            }
+            for (key, item) in map { map[key] = try argument(item) }
+            return .map(map)
+        default: return value
+        }
+    }
+
+    /// A `datetime`, and its ISO 8601 text with its own UTC offset.
+    private static func redBeatTime(_ value: CeleryValue) -> (time: Timestamp, text: String)? {
+        guard value["__type__"] == "datetime" else { return nil }
+        let parts = ["year", "month", "day", "hour", "minute", "second", "microsecond"].map { value[$0]?.intValue ?? 0 }
+        let local = String(format: "%04ld-%02ld-%02ldT%02ld:%02ld:%02ld.%06ld", arguments: parts)
+        let offset = value["timezone"]?.doubleValue.flatMap { Int(exactly: $0) }
+        let name = value["timezone"]?.stringValue ?? "UTC"
+        guard let clock = Timestamp(iso: local),
+            let zone = offset.flatMap({ TimeZone(secondsFromGMT: $0) }) ?? TimeZone(identifier: name)
+        else { return nil }
+        let time = LocalTime(clock, in: .gmt).moment(in: zone).advanced(by: .microseconds(parts[6]))
+        return (time, (parts[6] == 0 ? String(local.dropLast(7)) : local) + BeatListing.text(time, in: zone).suffix(6))
+    }
+}

@@ -1,0 +1,19 @@
+public import CeleryProtocol
+
+/// An unfinished run that keeps a periodic task from running again, because of its `overlap` setting.
+public struct BeatBlocker: Sendable, Hashable, CustomStringConvertible {
+    /// The run's task ID.
+    public var id: String
+    public var sent: Timestamp
+    /// `sent`, `queued`, `delayed`, `parked`, `reserved`, `running`, `process`, `unconfirmed` or `missing`.
+    public var state: String
+    /// The state as a phrase, such as "is running on celery@host".
+    public var whereabouts: String
+
+    init(_ run: CurrentRun) {
+        (id, state, whereabouts) = (run.id, run.state.rawValue, run.whereabouts)
+        sent = Timestamp(microsecondsSince1970: Int64(exactly: (run.sent * 1_000_000).rounded()) ?? 0)
+    }
+
+    public var description: String { "run \(id) \(whereabouts)" }
+}

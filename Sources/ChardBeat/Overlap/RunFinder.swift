@@ -1,0 +1,132 @@
+import CeleryProtocol
+
+/// Looks for a run in the result backend, in the broker and on the workers, whether they are Chard's or Celery's.
+struct RunFinder: Sendable {
+    let celery: Celery
+
+    /// The levels of Celery's native delayed delivery.
+    private static let celeryDelayLevels = 0..<28
+
+    func hasResult(_ id: String) async throws -> Bool { try await celery.results?.meta(of: id)?.status.isReady == true }
+
+    /// Searches once, and returns the run with what was learned.
+    func check(_ run: CurrentRun, of entry: BeatEntry) async throws -> CurrentRun {
+        var run = run
+        let evidence = try await evidence(of: run, entry)
+        let now = BeatControl.now.secondsSince1970
+        if run.update(with: evidence, timeLimit: entry.options.hardTimeLimit?.secondsValue, now: now) {
+            run.marker = try await sendMarker(behind: run, entry)
+        }
+        if run.state == .ended { try await celery.forgetHiddenPlace(of: run.id) }
+        return run
+    }
+
+    private func evidence(of run: CurrentRun, _ entry: BeatEntry) async throws -> RunEvidence {
+        var found = RunEvidence()
+        let status = try await celery.results?.meta(of: run.id)?.status
+        if status?.isReady == true { return RunEvidence(hasEnded: true) }
+        let hidden = try await celery.hiddenPlace(of: run.id)
+        // A process that started before its entry was watched has no record.
+        let isYoung = BeatControl.now.secondsSince1970 - run.sent < CurrentRun.longestDoubt
+        if hidden == .process || run.state == .process && isYoung {
+            return RunEvidence(hasEnded: mayHaveMissedResult(of: run), place: .process)
+        }
+        let isRevoked = try await celery.isRevoked(run.id) == true
+        found.cannotStart = isRevoked || run.expires.map { $0 < BeatControl.now.secondsSince1970 } == true
+
+        // In the order in which a message passes them: the queue, a worker, and the places where workers put it.
+        let queue = try await celery.occupancy(of: run.queue) ?? (messages: 0, consumers: 0)
+        found.hasConsumers = queue.consumers > 0
+        found.mayBeQueued = queue.messages > 0
+        if found.mayBeQueued, let marker = run.marker { found.mayBeQueued = try await !hasResult(marker) }
+        let replies = await ask("query_task", ["ids": [.string(run.id)]])
+        found.repliers = Set(replies.keys)
+        for (worker, reply) in replies {
+            guard let state = reply[run.id]?.arrayValue?.first?.stringValue else { continue }
+            if state == "active" { return RunEvidence(place: .running, worker: worker) }
+            if found.cannotStart { continue }
+            return state == "scheduled" ? RunEvidence(place: .delayed) : RunEvidence(place: .reserved, worker: worker)
+        }
+        if !found.cannotStart {
+            let place = try await celery.hiddenPlace(of: run.id)
+            if place == .delayQueue { return RunEvidence(place: .delayed) }
+            if place == .process { return RunEvidence(place: .process) }
+            if place == .holdingQueue, try await mayBeParked(run, entry) { return RunEvidence(place: .parked) }
+            if found.mayBeQueued { return found }
+            // Celery's reply to query_task may leave out tasks with an ETA.
+            if !replies.isEmpty, await isScheduled(run) { return RunEvidence(place: .delayed) }
+            if status == .retry { found.isIncomplete = try await hasCeleryDelays() }
+        }
+        if found.hasConsumers, !found.isIncomplete {
+            found.isIncomplete = await consumers(of: run.queue, among: found.repliers) < queue.consumers
+        }
+        found.hasEnded = try await hasResult(run.id)
+        return found
+    }
+
+    /// Only its result shows the end of a process, and that may have expired while no beat was running.
+    private func mayHaveMissedResult(of run: CurrentRun) -> Bool {
+        guard let lifetime = celery.configuration.resultBackend.expires?.secondsValue else { return false }
+        return BeatControl.now.secondsSince1970 - (run.checked ?? run.sent) > max(lifetime, 60)
+    }
+
+    /// Without permission for remote control, all workers count as silent.
+    private func ask(_ command: String, _ arguments: CeleryMap = [:]) async -> CeleryMap {
+        do {
+            return try await celery.inspect()(command, arguments: arguments)
+        } catch {
+            celery.troubles.note("asking workers about a periodic task", error, isBypassed: true)
+            return [:]
+        }
+    }
+
+    private func isScheduled(_ run: CurrentRun) async -> Bool {
+        await ask("scheduled").values.contains { reply in
+            reply.arrayValue?.contains { $0["request"]?["id"]?.stringValue == run.id } == true
+        }
+    }
+
+    private func consumers(of queue: String, among workers: Set<String>) async -> Int {
+        await ask("active_queues").count { worker, reply in
+            workers.contains(worker) && reply.arrayValue?.contains { $0["name"]?.stringValue == queue } == true
+        }
+    }
+
+    /// Whether tasks of its name wait for a slot or for the end of a pause.
+    private func mayBeParked(_ run: CurrentRun, _ entry: BeatEntry) async throws -> Bool {
+        guard celery.holdStore != nil else { return false }
+        let flow = try FlowControl(celery)
+        let lines = try await flow.lines().filter { $0.queue == run.queue }
+        guard !lines.isEmpty else { return false }
+        let others = try await flow.pauses().filter { $0.task.map { GlobPattern($0).matches(entry.task) } == false }
+        let own = lines.filter { line in
+            line.task.map { $0 == entry.task } ?? !others.contains { $0.id == line.key }
+        }
+        for queue in Set(own.map(\.room)) where try await celery.occupancy(of: queue)?.messages ?? 0 > 0 { return true }
+        guard !own.isEmpty else { return false }
+        return try await celery.occupancy(of: ParkedMessage.turns(of: run.queue))?.messages ?? 0 > 0
+    }
+
+    private func hasCeleryDelays() async throws -> Bool {
+        for level in Self.celeryDelayLevels {
+            guard let queue = try await celery.occupancy(of: "celery_delayed_\(level)") else { return false }
+            if queue.messages > 0 { return true }
+        }
+        return false
+    }
+
+    /// A queue that is never empty does not show whether the run is still in it. A task that every worker has, sent
+    /// with the same priority, does: once it has a result, the run has left the queue.
+    private func sendMarker(behind run: CurrentRun, _ entry: BeatEntry) async throws -> String? {
+        guard celery.results != nil else { return nil }
+        var options = SendOptions()
+        options.id = run.marker
+        options.queue = run.queue
+        options.priority = entry.options.priority
+        options.serializer = entry.options.serializer
+        options.ignoreResult = false
+        options.shadow = "chard.beat.marker"
+        options.confirmTimeout = .seconds(10)
+        return try await celery.send("celery.accumulate", options).id
+    }
+}
