@@ -56,6 +56,16 @@ app.conf.update(
 @app.task(name="resize_pic")
 def resize(path): ...
 '''
+ODD_APP = '''
+from celery import Celery
+
+app = Celery("shop")
+app.conf.update(timezone="Asia/Tokyo", task_compression="gzip", task_ignore_result=True,
+                beat_schedule={"one": {"task": "a.job", "schedule": 5, "args": [chr(0x1F600), 1e22]}})
+
+@app.task(name="a.job", chard={"uniqe": True})
+def job(*values): ...
+'''
 
 
 def run(folder: Path, *words: str) -> subprocess.CompletedProcess[str]:
@@ -107,6 +117,16 @@ def test_no_setting_is_dropped_without_a_note(tmp_path: Path) -> None:
         assert words in done.stderr
     shown = run(tmp_path, "topology", "show")
     assert shown.returncode == 0, shown.stderr
+
+
+def test_the_file_is_always_accepted(tmp_path: Path) -> None:
+    (tmp_path / "shop.py").write_text(ODD_APP)
+    done = run(tmp_path, "init", "--from", "shop:app", "--python", sys.executable)
+    assert done.returncode == 0, done.stderr
+    for words in ("tasks.a.job.uniqe is left out", "stay in the app: task_compression", "task_ignore_result"):
+        assert words in done.stderr
+    [entry] = json.loads(run(tmp_path, "beat", "list", "--json").stdout)
+    assert entry["args"] == ["\U0001f600", 1e22] and entry["timezone"] == "Asia/Tokyo"
 
 
 def test_an_app_with_another_broker_gets_a_file_and_a_note(tmp_path: Path) -> None:

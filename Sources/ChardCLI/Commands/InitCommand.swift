@@ -29,13 +29,8 @@ struct InitCommand: AsyncParsableCommand {
         }
         var app: (settings: CeleryMap, notes: [String])?
         if let from { app = try await PythonApp.export(from, python: python) }
-        let text = SettingsWriter.text(app?.settings ?? Self.plain)
-        var notes = app?.notes ?? []
-        do {
-            _ = try WorkerConfiguration.parse(text, file: output)
-        } catch {
-            notes += error.problems.map { "\($0)" }
-        }
+        let accepted = try AcceptedSettings(app?.settings ?? Self.plain)
+        let (text, notes) = (accepted.text, (app?.notes ?? []) + accepted.notes)
         for note in notes { StandardError.write("note: \(note)") }
         guard output != "-" else { return print(text, terminator: "") }
         do {

@@ -24,7 +24,7 @@ struct SettingsWriter {
     private mutating func write(_ name: String, _ value: CeleryValue, path: String, indent: String) {
         if let summary = summaries[path], explained.insert(path).inserted { explain(summary, indent) }
         guard case .map(let map) = value, !map.isEmpty, summaries[path] == nil else {
-            lines.append("\(indent)\(Self.word(name)): \(value.stringValue.map(Self.word) ?? Self.json(value))")
+            lines.append("\(indent)\(Self.word(name)): \(value.stringValue.map(Self.word) ?? Self.inline(value))")
             return
         }
         lines.append("\(indent)\(Self.word(name)):")
@@ -49,11 +49,11 @@ struct SettingsWriter {
     private static func word(_ name: String) -> String {
         let isPlain = name.wholeMatch(of: /[A-Za-z][A-Za-z0-9_.-]*/) != nil
         let words = ["true", "false", "yes", "no", "on", "off", "null", "y", "n"]
-        return isPlain && !words.contains(name.lowercased()) ? name : json(.string(name))
+        return isPlain && !words.contains(name.lowercased()) ? name : inline(.string(name))
     }
 
-    /// JSON is YAML.
-    private static func json(_ value: CeleryValue) -> String {
-        String(decoding: JSONWriter.bytes(value), as: UTF8.self)
+    /// Not JSON, whose escapes for emoji and whose exponents YAML reads differently.
+    private static func inline(_ value: CeleryValue) -> String {
+        String(decoding: YAMLEncoder.encode(value).dropLast(), as: UTF8.self)
     }
 }

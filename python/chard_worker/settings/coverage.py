@@ -133,14 +133,25 @@ def handling_of(name: str) -> Chard | Python | NoEffect | None:
     return Python() if name.startswith(BACKEND_PREFIXES) else COVERAGE.get(name)
 
 
+#: Celery copies these into each task, and queues.yaml has no default for them.
+_PER_TASK = ("task_annotations", "task_default_rate_limit", "task_ignore_result")
+
+
 def note_changes(app: Celery, report: Report) -> None:
+    in_python = []
     for name, default in sorted(DEFAULTS.items()):
         handling, value = handling_of(name), app.conf.get(name, default)
-        if isinstance(handling, Chard) or value == default:
+        if value == default:
             continue
+        if name in _PER_TASK and value:
+            report.note_for_swift(f"{name} is applied to the app's present tasks; list other tasks under `tasks`")
         if handling is None:
             report.note(f"{name} may have no effect: this version of Chard does not know it")
         elif isinstance(handling, NoEffect) and value not in handling.same:
             report.note(f"{name} has no effect: {handling.reason}")
         elif isinstance(handling, Python) and handling.swift:
             report.note_for_swift(f"{name} has no effect on Swift tasks: {handling.swift}")
+        elif isinstance(handling, Python):
+            in_python.append(name)
+    if in_python:
+        report.note_for_swift(f"these settings apply only to Python code and stay in the app: {', '.join(in_python)}")

@@ -37,10 +37,8 @@ def translate(app: Celery, router: Router, results: Results) -> tuple[dict[str, 
         cleanup = {"task": "celery.backend_cleanup", "schedule": crontab("0", "4"), "options": {"expires": 12 * 3600}}
         given.setdefault("celery.backend_cleanup", cleanup)
     _check_scheduler(app, report)
-    if not given:
-        return {}, report.notes
-
-    _check_sending(app, report)
+    if given:
+        _check_sending(app, report)
     entries = {}
     for name, entry in given.items():
         try:
@@ -48,7 +46,8 @@ def translate(app: Celery, router: Router, results: Results) -> tuple[dict[str, 
         except Unsupported as error:
             report.note(f"beat entry {name} is left out: {error}")
     section = present(
-        timezone=timing.zone(app, report),
+        # Also without entries, for those that are set or imported later.
+        timezone=timing.zone(app, report if given else Report(True)),
         max_interval=bounded("beat_max_loop_interval", conf.beat_max_loop_interval or None, 0.1, 3600, Report(True)),
         cron_starting_deadline=bounded(
             "beat_cron_starting_deadline", conf.get("beat_cron_starting_deadline"), 1, 365 * DAY, report
@@ -63,7 +62,9 @@ def _check_scheduler(app: Celery, report: Report) -> None:
     if not isinstance(scheduler, str):
         scheduler = f"{scheduler.__module__}.{scheduler.__name__}"
     if scheduler.replace(":", ".") not in _SCHEDULERS:
-        report.note(f"beat_scheduler is {scheduler}, whose schedule only Celery's beat can read")
+        can_import = any(name in scheduler for name in ("redbeat", "django_celery_beat"))
+        advice = " (`chard beat import` copies it)" if can_import else ""
+        report.note(f"beat_scheduler is {scheduler}, whose schedule only Celery's beat can read{advice}")
     if app.conf.get("beat_enable_remote_control"):
         report.note("beat_enable_remote_control is set, but Chard's beat does not answer control commands")
     if signals.beat_init.receivers:
