@@ -134,7 +134,7 @@ import Testing
         #expect(first.rows[0].tasks == 5 && first.rows[0].states == ["SUCCESS": 4, "RECEIVED": 1])
         let second = try await history.workflows(after: first.next, limit: 3)
         #expect(second.rows.map(\.root.id) == ["root-1"] && second.next == nil)
-        #expect(try await history.workflow("root-4", limit: 100).count == 5)
+        #expect(try await history.outline(ofWorkflow: "root-4").tasks.count == 5)
         #expect(try await history.tasks(TaskFilter(root: "root-4"), after: nil, limit: 100).total == 5)
     }
 }

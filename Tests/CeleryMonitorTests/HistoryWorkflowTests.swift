@@ -23,7 +23,7 @@ import Testing
     func aChordIsFoundByEachOfItsIds(_ id: String) async throws {
         let history = try Fixture.history()
         try await history.add(Self.chord, now: Fixture.now + 1)
-        #expect(try await history.workflow(id, limit: 9).map(\.id) == ["a", "b", "c", "body"])
+        #expect(try await history.outline(ofWorkflow: id).tasks.map(\.id) == ["a", "b", "c", "body"])
     }
 
     @Test func aChordIsOneWorkflowWithItsBody() async throws {
@@ -42,7 +42,7 @@ import Testing
         let history = try Fixture.history()
         let failure = Fixture.event("failed", "b", at: Fixture.now + 1, ["exception": "ValueError('x')"])
         try await history.add(Self.chord.dropLast() + [failure], now: Fixture.now + 1)
-        #expect(try await history.workflow("body", limit: 9).map(\.id) == ["a", "b", "c"])
+        #expect(try await history.outline(ofWorkflow: "body").tasks.map(\.id) == ["a", "b", "c"])
         #expect(try await history.members(ofChord: "body", limit: 9).map(\.id) == ["a", "b", "c"])
         let rows = try await history.workflows(after: nil, limit: 9, onlyFailed: true).rows
         #expect(rows.map(\.root.workflowID) == ["g"])

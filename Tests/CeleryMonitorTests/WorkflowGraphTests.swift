@@ -62,7 +62,7 @@ struct WorkflowGraphTests {
                     "graph 1 4 1\nnode n0 0.5 0.5 1 1 x\nnode n1 3 0.5 1 1 x\nedge n0 n1 4 1 1 2 1 2 1 3 1 solid\nstop\n"
             )
         )
-        let svg = GraphDrawing(graph: graph, layout: layout, prefix: "").svg
+        let svg = GraphDrawing(graph: graph, layout: layout, prefix: "", state: \.state).svg
         #expect(!svg.contains("<script>") && svg.contains("&lt;script&gt;"))
         #expect(GraphLayout(plain: "nonsense") == nil)
     }

@@ -61,6 +61,15 @@ def test_every_page_can_be_read_and_used(house, pages, browser, look):
     assert not found, json.dumps(found, indent=1)
 
 
+def test_a_phone_shows_the_first_task_and_has_a_menu(house, tasks, browser):
+    browser.look(**LOOKS["phone"])
+    browser.open(house.url + "/tasks")
+    assert browser.evaluate("document.querySelector('table.data tbody tr').getBoundingClientRect().bottom") < 600
+    browser.click(".drawer-button")
+    browser.click(".menu a:text-is('Workers')")
+    browser.wait_text("h1", "Workers")
+
+
 def test_pages_are_useful_without_scripts(house, tasks, pages, browser):
     browser.look(scripts=False)
     for name, path in pages.items():
@@ -177,12 +186,12 @@ def test_workers_are_what_they_say_themselves(house, tasks, browser):
 def test_a_tasks_page_is_what_redis_has(house, tasks, browser, redis):
     browser.open(f"{house.url}/tasks/{tasks['failed']}")
     stored = json.loads(redis.get(f"celery-task-meta-{tasks['failed']}"))
-    assert browser.text("h1").split() == ["examples.fail", stored["status"]]
-    assert "the disk is full" in browser.text("section:has(h2:text-is('Exception')) pre")
-    assert "ValueError" in browser.text("section:has(h2:text-is('Traceback')) pre")
+    assert browser.text("h1").split() == ["examples.fail", "failed"]
+    assert "the disk is full" in browser.text("pre[aria-label=Exception]")
+    assert "ValueError" in browser.text("pre[aria-label=Traceback]")
     names = browser.evaluate("[...document.querySelectorAll('.timeline b')].map(one => one.textContent)")
     assert names == ["sent", "received", "started", "failed"]
-    facts = browser.pairs("section:has(h2:text-is('Details')) dl > div")
+    facts = browser.pairs(".run-facts > div, section:has(h2:text-is('Details')) dl > div")
     assert (facts["Worker"], facts["Queue"], facts["Result backend"]) == (house.node, QUEUE, "matches the events")
     redis.set(f"celery-task-meta-{tasks['failed']}", json.dumps({**stored, "status": "SUCCESS", "result": 1}))
     browser.open(f"{house.url}/tasks/{tasks['failed']}")
@@ -193,8 +202,9 @@ def test_a_tasks_page_is_what_redis_has(house, tasks, browser, redis):
 
 def test_attempts_and_whereabouts(house, tasks, browser):
     browser.open(f"{house.url}/tasks/{tasks['retried']}")
-    attempts = browser.rows("section:has(h2:text-is('Attempts')) table")
-    assert [row[3] for row in attempts] == ["RETRY", "SUCCESS"]
+    assert [row[1] for row in browser.rows("table.run")] == ["retried", "succeeded"]
+    bars = browser.evaluate("[...document.querySelectorAll('[data-key=attempt-2] .run-bar')].map(one => one.classList[1])")
+    assert bars == ["is-waiting", "is-succeeded"]
     browser.open(f"{house.url}/tasks/{tasks['waiting']}")
     browser.wait_text("section:has(h2:text-is('Where is it?'))", "nobody-reads")
 
@@ -259,9 +269,9 @@ def test_a_running_task_ends_while_one_looks(house, browser):
         event = {**received(task_id, name="examples.sleep"), "timestamp": at}
         sender.send([event, {**event, "type": "task-started"}])
         browser.open(f"{house.url}/tasks/{house.seen(task_id, 'STARTED')}")
-        browser.wait_for("document.querySelector('h1').innerText.includes('STARTED')")
+        browser.wait_for("document.querySelector('h1').innerText.includes('running')")
         sender.send({**event, "type": "task-succeeded", "timestamp": time.time(), "result": "4", "runtime": time.time() - at})
-    browser.wait_for("document.querySelector('h1').innerText.includes('SUCCESS')")
+    browser.wait_for("document.querySelector('h1').innerText.includes('succeeded')")
     browser.wait_text(".timeline", "succeeded")
 
 
@@ -271,11 +281,17 @@ def test_a_workflow_is_a_graph(house, tasks, browser):
     browser.click(f"tr[data-key='{tasks['root']}'] a")
     browser.wait_text("h1", "done")
     nodes = browser.evaluate("[...document.querySelectorAll('.graph a')].map(one => one.getAttribute('aria-label'))")
-    assert "examples.echo, SUCCESS" in nodes and any("×" not in one and "8 success" in one for one in nodes), nodes
+    assert "examples.echo, succeeded" in nodes and any("8 succeeded" in one for one in nodes), nodes
     assert browser.evaluate("document.querySelectorAll('.graph .edge').length") == 2
     assert browser.evaluate("document.querySelectorAll('.graph .group-box').length") == 1
-    listed = browser.rows("section:has(h2:text-is('Tasks in order')) table")
-    assert len(listed) == 10 and {row[1] for row in listed} == {"SUCCESS"}
+    browser.click("a:text-is('Show all 8 tasks')")
+    browser.wait_url("**of=group**")
+    assert [row[1] for row in browser.rows("table.run")] == ["succeeded"] * 8
+    browser.click("table.run .run-pick")
+    browser.wait_text("#selection", house.node)
+    browser.click("#selection a[href^='/tasks/']")
+    browser.click(".run-facts a[href^='/workflows/']")
+    browser.wait_text("h1", "chord of 8")
 
 
 def test_a_workflow_changes_while_one_looks(house, browser):
@@ -283,10 +299,10 @@ def test_a_workflow_changes_while_one_looks(house, browser):
     flow = chord([held, house.signature("add", 1)], house.signature("echo"))
     parent = chain(house.signature("add", 1, 2), flow).apply_async()
     root = parent.parent.parent.id
-    house.monitor.eventually(f"/workflows/{root}", lambda answer: "examples.abortable, STARTED" in answer.text,
+    house.monitor.eventually(f"/workflows/{root}", lambda answer: "examples.abortable, running" in answer.text,
                              what="the running member")
     browser.open(f"{house.url}/workflows/{root}")
     browser.wait_for("document.querySelector('h1').innerText.includes('running')")
     AbortableAsyncResult(held.id, app=house.app).abort()
     browser.wait_for("document.querySelector('h1').innerText.includes('done')")
-    browser.wait_for("document.querySelector('.graph a[aria-label=\"examples.echo, SUCCESS\"]') !== null")
+    browser.wait_for("document.querySelector('.graph a[aria-label=\"examples.echo, succeeded\"]') !== null")

@@ -16,8 +16,8 @@ def test_retry_shows_what_it_sends_and_sends_it(house, browser):
     house.seen(task_id, "SUCCESS")
     browser.open(f"{house.url}/tasks/{task_id}")
     browser.click("#retry > summary")
-    preview = browser.pairs("#retry dl > div")
-    assert preview["Task"] == "examples.echo" and preview["Queue"] == QUEUE and "it\\'s" in preview["Arguments"]
+    preview = browser.text("#retry form")
+    assert f"examples.echo will be sent with a new ID to {QUEUE}" in preview and "it's" in preview
     new = submit(browser, "#retry button", "was retried as").rstrip(".").split()[-1]
     assert new != task_id and house.result(new).get(timeout=20) == {"it's": ["a", 1, None, True, 2.5]}
 
@@ -43,7 +43,7 @@ def test_stopping_tasks(house, browser):
     browser.click("#stop > summary")
     submit(browser, "#stop button:text-is('Terminate')", "asked to terminate")
     house.eventually(lambda: house.result(running).state == "REVOKED", "the end of the task in Redis")
-    browser.wait_text("h1", "REVOKED")
+    browser.wait_text("h1", "revoked")
     abortable = house.seen(house.send("abortable", 60), "STARTED")
     browser.open(f"{house.url}/tasks/{abortable}")
     browser.click("#stop > summary")

@@ -38,7 +38,7 @@ def test_what_was_sent_again_is_told(house: House, browser: Browser) -> None:
     new = browser.text(".note a.mono")
     house.seen(new, "FAILURE")
     browser.wait_text(".note", "Retried as")
-    browser.wait_text(".note .state", "FAILURE")
+    browser.wait_text(".note .state", "failed")
     browser.open(f"{house.url}/tasks?q={word}")
     assert [("retried" in cells[1]) for cells in browser.rows("table.data")] == [False, True]
 
@@ -132,8 +132,8 @@ def test_deep_arguments_are_whole(house: House, browser: Browser) -> None:
     value = {"a": [{"b": [{"c": ["deep down", {"password": "hunter2"}]}]}]}
     task_id = house.seen(house.send("echo", value, queue=queue), "SUCCESS")
     browser.open(f"{house.url}/tasks/{task_id}")
-    told = browser.text("section:has(h2:text-is('Arguments')) pre")
-    assert "deep down" in told and "hunter2" not in told and told.startswith("({'a': [{'b'")
+    told = browser.text("section:has(h2:text-is('Input')) .values")
+    assert "deep down" in told and "hunter2" not in told
 
 
 def test_what_a_task_logs_is_on_its_page(house: House, browser: Browser) -> None:

@@ -65,29 +65,58 @@ def command(house: Thing, services: Thing, tmp_path_factory: pytest.TempPathFact
     return run
 
 
+def select(browser: Thing, step: str) -> str:
+    """The text beside the timeline after a click on a step."""
+    browser.click(f"tr[data-key='{step}'] .run-pick")
+    browser.wait_text("#selection h2", step)
+    return browser.text("#selection")
+
+
 def test_a_process_is_approved_there(house: Thing, browser: Thing, command: Thing) -> None:
-    command.publish(ORDER)
-    process = command("start", "order", '{"amount": 40}')
+    command.publish({**ORDER, "input": {"amount": "int", "card_token": "string", "notes": "any"}})
+    notes = {f"line {n}": "a long input" for n in range(60)}
+    process = command("start", "order", json.dumps({"amount": 40, "card_token": "hunter2", "notes": notes}))
     browser.open(f"{house.url}/processes")
-    browser.wait_text("main", "manager")
+    browser.wait_text("main", "1 approval is pending")
+    pages = {"processes": "/processes", "approvals": "/approvals", "process": f"/processes/{process}?step=reserve"}
     for look in LOOKS:
-        found = flaws(browser, house.url, {"processes": "/processes", "process": f"/processes/{process}"}, look)
+        found = flaws(browser, house.url, pages, look)
         assert not found, json.dumps(found, indent=1)
-    browser.open(f"{house.url}/processes")
+
+    # Its only task has succeeded, but it is not a finished chain.
+    browser.open(f"{house.url}/workflows")
+    browser.wait_text(f"tr[data-key='{process}']", "needs approval")
+    assert cells(browser)[process]["Kind"] == "process"
+    for text in (process, process[:8]):
+        assert house.monitor.get(f"/find?q={text}", 303).headers["location"] == f"/processes/{process}"
+
+    browser.look(width=375, height=667)
+    for path in (f"/processes/{process}", "/approvals"):
+        browser.open(house.url + path)
+        assert browser.evaluate("document.querySelector('[value=approve]').getBoundingClientRect().bottom <= innerHeight")
+        shown = browser.pairs(".approval dl > div")
+        assert (shown["amount"], shown["card_token"]) == ("40", "***")
+    browser.fill("textarea[name=comment]", "a <good> customer")
     submit(browser, "button[aria-label='Approve approve of order']", "approve is approved")
+    browser.look()
     browser.open(f"{house.url}/processes/{process}")
     browser.wait_text("h1", "completed")
+    assert "a <good> customer" in select(browser, "approve")
     for wanted, found in (("amount=40", True), ("amount=41", False)):
         browser.open(f"{house.url}/processes?input={wanted}")
         assert (process in cells(browser)) == found
     browser.open(f"{house.url}/processes?input=40")
     browser.wait_text("main", "as in order_id=7")
     browser.open(f"{house.url}/processes/{process}")
-    rows = cells(browser)
-    assert rows["charge"]["Result"] == "42"
-    assert rows["charge"]["State"] == "done"
+    assert cells(browser)["charge"]["State"] == "done"
     assert browser.evaluate("document.querySelectorAll('.graph .node.success').length") == 3
     browser.wait_text("main", "done: 42")
+    browser.wait_for("document.querySelectorAll('[data-key=charge] .run-bar').length === 2")
+    assert "42" in select(browser, "charge")
+    browser.click("#selection a[href^='/tasks/']")
+    browser.wait_text("h1", "examples.add")
+    browser.click(".run-facts a[href^='/processes/']")
+    browser.wait_text("#selected", "charge")
 
 
 def test_others_see_who_may_decide(house: Thing, browser: Thing, command: Thing, new_monitor: Thing) -> None:
@@ -99,17 +128,17 @@ def test_others_see_who_may_decide(house: Thing, browser: Thing, command: Thing,
     process = command("start", "bought", '{"amount": 1}')
 
     def enter() -> None:
-        browser.open(f"{monitor.url}/processes")
+        browser.open(f"{monitor.url}/approvals")
         browser.fill("input[name=name]", "oscar")
         browser.fill("input[name=password]", "operator-password")
         browser.press("Enter")
         browser.wait_text("main", "ann@example.org, bob, the group leads")
 
     for look in LOOKS:
-        pages = {"approvers": "/processes", "approvers-process": f"/processes/{process}"}
+        pages = {"approvers": "/approvals", "approvers-process": f"/processes/{process}"}
         found = flaws(browser, monitor.url, pages, look, enter)
         assert not found, json.dumps(found, indent=1)
-    assert "ann@example.org" in cells(browser)["approve"]["Does"]
+    assert "ann@example.org" in browser.text(".approval")
 
 
 def test_what_fails_is_told_tried_again_and_undone(house: Thing, browser: Thing, command: Thing) -> None:
@@ -131,6 +160,8 @@ def test_what_fails_is_told_tried_again_and_undone(house: Thing, browser: Thing,
     submit(browser, "#cancel button.danger", "compensated")
     browser.wait_text("h1", "cancelled")
     browser.wait_text("main", "it can't be had")
+    names = browser.evaluate("[...document.querySelectorAll('.run-pick')].map(one => one.textContent)")
+    assert names == ["first", "attempt 1", "compensation", "second", "attempt 1", "attempt 2"]
     browser.open(f"{house.url}/processes?status=cancelled")
     assert process in cells(browser)
     browser.open(f"{house.url}/audit")
@@ -178,20 +209,20 @@ def test_branches_loops_and_two_successes(house: Thing, browser: Thing, command:
     browser.open(f"{house.url}/processes?name=twice")
     path = browser.evaluate("document.querySelector('tbody[data-hold] a').getAttribute('href')")
     assert path == "/processes/" + quote(name, safe="")
-    browser.open(house.url + path)
+    browser.open(f"{house.url}/find?q={quote(name)}")
     browser.wait_text("h1", "stuck")
     rows = cells(browser)
-    assert "round 2" in rows["poll"]["State"] and "branch not taken" in rows["normal"]["State"]
-    assert "handles any error from risky" in rows["handler"]["Does"] and "finally" in rows["unlock"]["Does"]
-    assert "1 attempt succeeded late" in rows["charge"]["State"]
+    assert "round 2" in rows["poll"]["name"] and "branch not taken" in rows["normal"]["name"]
+    assert "handles any error from risky" in rows["handler"]["name"] and "finally" in rows["unlock"]["name"]
+    assert "1 attempt succeeded late" in rows["charge"]["name"]
     assert "succeeded twice" in command("show", name)
     found = flaws(browser, house.url, {"process-branches": path}, next(iter(LOOKS)))
     assert not found, json.dumps(found, indent=1)
     browser.open(house.url + path)
     assert browser.evaluate("!!document.querySelector('[aria-label=\"Keep both successes of charge\"]')")
     submit(browser, "button[aria-label='Compensate one success of charge']", "Compensating the extra success")
-    submit(browser, "button[aria-label='Approve yes']", "yes is approved")
+    submit(browser, "button[aria-label='Approve yes of twice']", "yes is approved")
     browser.wait_text("h1", "completed")
-    assert cells(browser)["decision"]["Result"] == '"yes"'
+    assert "yes" in select(browser, "decision").split()
     attempts = json.loads(command("show", name, "--json"))["steps"]["charge"]["attempts"]
     assert [(one["outcome"], one["compensated"]) for one in attempts] == [("succeeded_late", True)]

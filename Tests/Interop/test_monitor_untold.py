@@ -34,7 +34,7 @@ def test_a_delayed_task_is_there_whoever_was_restarted(house: House, new_monitor
     house.processes[other].stop()
     again = house.start("delayed")
     late.eventually("/queues?all=1", lambda answer: "chard.delay.level" in answer.text, WAIT, "the queue of its delay")
-    page = state(late, task_id, "examples.add", "details are from the broker", "in 59 min", "(1, 2)",
+    page = state(late, task_id, "examples.add", "details are from the broker", "in 59 min", ">2</dd>",
                  "/actions/task-revoke")
     assert "It is waiting in the broker for its ETA" in page
     late.act("task-revoke", id=task_id)
@@ -50,17 +50,30 @@ def test_a_chord_is_one_workflow(house: House) -> None:
     assert well.get(timeout=WAIT) == [2, 2, 2, 2]
     house.all_seen([task.id for task in (*well.parent.results, well)], "SUCCESS")
     page = house.monitor.get(f"/workflows/{well.id}").text
-    assert re.search(r"<dd>5</dd>", page.replace("\n", "")) and re.search("examples.add.* → examples.echo", page)
+    assert "5 of 5" in page and re.search("examples.add.* → examples.echo", page)
     assert page.count('class="group-box"') == 1 and page.count('class="edge"') == 4
-    assert page.count('aria-label="examples.add, SUCCESS"') == 4 and 'aria-label="examples.echo, SUCCESS"' in page
+    assert page.count('aria-label="examples.add, succeeded"') == 4 and 'aria-label="examples.echo, succeeded"' in page
 
     # One of a member that fails is shown as well, and its body's id leads there, though it never ran.
     bad = chord(members("add", "fail", "add"), house.signature("echo")).apply_async()
     house.all_seen([task.id for task in bad.parent.results], "SUCCESS", "FAILURE")
-    text = state(house.monitor, bad.id, "examples.echo", ">FAILURE<", "ChordError", "no stock", ">member<")
-    root = re.search(r'href="(/workflows/[^"]+)"', text)[1]
-    page = house.monitor.eventually(root, lambda answer: answer.text.count("examples.add, SUCCESS") >= 2).text
-    assert 'aria-label="examples.echo, FAILURE"' in page and 'aria-label="examples.fail, FAILURE"' in page
+    text = state(house.monitor, bad.id, "examples.echo", 'data-state="FAILURE"', "ChordError", "no stock", ">member<")
+    root = re.search(r'href="(/workflows/[^"?]+)', text)[1]
+    page = house.monitor.eventually(root, lambda answer: answer.text.count("examples.add, succeeded") >= 2).text
+    assert 'aria-label="examples.echo, failed"' in page and 'aria-label="examples.fail, failed"' in page
     listed = house.monitor.get("/workflows?state=failed").text
-    assert listed.count('data-label="Kind">chord<') == 1 and root in listed
+    assert listed.count('data-label="Kind">chord of 3<') == 1 and root in listed
     assert root in house.monitor.get("/workflows?q=no+stock").text
+
+
+def test_a_chord_on_python_workers_is_a_chord(house: House) -> None:
+    """Their events name no group, and each member is a root of its own."""
+    house.workers("python", options=["-E"], kind="python", concurrency=1)
+    members = [house.signature("add", n, n).set(queue="python") for n in range(5)]
+    result = chord(members, house.signature("echo").set(queue="python")).apply_async()
+    assert result.get(timeout=WAIT) == [0, 2, 4, 6, 8]
+    listed = house.monitor.eventually("/workflows", lambda answer: ">chord of 5<" in answer.text, WAIT, "the chord").text
+    assert "chain of 2" not in listed
+    for task in (result.parent.results[0], result):
+        state(house.monitor, task.id, f'href="/workflows/{result.parent.id}?step={task.id}"')
+    assert "chord of 5" in house.monitor.get(f"/workflows/{result.parent.id}").text

@@ -47,6 +47,7 @@ def test_a_process_is_driven_to_its_output(processes: Processes, new_monitor: ob
     assert answer.json["output"] == {"by": "robot", "paid": {**signal["value"], "api_key": "***"}}
     assert {step: one["status"] for step, one in answer.json["steps"].items()} == {"allow": "done", "paid": "done"}
     assert "hunter2" not in answer.text + reader.get(f"/processes/{quote(name, safe='')}").text
+    assert script.json(path)["output"]["paid"] == signal["value"], "whoever started it reads the real output"
     schema = reader.json("/api/openapi.json")["paths"][API + "/{id}"]["get"]["responses"]["200"]
     assert set(schema["content"]["application/json"]["schema"]["properties"]) == set(answer.json)
 

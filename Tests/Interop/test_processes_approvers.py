@@ -36,7 +36,7 @@ def test_only_those_decide_who_are_named(processes: Processes, new_monitor: obje
     first, second, third = [processes.start("sale") for _ in range(3)]
     oscar, ann, eve = (person(monitor, name) for name in ("oscar", "ann", "eve"))
 
-    page = oscar.get("/processes").text
+    page = oscar.get("/approvals").text
     assert "ann, robot, the group leads" in page and "Approve allow of sale" not in page
     assert "ann, robot, the group leads" in oscar.get(f"/processes/{first}").text
     yes = {"process": first, "step": "allow", "decision": "approve"}
@@ -44,7 +44,7 @@ def test_only_those_decide_who_are_named(processes: Processes, new_monitor: obje
     assert refused == ("this requires the manager role, which oscar does not have; "
                        "approvers: ann, robot, the group leads")
     eve.act("process-decide", status=403, **yes)
-    assert "Approve allow of sale" in ann.get("/processes").text
+    assert "Approve allow of sale" in ann.get("/approvals").text
     assert "Approve allow" in ann.get(f"/processes/{first}").text
     ann.act("process-decide", **yes)
     assert processes.show(first)["state"]["steps"]["allow"]["result"]["by"] == "ann", "a viewer who is a manager"

@@ -2,13 +2,15 @@ import Foundation
 import OrderedCollections
 
 /// A workflow as SVG: `{{{drawing}}}` in a template. Everything foreign in it is escaped here.
-struct GraphDrawing: Sendable {
+struct GraphDrawing {
     static let nodeWidth = 190.0
     static let nodeHeight = 46.0
 
     let graph: WorkflowGraph
     let layout: GraphLayout
     let prefix: String
+    /// A task's state in words.
+    let state: (TaskRecord) -> String
 
     var svg: String {
         let (width, height) = (layout.width + 2 * GraphLayout.margin, layout.height + 2 * GraphLayout.margin)
@@ -16,7 +18,7 @@ struct GraphDrawing: Sendable {
             <svg viewBox="0 0 \(Self.text(width)) \(Self.text(height))" width="\(Self.text(width))" \
             height="\(Self.text(height))" role="group" aria-labelledby="graph-title graph-desc">\
             <title id="graph-title">The workflow's tasks</title>\
-            <desc id="graph-desc">\(Format.number(graph.nodes.count, "node")), also listed in the table below.</desc>\
+            <desc id="graph-desc">\(Format.number(graph.nodes.count, "node")), also listed in the timeline.</desc>\
             \(GraphLayout.arrow)
             """
         for members in graph.groups.values { svg += groupBox(members) }
@@ -42,14 +44,13 @@ struct GraphDrawing: Sendable {
         guard let middle = layout.nodes[node.key] else { return "" }
         let x = middle.x - Self.nodeWidth / 2 + GraphLayout.margin
         let y = middle.y - Self.nodeHeight / 2 + GraphLayout.margin
-        let state = node.task?.state ?? WorkflowsPage.whole(node.states).0
         let name = Self.shortName(node.name) + (node.count > 1 ? " ×\(Format.count(node.count))" : "")
         let label = Self.escape("\(node.name), \(words(node))")
         let style = node.task.map { Format.stateClass($0.state) } ?? Self.gravest(node.states)
         let content = """
             <rect class="node-box" x="\(Self.text(x))" y="\(Self.text(y))" width="190" height="46" rx="7"/>\
             \(bar(node, x, y))<text x="\(Self.text(x + 14))" y="\(Self.text(y + 19))">\(Self.escape(name))</text>\
-            <text class="sub" x="\(Self.text(x + 14))" y="\(Self.text(y + 35))">\(Self.escape(sub(node, state)))</text>
+            <text class="sub" x="\(Self.text(x + 14))" y="\(Self.text(y + 35))">\(Self.escape(sub(node)))</text>
             """
         let link = Self.escape(prefix + target(node))
         return
@@ -67,23 +68,15 @@ struct GraphDrawing: Sendable {
         }.joined()
     }
 
-    private func sub(_ node: WorkflowGraph.Node, _ state: String) -> String {
-        if let task = node.task {
-            return task.state + (task.runtime.map { " · \(Format.duration($0))" } ?? "")
-        }
-        return words(node)
+    private func sub(_ node: WorkflowGraph.Node) -> String {
+        Format.short(words(node) + (node.task?.runtime.map { " · \(Format.duration($0))" } ?? ""), 30)
     }
 
-    private func words(_ node: WorkflowGraph.Node) -> String {
-        if let task = node.task { return task.state }
-        return TaskSearch.states.compactMap { name in
-            node.states[name].map { "\(Format.count($0)) \(name.lowercased())" }
-        }.joined(separator: ", ")
-    }
+    private func words(_ node: WorkflowGraph.Node) -> String { node.task.map(state) ?? WorkflowsPage.counts(node.states) }
 
     private func target(_ node: WorkflowGraph.Node) -> String {
         if let task = node.task { return "/tasks/\(Format.path(task.id))" }
-        return "/tasks?name=\(Format.query(node.name))"
+        return "/tasks?name=\(Format.query(node.name))&root=\(Format.query(graph.id))"
     }
 
     /// The end of a dotted name says more than its beginning.

@@ -18,6 +18,8 @@ struct WorkflowGraph: Sendable {
         var group: String?
     }
 
+    /// Of the workflow.
+    var id: String
     var nodes: [Node] = []
     /// Keys of nodes.
     var edges: [(from: String, to: String)] = []
@@ -42,6 +44,7 @@ struct WorkflowGraph: Sendable {
     ///   - tasks: The oldest first.
     ///   - groups: By a task's id, as the result store tells them.
     init(_ tasks: [TaskRecord], groups named: [String: String]) {
+        id = tasks.first?.workflowID ?? ""
         // What follows a group follows all of it, not the member that ended last.
         let bodies = Set(tasks.compactMap(\.chordID))
         // The body of a chord carries the group of its header.

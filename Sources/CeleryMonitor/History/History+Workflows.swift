@@ -1,31 +1,6 @@
 import GRDB
 
 extension History {
-    /// All tasks of the workflow that a task belongs to; the oldest first.
-    ///
-    /// - Parameter id: Of its root, of any of its tasks, of a group, or of a chord's body, also of one that never ran.
-    func workflow(_ id: String, limit: Int) async throws -> [TaskRecord] {
-        let limit = min(max(limit, 1), 10_000)
-        return try await database.read { db in
-            let sql = "SELECT coalesce(workflow, root, id) FROM tasks WHERE"
-            let workflow =
-                try String.fetchOne(db, sql: "\(sql) id = ?", arguments: [id])
-                ?? String.fetchOne(db, sql: "\(sql) chord = ? LIMIT 1", arguments: [id]) ?? id
-            let parts = ["id", "root", "workflow"].map { "SELECT number FROM tasks WHERE \($0) = ?1" }
-            let rows = try Row.fetchAll(
-                db,
-                sql: """
-                    \(TaskRow.read) WHERE t.number IN (\(parts.joined(separator: " UNION ")))
-                    ORDER BY t.number LIMIT ?2
-                    """,
-                arguments: [workflow, limit]
-            )
-            return rows.map { TaskRow($0).record }.sorted {
-                ($0.sent ?? $0.received ?? $0.timestamp) < ($1.sent ?? $1.received ?? $1.timestamp)
-            }
-        }
-    }
-
     /// The members of the group behind which this task was to run.
     func members(ofChord body: String, limit: Int) async throws -> [TaskRecord] {
         try await database.read { db in
@@ -79,35 +54,43 @@ extension History {
         }
     }
 
+    func workflowRow(_ id: String) async throws -> WorkflowRow? {
+        try await database.read { try Self.workflow(id, $0) }
+    }
+
     /// - Parameter id: As `workflows.root` has it.
     private static func workflow(_ id: String, _ db: Database) throws -> WorkflowRow? {
-        let columns = "SELECT state, parent, group_id, chord, chord_task, number FROM tasks"
-        let members = "\(columns) WHERE root = ?1 UNION ALL \(columns) WHERE workflow = ?1"
-        let states = try Row.fetchAll(
-            db,
-            sql: """
-                SELECT state, count(*), count(parent), count(DISTINCT parent), count(group_id), count(chord),
-                  max(chord_task), min(number)
-                FROM (\(members) LIMIT 20000) GROUP BY 1
-                """,
-            arguments: [id]
-        )
-        var row = WorkflowRow(root: TaskRecord(id: id, timestamp: 0), tasks: 0, states: [:])
-        for found in states {
-            row.states[found[0]] = found[1]
-            row.isChain = row.isChain && (found[2] as Int) == (found[3] as Int)
-            row.hasGroup = row.hasGroup || (found[4] as Int) > 0
-            row.isChord = row.isChord || (found[5] as Int) > 0
-            row.bodyName = row.bodyName ?? found[6]
-        }
+        let columns = "SELECT id, name, state, parent, group_id, chord, chord_task, number FROM tasks"
+        let members = "(\(columns) WHERE root = ?1 UNION ALL \(columns) WHERE workflow = ?1 LIMIT 30000)"
+        let starts = "name IN (\(TaskRecord.processTasks.map { "'\($0)'" }.joined(separator: ", ")))"
+        func rows(_ sql: String) throws -> [Row] { try Row.fetchAll(db.cachedStatement(sql: sql), arguments: [id]) }
+        guard
+            let shape = try rows(
+                """
+                SELECT count(parent) = count(DISTINCT parent) AS is_chain, count(group_id) AS members,
+                  count(DISTINCT group_id) AS groups, count(chord) AS in_chord, max(chord_task) AS body,
+                  min(number) AS oldest, total(parent = ?1) > 0 AS is_followed, total(\(starts)) > 0 AS has_starts
+                FROM \(members)
+                """
+            ).first
+        else { return nil }
         let head = try EventBatch.row(id, db)
-        if let head { row.states[head.record.state, default: 0] += 1 }
-        row.tasks = row.states.values.reduce(0, +)
-        let oldest = try states.compactMap { $0[7] as Int64? }.min().flatMap { number in
+        let oldest = try (shape["oldest"] as Int64?).flatMap { number in
             try Row.fetchOne(db, sql: "\(TaskRow.read) WHERE t.number = ?", arguments: [number]).map(TaskRow.init)
         }
-        guard let first = head ?? oldest else { return nil }
-        row.root = first.record
+        guard let first = (head ?? oldest)?.record else { return nil }
+        var row = WorkflowRow(id: id, root: first, tasks: 0, states: [:])
+        for found in try rows("SELECT state, count(*) FROM \(members) GROUP BY 1") { row.states[found[0]] = found[1] }
+        if let head { row.states[head.record.state, default: 0] += 1 }
+        row.tasks = row.states.values.reduce(0, +)
+        let (grouped, inChord): (Int, Int) = (shape["members"], shape["in_chord"])
+        (row.isChain, row.hasGroup, row.isChord) = (shape["is_chain"], grouped > 0, inChord > 0)
+        (row.bodyName, row.isFollowed) = (shape["body"], shape["is_followed"])
+        if shape["groups"] as Int == 1 { row.width = row.isChord ? inChord : grouped }
+        if shape["has_starts"] as Bool {
+            row.startedProcesses = try rows("SELECT id FROM \(members) WHERE \(starts) LIMIT 100").map { $0[0] }
+        }
+        if first.standsForProcess { row.startedProcesses.append(first.id) }
         return row
     }
 }

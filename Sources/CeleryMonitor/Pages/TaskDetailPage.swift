@@ -1,37 +1,28 @@
 import CeleryProtocol
 import CeleryWorker
 import OrderedCollections
+import ProcessEngine
 
-/// One task: where its time went, what it was given and gave, its family, and what can be done about it.
+/// The run of one task: its attempts, its input and result, its relatives, and what can be done about it.
 struct TaskDetailPage: Page {
     struct Model: Sendable {
-        var line: TaskLine
-        /// No event has told of it.
-        var isUntold: Bool
+        var run: Run
+        var namesakesPath: String?
         var notes: [Note]
-        var spans: TaskSpans
+        var failure: Failure?
         var moments: [MomentLine]
-        var attempts: [AttemptLine]
-        var hasAttempts: Bool
         var facts: FactGroup
         var trace: TraceLine?
-        var family: [FamilyLine]
-        var workflowPath: String?
-        /// Why it failed.
-        var reasons: [TextBlock]
-        var texts: [TextBlock]
         var stored: StoredResult
         var whereabouts: WhereaboutsModel?
-        var canOperate: Bool
-        var isEnded: Bool
-        var isRunning: Bool
-        var retry: RetryPreview?
+        var canStop: Bool
+        var retry: RetryForm?
         var retryRefusal: String?
         var repetitions: [RepetitionLine]
         var attempted: [AttemptLog]
     }
 
-    /// What one try has logged.
+    /// What one attempt has logged.
     struct AttemptLog: Sendable {
         /// Nil where there was only one.
         var attemptTitle: String?
@@ -51,9 +42,8 @@ struct TaskDetailPage: Page {
         var repetitionPath: String
         var who: String
         var time: FormattedTime
-        /// Of the new task; nil: no event has told of it.
-        var newState: String?
-        var newClass: String?
+        /// nil: no event has reported the new task.
+        var newState: RunState?
     }
 
     struct Note: Sendable {
@@ -66,11 +56,10 @@ struct TaskDetailPage: Page {
         var traceURL: String?
     }
 
-    struct TextBlock: Sendable {
-        var blockTitle: String
-        var blockText: String
-        /// Of a traceback.
-        var lines: [CodeLine] = []
+    struct Failure: Sendable {
+        var exception: String
+        var traceback: String?
+        var codeLines: [CodeLine]
     }
 
     struct CodeLine: Sendable {
@@ -80,100 +69,109 @@ struct TaskDetailPage: Page {
         var isForeign: Bool
     }
 
-    struct FamilyLine: Sendable {
-        var relation: String
-        var task: TaskLine?
-        var familyID: String
-        var familyPath: String
-    }
-
-    struct RetryPreview: Sendable {
-        var previewName: String
-        /// Nil: it is not known, and asked for.
-        var previewQueue: String?
-        var queueQuestion: QueueQuestion?
-        var previewArguments: String
-        var previewKeywords: String
-        var previewOrigin: String
-    }
-
-    struct QueueQuestion: Sendable {
-        var queueGuess: String
-        var queueChoices: [String]
-    }
-
     static let path = "/tasks/:id"
-    static let template = "task"
+    static let template = "run-task"
     static let section: Section? = .tasks
 
-    /// Tasks of its workflow that are looked at for children.
-    private static let mostRelatives = 500
-    private static let mostChildren = 50
-
     private let id: String
+    private let view: RunView
     private let canOperate: Bool
 
     init(_ request: PageRequest) throws(PageError) {
         id = try request.parameter("id")
+        var view = RunView()
+        view.page = RunView(request).page
+        self.view = view
         canOperate = !request.isReadOnly
     }
 
     var topics: Set<Topic> { [.tasks, .every(seconds: 5)] }
 
-    func title(_ model: Model) -> String { "\(model.line.taskName) \(model.line.shortID)" }
+    func title(_ model: Model) -> String { "\(model.run.runName) \(Format.shortID(id))" }
 
     func model(_ monitor: Monitor) async throws -> Model {
         let now = Format.now
-        let told = try await monitor.history.task(id)
+        var told = try await monitor.history.task(id)
+        if let task = told, await monitor.discoverGroups(from: [task]) { told = try await monitor.history.task(id) }
         // One that no event has told of may be known elsewhere.
         let traces = told == nil ? await TaskTraces(of: id, monitor) : nil
         guard let task = told ?? traces?.record else { throw missing(traces) }
-        let redaction = Redaction(monitor.settings.redactedFields)
         let moments = try await monitor.history.moments(id)
         let (meta, problem) = await stored(monitor)
-        let stored = StoredResult(task, meta, problem, redaction)
+        let stored = StoredResult(task, meta, problem, monitor.redaction)
         let isStarted = task.started != nil || task.isEnded
-        let repetition: Result<TaskRepetition, PageError> = Result { () throws(PageError) in
-            try TaskRepetition(task, stored: meta)
-        }
-        var retry: RetryPreview?
-        if canOperate, case .success(let repetition) = repetition {
-            let queue = await monitor.retryQueue(of: task, meta, waits: false)
-            retry = Self.preview(repetition, queue, redaction)
-        }
-        let texts = Self.texts(Self.whole(task, meta, redaction))
-        let family = try await family(task, monitor, now)
+        let plan = canOperate ? await monitor.retryPlan(for: task, stored: meta) : nil
+        let retry = if let plan { await RetryForm(plan, task, meta, monitor) } else { RetryForm?.none }
         return Model(
-            line: TaskLine(task, now: now),
-            isUntold: told == nil,
+            run: try await run(Self.whole(task, meta, monitor.redaction), moments, monitor, now),
+            namesakesPath: task.name.map { "/tasks?name=\(Format.query($0))" },
             notes: Self.untold(traces) + stored.notes + Self.notes(task, monitor, now),
-            spans: TaskSpans(task, now: now),
+            failure: Self.failure(task),
             moments: MomentLine.all(task, moments),
-            attempts: AttemptLine.all(moments),
-            hasAttempts: moments.count { $0.type == "task-started" } > 1 || task.retries > 0,
             facts: Self.facts(task, monitor.queue(of: task), stored, isTold: told != nil, now),
             trace: task.traceID.map { id in
                 let url = monitor.settings.traceURL?.replacing("{trace_id}", with: Format.path(id))
                 return TraceLine(traceID: id, traceURL: url)
             },
-            family: family,
-            workflowPath: family.isEmpty ? nil : "/workflows/\(Format.path(task.workflowID))",
-            reasons: texts.filter { Self.reasons.contains($0.blockTitle) }.map { block in
-                var block = block
-                if block.blockTitle == "Traceback" { block.lines = Self.lines(block.blockText) }
-                return block
-            },
-            texts: texts.filter { !Self.reasons.contains($0.blockTitle) },
             stored: stored,
             whereabouts: isStarted ? nil : await whereabouts(traces, monitor),
-            canOperate: canOperate,
-            isEnded: task.isEnded,
-            isRunning: task.state == "STARTED",
+            canStop: canOperate && !task.isEnded,
             retry: retry,
-            retryRefusal: Self.refusal(repetition),
+            retryRefusal: task.isEnded ? Self.refusal(plan) : nil,
             repetitions: try await repetitions(monitor, now),
             attempted: Self.log(try await monitor.history.lines(of: id), now)
         )
+    }
+
+    private func run(_ task: TaskRecord, _ moments: [TaskMoment], _ monitor: Monitor, _ now: Double) async throws -> Run
+    {
+        let state = monitor.state(of: task, now: now)
+        let steps = TaskAttempt.all(task, moments.isEmpty ? task.ownMoments : moments).enumerated().map {
+            place,
+            attempt in
+            RunStep(
+                key: "attempt-\(place + 1)",
+                name: "Attempt \(place + 1)",
+                detail: [attempt.worker, attempt.text].compactMap { $0 }.joined(separator: " · "),
+                state: attempt.state ?? state,
+                spans: attempt.spans(now: now)
+            )
+        }
+        let related = try await TaskRelatives.of(task, monitor, now: now)
+        let owner = await owner(of: task, hasRelatives: !related.isEmpty, monitor)
+        let start = steps.first?.start
+        let took = start.flatMap { start in (task.isEnded ? task.ended : now).map { max(0, $0 - start) } }
+        let facts = [
+            RunFact(task.sent == nil ? "Received" : "Sent", time: start),
+            RunFact(task.isEnded ? "Took" : "Age", Format.duration(took)),
+            RunFact.queue(monitor.queue(of: task)?.name), RunFact.worker(task.worker),
+        ]
+        return Run(
+            crumbs: [RunLink("Tasks", "/tasks")],
+            runID: id,
+            runName: task.name ?? "unknown task",
+            runState: state,
+            apiState: task.state,
+            runFacts: (facts + [owner]).compactMap { $0 },
+            timeline: RunTimeline(steps, noun: "Attempt", view: view, isSelectable: false),
+            panels: [RunPanel.input(of: task), RunPanel.result(of: task)].compactMap { $0 },
+            related: related
+        )
+    }
+
+    /// The durable process or the workflow that it is a part of.
+    private func owner(of task: TaskRecord, hasRelatives: Bool, _ monitor: Monitor) async -> RunFact? {
+        let selected = "?step=\(Format.query(id))"
+        if let key = task.processID, monitor.processes != nil {
+            guard let process = await monitor.summaries(of: [key])[key] else {
+                return RunFact("Process", Format.shortID(key), path: "/processes/\(Format.path(key))\(selected)")
+            }
+            let name = "\(process.name) \(ProcessWords.shortID(process))"
+            return RunFact("Process", name, path: ProcessWords.path(process) + selected)
+        }
+        guard hasRelatives || task.groupID != nil else { return nil }
+        let path = "/workflows/\(Format.path(task.workflowID))\(selected)"
+        return RunFact("Workflow", Format.shortID(task.workflowID), path: path)
     }
 
     private static func log(_ lines: [LogLine], _ now: Double) -> [AttemptLog] {
@@ -197,15 +195,13 @@ struct TaskDetailPage: Page {
     private func repetitions(_ monitor: Monitor, _ now: Double) async throws -> [RepetitionLine] {
         var lines: [RepetitionLine] = []
         for repetition in try await monitor.history.repetitions(of: [id])[id] ?? [] {
-            let new = try await monitor.history.task(repetition.newID)
             lines.append(
                 RepetitionLine(
                     repetitionID: repetition.newID,
                     repetitionPath: "/tasks/\(Format.path(repetition.newID))",
                     who: repetition.who,
                     time: Format.time(repetition.time, now: now),
-                    newState: new?.state,
-                    newClass: new.map { Format.stateClass($0.state) }
+                    newState: try await monitor.history.task(repetition.newID).map { monitor.state(of: $0, now: now) }
                 )
             )
         }
@@ -237,38 +233,6 @@ struct TaskDetailPage: Page {
         }
     }
 
-    private func family(_ task: TaskRecord, _ monitor: Monitor, _ now: Double) async throws -> [FamilyLine] {
-        let relatives = try await monitor.history.workflow(id, limit: Self.mostRelatives)
-        let known = Dictionary(relatives.map { ($0.id, $0) }, uniquingKeysWith: { $1 })
-        func line(_ relation: String, _ id: String, name: String? = nil) -> FamilyLine {
-            FamilyLine(
-                relation: relation,
-                task: known[id].map { TaskLine($0, now: now) },
-                familyID: name ?? id,
-                familyPath: "/tasks/\(Format.path(id))"
-            )
-        }
-        let members = relatives.filter { $0.chordID == id }
-        var lines: [FamilyLine] = []
-        if members.isEmpty {
-            if let root = task.rootID, root != id { lines.append(line("root", root)) }
-            if let parent = task.parentID, parent != task.rootID { lines.append(line("parent", parent)) }
-        }
-        lines += members.prefix(Self.mostChildren).map { line("member", $0.id) }
-        if members.isEmpty, let culprit = Self.culprit(task) { lines.append(line("failed member", culprit)) }
-        let group = relatives.filter { $0.groupID == task.groupID && $0.id != id }
-        if task.groupID != nil, members.isEmpty { lines += group.prefix(Self.mostChildren).map { line("same group", $0.id) } }
-        if let body = task.chordID { lines.append(line("followed by", body, name: task.chordTask)) }
-        let children = relatives.filter { $0.parentID == id && $0.id != id && $0.id != task.chordID }
-        return lines + children.prefix(Self.mostChildren).map { line("child", $0.id) }
-    }
-
-    /// The member for which a chord's body did not run, as Celery writes it: `ChordError("Dependency ID raised …")`.
-    private static func culprit(_ task: TaskRecord) -> String? {
-        guard let text = task.exception, let found = text.firstMatch(of: /Dependency ([0-9a-f-]{36}) raised/) else { return nil }
-        return String(found.1)
-    }
-
     private static func notes(_ task: TaskRecord, _ monitor: Monitor, _ now: Double) -> [Note] {
         if task.isOrphaned {
             return [
@@ -294,12 +258,10 @@ struct TaskDetailPage: Page {
         ]
     }
 
-    /// What events say of something that is not there.
-    private static let unsaid: Set = ["Keyword arguments {}", "Exception None", "Traceback None"]
-
     /// Events tell arguments cut, and what lies deep in them not at all; the stored result may have them whole.
     private static func whole(_ task: TaskRecord, _ meta: ResultMeta?, _ redaction: Redaction) -> TaskRecord {
-        guard let extended = meta?.extended, case .array(let args) = extended.args, case .map(let kwargs) = extended.kwargs
+        guard let extended = meta?.extended, case .array(let args) = extended.args,
+            case .map(let kwargs) = extended.kwargs
         else { return task }
         func isCut(_ told: String?) -> Bool { told?.contains("...") ?? true }
         var task = task
@@ -315,16 +277,11 @@ struct TaskDetailPage: Page {
 
     private static let longestArguments = 100_000
 
-    private static let reasons: Set = ["Exception", "Traceback"]
-
-    private static func texts(_ task: TaskRecord) -> [TextBlock] {
-        [
-            ("Arguments", task.args), ("Keyword arguments", task.kwargs), ("Result", task.result),
-            ("Exception", task.exception), ("Traceback", task.traceback),
-        ].compactMap { title, text in
-            guard let text, !text.isEmpty, !unsaid.contains("\(title) \(text)") else { return nil }
-            return TextBlock(blockTitle: title, blockText: text)
-        }
+    /// The exception of an earlier attempt is in the timeline.
+    private static func failure(_ task: TaskRecord) -> Failure? {
+        guard task.state != "SUCCESS", let exception = task.exception, exception != "None" else { return nil }
+        let traceback = task.traceback.flatMap { $0.isEmpty || $0 == "None" ? nil : $0 }
+        return Failure(exception: exception, traceback: traceback, codeLines: traceback.map(lines) ?? [])
     }
 
     /// Lines of frames in libraries stand back behind the others.
@@ -350,7 +307,7 @@ struct TaskDetailPage: Page {
         FactGroup(
             "Details",
             [
-                ("Queue", queue?.text),
+                ("Queue", queue?.doubt == nil ? nil : queue?.text),
                 ("Exchange", task.exchange.map { $0.isEmpty ? "(default)" : $0 }),
                 ("Routing key", task.routingKey), ("Tenant", task.tenant), ("Sent by", task.client),
                 ("Retries", Format.count(task.retries)), ("ETA", moment(task.eta, now)),
@@ -370,28 +327,7 @@ struct TaskDetailPage: Page {
         }
     }
 
-    private static func refusal(_ repetition: Result<TaskRepetition, PageError>) -> String? {
-        guard case .failure(.badRequest(let text)) = repetition else { return nil }
-        return text
-    }
-
-    private static func preview(
-        _ repetition: TaskRepetition,
-        _ queue: RetryQueue,
-        _ redaction: Redaction
-    ) -> RetryPreview {
-        let shown = redaction.value(.map(repetition.kwargs)).mapValue ?? [:]
-        var question: QueueQuestion?
-        if case .unknown(let guess, let choices) = queue {
-            question = QueueQuestion(queueGuess: guess ?? "", queueChoices: Array(choices.prefix(200)))
-        }
-        return RetryPreview(
-            previewName: repetition.name,
-            previewQueue: queue.known,
-            queueQuestion: question,
-            previewArguments: PythonRepr.arguments(repetition.args.map { redaction.value($0) }, maxLength: 2000),
-            previewKeywords: PythonRepr.keywords(shown, maxLength: 2000),
-            previewOrigin: repetition.origin
-        )
+    private static func refusal(_ plan: RetryPlan?) -> String? {
+        if case .refused(let text) = plan { text } else { nil }
     }
 }

@@ -1,98 +1,89 @@
 import CeleryProtocol
 import CeleryWorker
 import OrderedCollections
+import ProcessEngine
 
-/// A chain, group or chord as a graph of its tasks.
+/// The run of a chain, a group or a chord.
 struct WorkflowPage: Page {
     struct Model: Sendable {
-        var rootID: String
+        var run: Run
         var tasksPath: String
-        var rootName: String
-        var workflowState: String
-        var workflowClass: String
-        var figures: [Figure]
-        var drawing: String?
-        var drawingProblem: String?
+        /// Set if its tasks are the steps of a durable process.
+        var processPath: String?
         var notes: [String]
-        var tasks: [Line]
-        var isCut: Bool
-    }
-
-    /// A task in the list for readers.
-    struct Line: Sendable {
-        var task: TaskLine
-        var parentName: String?
-        var parentPath: String?
     }
 
     static let path = "/workflows/:root"
-    static let template = "workflow"
+    static let template = "run-workflow"
     static let section: Section? = .workflows
 
-    private static let mostTasks = 2000
-    private static let mostListed = 200
-    /// Results that are asked for a task's group.
-    private static let mostAsked = 100
+    /// How many chord bodies, durable processes or groups are looked up.
+    private static let maxLookups = 100
 
     private let root: String
+    private let view: RunView
 
-    init(_ request: PageRequest) throws(PageError) { root = try request.parameter("root") }
+    init(_ request: PageRequest) throws(PageError) {
+        root = try request.parameter("root")
+        view = RunView(request)
+    }
 
     var topics: Set<Topic> { [.tasks, .every(seconds: 10)] }
 
-    func title(_ model: Model) -> String { "Workflow \(model.rootName)" }
+    func title(_ model: Model) -> String { "Workflow \(model.run.runName)" }
 
     func model(_ monitor: Monitor) async throws -> Model {
         let now = Format.now
-        var tasks = try await monitor.history.workflow(root, limit: Self.mostTasks)
-        guard let first = tasks.first(where: { $0.id == $0.workflowID }) ?? tasks.first else {
+        var outline = try await monitor.history.outline(ofWorkflow: root)
+        if await monitor.discoverGroups(from: Self.possibleMembers(outline.tasks)) {
+            outline = try await monitor.history.outline(ofWorkflow: root)
+        }
+        guard let first = outline.tasks.first(where: { $0.id == $0.workflowID }) ?? outline.tasks.first,
+            let row = try await monitor.history.workflowRow(first.workflowID)
+        else {
             throw PageError.notFound("No events were received for a workflow with root \(Format.short(root, 100)).")
         }
-        tasks += await bodies(of: tasks, monitor, now)
-        let (groups, problem) = await groups(tasks, monitor)
-        let graph = WorkflowGraph(tasks, groups: groups)
-        let (drawing, drawingProblem) = await draw(graph, monitor.settings.urlPrefix)
-        let states = tasks.reduce(into: [:]) { $0[$1.state, default: 0] += 1 }
-        let names = Dictionary(tasks.map { ($0.id, $0.name) }, uniquingKeysWith: { $1 })
-        let (state, style) = WorkflowsPage.whole(states)
-        let bodies = Set(tasks.compactMap(\.chordID))
+        outline.tasks += await bodies(of: outline.tasks, monitor, now)
+        let processes = await monitor.summaries(of: row.processIDs)
+        let summary = WorkflowSummary(
+            row,
+            states: outline.tasks.reduce(into: [:]) { $0[$1.state, default: 0] += 1 },
+            processes
+        )
+        let steps = WorkflowSteps.of(outline, processes: processes, now: now) { monitor.state(of: $0, now: now) }
+        let run = Run(
+            crumbs: [RunLink("Workflows", "/workflows")],
+            runID: first.workflowID,
+            runName: summary.name,
+            runKind: summary.kind,
+            runState: summary.state,
+            apiState: summary.state.stateText,
+            runFacts: Self.facts(outline.tasks, steps, now),
+            timeline: try await RunTimeline(steps, noun: "Task", view: view).withArguments(from: monitor.history),
+            selection: try await selection(steps, monitor),
+            panels: try await Self.panels(outline.tasks, first, monitor),
+            graph: await Self.graph(outline.tasks, monitor, now)
+        )
         return Model(
-            rootID: root,
+            run: run,
             tasksPath: "/tasks?root=\(Format.query(first.workflowID))",
-            rootName: Self.name(tasks, first),
-            workflowState: state,
-            workflowClass: style,
-            figures: figures(tasks, states, now),
-            drawing: drawing,
-            drawingProblem: drawingProblem,
-            notes: notes(graph, groups, problem),
-            tasks: tasks.prefix(Self.mostListed).map { task in
-                Line(
-                    task: TaskLine(task, now: now),
-                    parentName: bodies.contains(task.id)
-                        ? "the whole group" : task.parentID.map { names[$0].flatMap { $0 } ?? Format.short($0, 9) },
-                    parentPath: bodies.contains(task.id) ? nil : task.parentID.map { "/tasks/\(Format.path($0))" }
-                )
-            },
-            isCut: tasks.count > Self.mostListed
+            processPath: summary.processPath,
+            notes: outline.isCut ? ["Showing only the first \(Format.count(WorkflowOutline.maxTasks)) tasks."] : []
         )
     }
 
-    /// The name of its root; of a group that has none, what it is a group of, and what follows.
-    private static func name(_ tasks: [TaskRecord], _ first: TaskRecord) -> String {
-        let name = first.name ?? "unknown task"
-        guard first.workflow != nil else { return name }
-        let others = tasks.contains {
-            $0.groupID == first.groupID && $0.name != first.name && $0.id != first.chordID
-        } ? ", …" : ""
-        return "\(name)\(others)\(first.chordTask.map { " → \($0)" } ?? "")"
+    /// One task of each set of siblings, and the tasks that sent others.
+    private static func possibleMembers(_ tasks: [TaskRecord]) -> [TaskRecord] {
+        var senders = Set<String?>()
+        let firsts = tasks.filter { $0.isEnded && senders.insert($0.parentID).inserted }
+        return firsts.suffix(maxLookups) + tasks.filter { senders.contains($0.id) }.suffix(maxLookups)
     }
 
-    /// The bodies of chords of which no event has told: they wait for members, or never run because one has failed.
+    /// The bodies of chords that no event has reported: they wait for members, or never run because one has failed.
     private func bodies(of tasks: [TaskRecord], _ monitor: Monitor, _ now: Double) async -> [TaskRecord] {
         let known = Set(tasks.map(\.id))
         var bodies: OrderedDictionary<String, TaskRecord> = [:]
-        for task in tasks where bodies.count < Self.mostAsked {
+        for task in tasks where bodies.count < Self.maxLookups {
             guard let id = task.chordID, bodies[id] == nil, !known.contains(id) else { continue }
             var body = TaskRecord(id: id, name: task.chordTask, state: "PENDING", timestamp: now)
             if let meta = try? await monitor.storedResult(id) { body.state = meta.status.rawValue }
@@ -102,70 +93,68 @@ struct WorkflowPage: Page {
         return Array(bodies.values)
     }
 
-    /// The groups that the result store names, by task.
-    private func groups(_ tasks: [TaskRecord], _ monitor: Monitor) async -> ([String: String], String?) {
-        var groups: [String: String] = [:]
-        for task in tasks.prefix(Self.mostAsked) where task.isEnded && task.groupID == nil {
-            do {
-                if let group = try await monitor.storedResult(task.id)?.groupID { groups[task.id] = group }
-            } catch {
-                return (groups, "Cannot read groups from the result backend: \(error)")
-            }
-        }
-        return (groups, nil)
+    private func selection(_ steps: [RunStep], _ monitor: Monitor) async throws -> RunSelection? {
+        guard let key = view.step, let step = steps.lazy.flatMap({ [$0] + $0.children }).first(where: { $0.key == key })
+        else { return nil }
+        let task = try await monitor.history.task(key)
+        let error = RunPanel(error: task?.state == "SUCCESS" ? nil : task?.exception)
+        let panels = [error, task.flatMap(RunPanel.input), task.flatMap(RunPanel.result)]
+        return RunSelection(step, task: task, panels: panels, view: view)
     }
 
-    private func draw(_ graph: WorkflowGraph, _ prefix: String) async -> (String?, String?) {
-        do {
-            let text = graph.dot(width: GraphDrawing.nodeWidth, height: GraphDrawing.nodeHeight)
-            let layout = try await Graphviz.shared.layout(text)
-            return (GraphDrawing(graph: graph, layout: layout, prefix: prefix).svg, nil)
-        } catch PageError.unavailable(let text) {
-            return (nil, text)
-        } catch {
-            return (nil, "Cannot draw the graph: \(error)")
+    /// The input of its first task, and the first error or the result of its only last task.
+    private static func panels(
+        _ tasks: [TaskRecord],
+        _ first: TaskRecord,
+        _ monitor: Monitor
+    ) async throws -> [RunPanel] {
+        var panels: [RunPanel] = []
+        func add(_ task: TaskRecord, _ panel: (TaskRecord) -> RunPanel?) async throws {
+            guard var panel = try await monitor.history.task(task.id).flatMap(panel) else { return }
+            panel.panelSource = RunLink(task.name ?? task.id, "/tasks/\(Format.path(task.id))")
+            panels.append(panel)
         }
+        if let failed = tasks.first(where: { $0.state == "FAILURE" }) {
+            try await add(failed) { RunPanel(error: $0.exception) }
+        }
+        try await add(first, RunPanel.input)
+        // A Python task that retries becomes its own parent.
+        let parents = Set(tasks.compactMap { $0.parentID == $0.id ? nil : $0.parentID })
+        let last = tasks.filter { !parents.contains($0.id) && $0.chordID == nil }
+        if last.count == 1 { try await add(last[0], RunPanel.result) }
+        return panels
     }
 
-    private func figures(_ tasks: [TaskRecord], _ states: [String: Int], _ now: Double) -> [Figure] {
-        let begin = tasks.compactMap { $0.sent ?? $0.received ?? $0.started }.min()
-        let isOver = tasks.allSatisfy(\.isEnded)
+    private static func facts(_ tasks: [TaskRecord], _ steps: [RunStep], _ now: Double) -> [RunFact] {
+        let start = steps.compactMap(\.start).min()
+        let isOver = tasks.allSatisfy { $0.isEnded || $0.isOrphaned }
         let end = isOver ? tasks.compactMap(\.ended).max() : now
-        let ended = tasks.count(where: \.isEnded)
-        let failed = states["FAILURE"] ?? 0
+        let failed = tasks.count { $0.state == "FAILURE" }
         return [
-            Figure("Tasks seen", Format.count(tasks.count), under: "\(Format.count(ended)) finished"),
-            Figure("Succeeded", Format.count(states["SUCCESS"] ?? 0)),
-            Figure("Failed", Format.count(failed), kind: failed > 0 ? "critical" : ""),
-            Figure(
-                isOver ? "Duration" : "Running for",
-                begin.flatMap { begin in end.map { Format.duration(max(0, $0 - begin)) } } ?? "–",
-                under: begin.map { "since \(Format.time($0, now: now).text)" } ?? ""
+            RunFact("Started", time: start),
+            RunFact(
+                isOver ? "Took" : "Age",
+                start.flatMap { start in end.map { Format.duration(max(0, $0 - start)) } }
             ),
-            Figure("Run time", Format.duration(tasks.compactMap(\.runtime).reduce(0, +)), under: "sum of all tasks"),
-        ]
+            RunFact("Tasks finished", "\(Format.count(tasks.count(where: \.isEnded))) of \(Format.count(tasks.count))"),
+            RunFact("Failed", failed > 0 ? Format.count(failed) : nil),
+            RunFact("Total run time", Format.duration(tasks.compactMap(\.runtime).reduce(0, +))),
+        ].compactMap { $0 }
     }
 
-    private func notes(_ graph: WorkflowGraph, _ groups: [String: String], _ problem: String?) -> [String] {
-        var notes: [String] = []
-        if let problem { notes.append(problem) }
-        if graph.orphans > 0 {
-            notes.append(
-                "Edges are missing for \(Format.number(graph.orphans, "task")) whose parent is not in the history."
-            )
+    private static func graph(_ tasks: [TaskRecord], _ monitor: Monitor, _ now: Double) async -> RunGraph? {
+        let graph = WorkflowGraph(tasks, groups: [:])
+        // A part of a graph would mislead, and the timeline has every task.
+        guard graph.nodes.count > 1, graph.omitted == 0 else { return nil }
+        let missing =
+            "Edges are missing for \(Format.number(graph.orphans, "task")) whose parent is not in the history."
+        return await RunGraph(
+            dot: graph.dot(width: GraphDrawing.nodeWidth, height: GraphDrawing.nodeHeight),
+            notes: graph.orphans > 0 ? [missing] : []
+        ) { layout in
+            GraphDrawing(graph: graph, layout: layout, prefix: monitor.settings.urlPrefix) {
+                monitor.state(of: $0, now: now).stateText
+            }.svg
         }
-        if graph.omitted > 0 {
-            notes.append(
-                "\(Format.number(graph.omitted, "more task")) not shown. "
-                    + "The graph is limited to \(WorkflowGraph.mostNodes) nodes."
-            )
-        }
-        if !groups.isEmpty {
-            notes.append(
-                "Groups are read from the result backend. A chord body is attached to the member that finished last, "
-                    + "because only Chard workers report chord structure."
-            )
-        }
-        return notes
     }
 }

@@ -1,5 +1,6 @@
 import Foundation
 import OrderedCollections
+import ProcessEngine
 
 /// The newest workflows: tasks that sent tasks, chains, groups and chords, by their root.
 struct WorkflowsPage: Page {
@@ -19,18 +20,15 @@ struct WorkflowsPage: Page {
         var id: String
         var shortID: String
         /// Of the root, by which one can tell it from others of its name.
-        var rootArguments: String?
+        var argumentsHTML: String
         var path: String
         var rootName: String
-        /// `chain`, `group`, `chord` or `calls`.
+        /// For example `chord of 5` or `process`.
         var kind: String
-        var rootState: String
-        var rootClass: String
         var taskCount: String
         var parts: [Part]
         var partsLabel: String
         var began: FormattedTime
-        var newest: FormattedTime
         var workflowState: String
         var workflowClass: String
     }
@@ -66,7 +64,10 @@ struct WorkflowsPage: Page {
 
     func model(_ monitor: Monitor) async throws -> Model {
         let now = Format.now
-        let (rows, next) = try await found(monitor)
+        var (rows, next) = try await found(monitor)
+        let seeds = try await monitor.history.possibleMembers(inWorkflows: rows.filter { $0.processID == nil }.map(\.id))
+        if await monitor.discoverGroups(from: seeds) { (rows, next) = try await found(monitor) }
+        let processes = await monitor.summaries(of: rows.flatMap(\.processIDs))
         let state = onlyFailed ? [(key: "state", value: "failed")] : []
         let link = { (trail: [String]) in
             let fields = state + trail.map { (key: "at", value: $0) }
@@ -77,7 +78,7 @@ struct WorkflowsPage: Page {
                 .init(chipText: "All", chipClass: "", chipQuery: address(nil), isCurrent: !onlyFailed),
                 .init(chipText: "With failures", chipClass: "", chipQuery: address("failed"), isCurrent: onlyFailed),
             ],
-            rows: rows.map { Self.row($0, now) },
+            rows: rows.map { Self.row($0, processes, now) },
             summary: rows.isEmpty ? "" : words.isEmpty ? "Page \(trail.count + 1), newest first" : "Newest matches",
             newerQuery: trail.isEmpty ? nil : link(trail.dropLast()),
             olderQuery: next.map { link(trail + [$0]) },
@@ -104,39 +105,37 @@ struct WorkflowsPage: Page {
         return (Array(try await monitor.history.workflows(Array(ids)).prefix(Self.perPage)), nil)
     }
 
-    private static func row(_ row: WorkflowRow, _ now: Double) -> Row {
-        let line = TaskLine(row.root, now: now)
+    private static func row(_ row: WorkflowRow, _ processes: [String: ProcessSummary], _ now: Double) -> Row {
         let states = row.states.filter { $0.value > 0 }
-        let (state, style) = whole(states)
+        let summary = WorkflowSummary(row, states: states, processes)
+        let isProcess = row.processID != nil
         return Row(
-            id: row.root.id,
-            shortID: line.shortID,
-            rootArguments: line.args.flatMap { $0 == "()" ? line.kwargs : $0 }.map { Format.short($0, 80) },
-            path: "/workflows/\(Format.path(row.root.workflowID))",
-            rootName: line.taskName + (row.root.workflow == nil ? "" : row.bodyName.map { " → \($0)" } ?? ""),
-            kind: row.kind,
-            rootState: line.state,
-            rootClass: line.stateClass,
-            taskCount: Format.count(row.tasks),
-            parts: parts(states),
-            partsLabel: TaskSearch.states.compactMap { name in
-                states[name].map { "\(Format.count($0)) \(name)" }
-            }.joined(separator: ", "),
+            id: row.id,
+            shortID: processes[row.id].map(ProcessWords.shortID) ?? Format.shortID(row.id),
+            argumentsHTML: isProcess ? "" : KeyValues.line(args: row.root.args, kwargs: row.root.kwargs),
+            path: summary.processPath ?? "/workflows/\(Format.path(row.id))",
+            rootName: summary.name,
+            kind: summary.kind,
+            taskCount: isProcess ? "" : Format.count(row.tasks),
+            // A full bar would say that a process is over while it waits between two tasks.
+            parts: isProcess ? [] : parts(states),
+            partsLabel: counts(states),
             began: Format.time(row.root.sent ?? row.root.received ?? row.root.timestamp, now: now),
-            newest: Format.time(row.root.timestamp, now: now),
-            workflowState: state,
-            workflowClass: style
+            workflowState: summary.state.stateText,
+            workflowClass: summary.state.stateClass
         )
     }
 
-    /// What the workflow as a whole is doing.
-    static func whole(_ states: [String: Int]) -> (String, String) {
-        if states["FAILURE"] != nil { return ("has failures", "critical") }
-        if ["PENDING", "RECEIVED", "STARTED", "RETRY"].contains(where: { states[$0] != nil }) {
-            return ("running", "note")
-        }
-        if states["REVOKED"] != nil || states["REJECTED"] != nil { return ("stopped", "warning") }
-        return ("done", "good")
+    /// As in `4 succeeded, 1 failed`.
+    static func counts(_ states: [String: Int]) -> String {
+        let words = [
+            ("succeeded", ["SUCCESS"]), ("failed", ["FAILURE"]), ("revoked", ["REVOKED", "REJECTED"]),
+            ("retrying", ["RETRY"]), ("running", ["STARTED"]), ("not started", ["RECEIVED", "PENDING"]),
+        ]
+        return words.compactMap { word, names in
+            let count = names.reduce(0) { $0 + states[$1, default: 0] }
+            return count > 0 ? "\(Format.count(count)) \(word)" : nil
+        }.joined(separator: ", ")
     }
 
     static func parts(_ states: [String: Int]) -> [Part] {

@@ -6,14 +6,16 @@ extension Monitor {
     /// Runs `body` on the process database.
     ///
     /// - Throws: `PageError` for a missing process and for errors of the database. Other errors pass through.
-    func asking<Answer: Sendable>(_ body: (ProcessEngine) async throws -> Answer) async throws -> Answer {
+    func asking<Answer: Sendable>(
+        _ body: @escaping @Sendable (ProcessEngine) async throws -> Answer
+    ) async throws -> Answer {
         guard let processes else {
             throw PageError.unavailable(
                 "The process database is not configured. Set processes.url in queues.yaml, or CHARD_PROCESSES_URL."
             )
         }
         do {
-            return try await body(processes)
+            return try await ask(.processes) { try await body(processes) }
         } catch let missing as ProcessMissing {
             throw PageError.notFound("No process has the ID \(Format.short(missing.id, 255)).")
         } catch let error as PostgresError {

@@ -85,6 +85,7 @@ struct CancelProcess: ProcessDeed {
 /// Retries the failed steps, or a compensation now.
 struct RetryProcess: ProcessDeed {
     static let name = "process-retry"
+    static let runsTasks = true
 
     let process: String
     let step: String?

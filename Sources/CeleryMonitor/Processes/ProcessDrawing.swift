@@ -4,23 +4,20 @@ import ProcessEngine
 
 /// The steps of a process as SVG, each with how far it is and how long it took.
 struct ProcessDrawing: Sendable {
-    private static let (width, height) = (GraphDrawing.nodeWidth, GraphDrawing.nodeHeight)
+    private static let (width, height) = (148.0, GraphDrawing.nodeHeight)
 
     private let details: ProcessDetails
     private let now: Double
-    /// Of the step that took longest: the others' bars are measured by it.
-    private let longest: Double
 
     init(_ details: ProcessDetails, now: Double) {
         self.details = details
         self.now = now
-        longest = details.state.steps.values.compactMap { ProcessPage.took($0.job, now) }.max() ?? 0
     }
 
     /// For graphviz; only keys of ours, never a name.
     var dot: String {
         let steps = details.definition.steps
-        var text = "digraph p{rankdir=LR;nodesep=0.18;ranksep=0.5;node[shape=box,fixedsize=true,label=\"\","
+        var text = "digraph p{rankdir=LR;nodesep=0.18;ranksep=0.4;node[shape=box,fixedsize=true,label=\"\","
         text += "width=\(Self.width / 72),height=\(Self.height / 72)];\n"
         for place in steps.indices { text += "n\(place);" }
         text += "\n"
@@ -59,7 +56,7 @@ struct ProcessDrawing: Sendable {
         )
         var svg = """
             <svg viewBox="0 0 \(width) \(height)" width="\(width)" height="\(height)" role="group" \
-            aria-labelledby="graph-title"><title id="graph-title">The steps of the process, also listed in the table below</title>\
+            aria-labelledby="graph-title"><title id="graph-title">The steps of the process, also listed in the timeline</title>\
             \(GraphLayout.arrow)
             """
         svg += layout.paths
@@ -72,20 +69,24 @@ struct ProcessDrawing: Sendable {
     private func box(_ step: StepDefinition, _ middle: GraphLayout.Point) -> String {
         let job = details.state.steps[step.name]?.job ?? JobState()
         let (x, y) = (middle.x - Self.width / 2 + GraphLayout.margin, middle.y - Self.height / 2 + GraphLayout.margin)
-        let took = ProcessPage.took(job, now)
-        let words = ProcessText.text(job.status) + (took.map { " · \(Format.duration($0))" } ?? "")
+        let took = Self.took(job, now)
+        let words =
+            step.kind == "approval" && job.status == .running
+            ? ProcessWords.needsApproval.stateText
+            : ProcessWords.state(job.status).stateText + (took.map { " · \(Format.duration($0))" } ?? "")
         let label = Sparkline.escape("\(step.name), \(ProcessText.text(step)): \(words)")
-        // Where the time went.
-        let share = longest > 0 ? (took ?? 0) / longest * (Self.width - 8) : 0
         return """
-            <a href="#step-\(Sparkline.escape(step.name))" aria-label="\(label)" class="node \(ProcessWords.style(job.status))">\
+            <a href="?step=\(Format.query(step.name))#selected" aria-label="\(label)" class="node \(ProcessWords.style(job.status))">\
             <title>\(label)</title>\
             <rect class="node-box" x="\(text(x))" y="\(text(y))" width="\(text(Self.width))" height="\(text(Self.height))" rx="7"/>\
             <rect class="bar" x="\(text(x + 1))" y="\(text(y + 5))" width="5" height="34" rx="1"/>\
-            <rect class="bar" x="\(text(x + 4))" y="\(text(y + Self.height - 5))" width="\(text(share))" height="3" rx="1"/>\
-            <text x="\(text(x + 14))" y="\(text(y + 18))">\(Sparkline.escape(Format.short(step.name, 25)))</text>\
-            <text class="sub" x="\(text(x + 14))" y="\(text(y + 34))">\(Sparkline.escape(Format.short(words, 30)))</text></a>
+            <text x="\(text(x + 14))" y="\(text(y + 18))">\(Sparkline.escape(Format.short(step.name, 18)))</text>\
+            <text class="sub" x="\(text(x + 14))" y="\(text(y + 34))">\(Sparkline.escape(Format.short(words, 22)))</text></a>
             """
+    }
+
+    private static func took(_ job: JobState, _ now: Double) -> Double? {
+        job.began.map { max(0, (job.ended.map { Double($0) / 1000 } ?? now) - Double($0) / 1000) }
     }
 
     private func text(_ value: Double) -> String { GraphLayout.text(value) }

@@ -3,14 +3,43 @@ import ProcessEngine
 
 /// Styles and addresses that the process pages share.
 enum ProcessWords {
-    /// The class of a badge: see style.css.
-    static func style(_ status: ProcessState.Status) -> String {
+    static let needsApproval = RunState("needs approval", "waiting", .unfinished)
+
+    static func state(_ process: ProcessSummary) -> RunState {
+        process.needsApproval ? needsApproval : state(process.status)
+    }
+
+    static func state(_ status: ProcessState.Status) -> RunState {
         switch status {
-        case .completed: "good"
-        case .stuck, .failed: "critical"
-        case .undoing, .cancelled, .undone: "warning"
-        case .queued, .running: "note"
+        case .completed: RunState(status.rawValue, "succeeded", .finished)
+        case .stuck, .failed: RunState(status.rawValue, "failed", .failed)
+        case .cancelled, .undone: RunState(status.rawValue, "revoked", .finished)
+        case .undoing: RunState(status.rawValue, "retrying", .unfinished)
+        case .queued, .running: RunState(status.rawValue, status.rawValue, .unfinished)
         }
+    }
+
+    static func state(_ status: JobState.Status) -> RunState {
+        let text = ProcessText.text(status)
+        return switch status {
+        case .pending: RunState(text, "off", .unfinished)
+        case .skipped: RunState(text, "off", .finished)
+        case .running, .undoing: RunState(text, "running", .unfinished)
+        case .resting: RunState("retrying", "retrying", .unfinished)
+        case .undoResting: RunState("compensating", "retrying", .unfinished)
+        case .done: RunState(text, "succeeded", .finished)
+        case .failed: RunState(text, "failed", .failed)
+        case .undone: RunState(text, "revoked", .finished)
+        }
+    }
+
+    /// Not redacted.
+    static func error(of step: StepReport) -> String? {
+        step.error.map { ProcessText.error($0, type: step.undoError == nil ? step.state.job.errorType : nil) }
+    }
+
+    static func shortID(_ process: ProcessSummary) -> String {
+        process.displayID == process.id ? String(process.id.prefix(8)) : Format.short(process.displayID, 40)
     }
 
     /// The class of the matching task state, so that graphs and lists use the same colours.

@@ -3,7 +3,7 @@ import ChardDurableProcesses
 import Foundation
 import ProcessEngine
 
-/// The list of processes, and the pending approvals.
+/// The list of processes.
 struct ProcessesPage: Page {
     struct Row: Sendable {
         var id: String
@@ -19,26 +19,10 @@ struct ProcessesPage: Page {
         var took: String
     }
 
-    struct Approval: Sendable {
-        var key: String
-        var processID: String
-        var shortID: String
-        var path: String
-        var processName: String
-        var stepName: String
-        var role: String
-        /// Who that is, as far as the settings say.
-        var people: String?
-        var isMine: Bool
-        var since: FormattedTime
-        var until: FormattedTime?
-    }
-
     struct Model: Sendable {
         var chips: [TasksPage.Chip]
-        var approvals: [Approval]
-        var hasMoreApprovals: Bool
-        var hasMine: Bool
+        /// How many approvals are pending, if any.
+        var approvalsText: String?
         var rows: [Row]
         var names: [String]
         var nameWords: String
@@ -53,7 +37,6 @@ struct ProcessesPage: Page {
         var isSearch: Bool
         var isEmpty: Bool
         var isUnset: Bool
-        var canOperate: Bool
     }
 
     static let path = "/processes"
@@ -69,8 +52,6 @@ struct ProcessesPage: Page {
     private let status: ProcessState.Status?
     /// The last one of each page before.
     private let trail: [String]
-    private let canOperate: Bool
-    private let identity: Identity
 
     init(_ request: PageRequest) throws(PageError) {
         name = request.value("name")?.trimmingCharacters(in: .whitespaces) ?? ""
@@ -78,8 +59,6 @@ struct ProcessesPage: Page {
         input = request.value("input")?.trimmingCharacters(in: .whitespaces) ?? ""
         status = request.value("status").flatMap(ProcessState.Status.init)
         trail = request.values("at").suffix(40)
-        canOperate = !request.isReadOnly
-        identity = request.identity
     }
 
     var topics: Set<Topic> { [.every(seconds: 3)] }
@@ -94,11 +73,11 @@ struct ProcessesPage: Page {
         if let condition = InputCondition(input) { filter.inputs = [condition] }
         if let status { filter.statuses = [status] }
         do {
-            return try await monitor.asking { engine in
+            return try await monitor.asking { [filter] engine in
                 let last = if let id = trail.last { try await engine.summary(of: id) } else { ProcessSummary?.none }
                 return model(
                     monitor,
-                    try await engine.processes(filter, after: last, limit: Self.perPage + 1),
+                    try await engine.withApprovals(engine.processes(filter, after: last, limit: Self.perPage + 1)),
                     try await engine.approvals(limit: Self.maxApprovals + 1),
                     try await engine.counts(),
                     try await engine.names()
@@ -119,13 +98,14 @@ struct ProcessesPage: Page {
     ) -> Model {
         let now = Format.now
         let rows = found.prefix(Self.perPage)
-        let redaction = Redaction(monitor.settings.redactedFields)
-        let decisions = approvals.prefix(Self.maxApprovals).map { approval($0, monitor, now) }
+        let redaction = monitor.redaction
+        let pending =
+            approvals.count > Self.maxApprovals
+            ? "More than \(Self.maxApprovals) approvals are"
+            : Format.number(approvals.count, "approval is", "approvals are")
         return Model(
             chips: chips(counts),
-            approvals: decisions,
-            hasMoreApprovals: approvals.count > decisions.count,
-            hasMine: decisions.contains(where: \.isMine),
+            approvalsText: approvals.isEmpty ? nil : "\(pending) pending.",
             rows: rows.map { Self.row($0, now, redaction) },
             names: names,
             nameWords: name,
@@ -139,25 +119,7 @@ struct ProcessesPage: Page {
             olderQuery: found.count > rows.count ? rows.last.map { link(status, trail + [$0.id]) } : nil,
             isSearch: status != nil || !name.isEmpty || !project.isEmpty || !input.isEmpty,
             isEmpty: found.isEmpty,
-            isUnset: isUnset,
-            canOperate: canOperate
-        )
-    }
-
-    private func approval(_ waiting: WaitingApproval, _ monitor: Monitor, _ now: Double) -> Approval {
-        let approvers = monitor.settings.access.approvers
-        return Approval(
-            key: "\(waiting.process.id) \(waiting.step)",
-            processID: waiting.process.displayID,
-            shortID: Self.shortID(waiting.process),
-            path: ProcessWords.path(waiting.process),
-            processName: waiting.process.name,
-            stepName: waiting.step,
-            role: waiting.role ?? "any operator",
-            people: approvers.roles.isEmpty ? nil : waiting.role.map(approvers.text),
-            isMine: monitor.mayDecide(identity, for: waiting.role),
-            since: Format.time(waiting.since.secondsSince1970, now: now),
-            until: waiting.until.map { Format.time($0.secondsSince1970, now: now) }
+            isUnset: isUnset
         )
     }
 
@@ -165,21 +127,17 @@ struct ProcessesPage: Page {
         let started = process.started.secondsSince1970
         return Row(
             id: process.displayID,
-            shortID: shortID(process),
+            shortID: ProcessWords.shortID(process),
             path: ProcessWords.path(process),
             processName: process.name,
             version: process.version,
-            statusText: process.status.rawValue,
-            statusClass: ProcessWords.style(process.status),
+            statusText: ProcessWords.state(process).stateText,
+            statusClass: ProcessWords.state(process).stateClass,
             reason: Format.short(redaction.text(process.reason ?? ""), 200),
             project: process.project ?? "",
             started: Format.time(started, now: now),
             took: Format.duration(max(0, (process.ended?.secondsSince1970 ?? now) - started))
         )
-    }
-
-    private static func shortID(_ process: ProcessSummary) -> String {
-        process.displayID == process.id ? String(process.id.prefix(8)) : Format.short(process.displayID, 40)
     }
 
     private func link(_ status: ProcessState.Status?, _ trail: [String] = []) -> String {

@@ -32,7 +32,7 @@ extension Page {
 /// The entries of the navigation, in order.
 enum Section: String, CaseIterable, Sendable {
     case overview
-    case queues, tasks, failures, workflows, processes, schedules, flow
+    case queues, tasks, failures, workflows, processes, approvals, schedules, flow
     case deadLetters = "dead-letters"
     case workers, broker, services, autoscaler, shards
     case alerts, audit
@@ -59,7 +59,7 @@ enum Section: String, CaseIterable, Sendable {
 
 /// What a page shows, as far as changes are announced.
 enum Topic: Hashable, Sendable {
-    case tasks, workers, queues, services, autoscaler, alerts, audit
+    case tasks, workers, queues, services, autoscaler, alerts, audit, dependencies
     /// At least once in so many seconds, for what nobody announces.
     case every(seconds: Int)
 }

@@ -1,6 +1,7 @@
 import Foundation
 import HTTPTypes
 import Hummingbird
+import ProcessEngine
 
 /// Addresses that lead to a page: `/find?q=…` of the search box that every page has, and `/task/ID`, as Flower has it.
 struct Shortcuts: Sendable {
@@ -23,17 +24,39 @@ struct Shortcuts: Sendable {
         return Response(status: .seeOther, headers: [.location: location, .cacheControl: "no-store"])
     }
 
-    /// The task with this id or its beginning, where there is just one; else all that the words find.
+    /// The run with this ID or its beginning, where there is just one; else all tasks that the words find.
     private func place(of text: String) async throws -> String {
         guard !text.isEmpty else { return "/tasks" }
-        if try await monitor.history.task(text) != nil || Self.isWholeID(text) { return "/tasks/\(Format.path(text))" }
+        // The task that starts a process has the ID of the process.
+        let task = try await monitor.history.task(text)
+        if let task, !task.standsForProcess { return "/tasks/\(Format.path(text))" }
+        let processes = await processes(text)
+        if let process = processes.first, process.displayID == text || Self.isWholeID(text.lowercased()) {
+            return ProcessWords.path(process)
+        }
+        if task == nil, try await monitor.history.hasWorkflow(text) { return "/workflows/\(Format.path(text))" }
+        if task != nil || Self.isWholeID(text) { return "/tasks/\(Format.path(text))" }
         let found =
             text.count < 4 ? [] : try await monitor.history.tasks(TaskFilter(id: text), after: nil, limit: 2).tasks
+        if processes.count == 1, found.allSatisfy({ $0.id == processes[0].id }) { return ProcessWords.path(processes[0]) }
         switch found.count {
         case 0: return "/tasks?q=\(Format.query(text))"
         case 1: return "/tasks/\(Format.path(found[0].id))"
         default: return "/tasks?id=\(Format.query(text))"
         }
+    }
+
+    /// The process with this ID, or those whose key begins with it. None while the database is unavailable.
+    private func processes(_ text: String) async -> [ProcessSummary] {
+        guard monitor.processes != nil else { return [] }
+        let found: [ProcessSummary]? = try? await Impatience.$current.withValue(Impatience()) {
+            try await monitor.asking { engine in
+                if let process = try await engine.summary(of: text) { return [process] }
+                // A short number is more likely an argument of a task.
+                return text.count < 8 ? [] : try await engine.summaries(withPrefix: text.lowercased(), limit: 2)
+            }
+        }
+        return found ?? []
     }
 
     /// As Celery makes them. The page of one that no event has told of says where it may be.

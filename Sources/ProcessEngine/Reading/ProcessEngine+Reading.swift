@@ -37,6 +37,62 @@ extension ProcessEngine {
         return try await readers.query(sql, [.text(id)]).first.map(ProcessSummary.init)
     }
 
+    /// The processes with these IDs, by the ID that was given.
+    package func summaries(of ids: [String]) async throws -> [String: ProcessSummary] {
+        try await prepare(makes: false)
+        let keys = Dictionary(grouping: ids, by: ProcessID.of(task:))
+        let sql = "SELECT \(ProcessSummary.columns) FROM chard.processes WHERE id = ANY ($1::uuid[])"
+        let found = try await readers.query(sql, [ArrayText.of(keys.keys)]).map(ProcessSummary.init)
+        return try await withApprovals(found).reduce(into: [:]) { all, process in
+            for id in keys[process.id] ?? [] { all[id] = process }
+        }
+    }
+
+    /// The same processes, with `needsApproval` set.
+    package func withApprovals(_ processes: [ProcessSummary]) async throws -> [ProcessSummary] {
+        let running = processes.filter { $0.status == .running }.map(\.id)
+        guard !running.isEmpty else { return processes }
+        let sql = "SELECT process::text FROM chard.process_approvals WHERE process = ANY ($1::uuid[])"
+        let waiting = Set(try await readers.query(sql, [ArrayText.of(running)]).map { try $0.text(0) })
+        return processes.map { process in
+            var process = process
+            process.needsApproval = waiting.contains(process.id)
+            return process
+        }
+    }
+
+    /// The processes whose key begins with this text.
+    package func summaries(withPrefix prefix: String, limit: Int) async throws -> [ProcessSummary] {
+        let rest = ProcessID.least.dropFirst(prefix.count)
+        let bounds = [prefix + rest, prefix + rest.replacing("0", with: "f")]
+        guard bounds.allSatisfy(ProcessID.isUUID) else { return [] }
+        try await prepare(makes: false)
+        let sql =
+            "SELECT \(ProcessSummary.columns) FROM chard.processes WHERE id BETWEEN $1::uuid AND $2::uuid LIMIT $3"
+        return try await readers.query(sql, bounds.map { .text($0) } + [.int(limit)]).map(ProcessSummary.init)
+    }
+
+    /// The current inputs of the processes with these keys, without reading their whole histories.
+    package func inputs(of keys: [String]) async throws -> [String: CeleryMap] {
+        guard !keys.isEmpty else { return [:] }
+        let rows = try await readers.query(
+            """
+            SELECT process::text, events::text FROM chard.process_events
+            WHERE process = ANY ($1::uuid[]) AND (number <= 1 OR events::text LIKE '%corrected%') ORDER BY number
+            """,
+            [ArrayText.of(keys)]
+        )
+        var latest: [String: ProcessEvent] = [:]
+        for row in rows {
+            for event in try StoredProcess.events(try row.bytes(1)) where [.started, .corrected].contains(event.kind) {
+                latest[try row.text(0)] = event
+            }
+        }
+        let ids = Set(latest.values.compactMap(\.artifact))
+        let large = ids.isEmpty ? [:] : try await artifacts.read(ids) { try await readers.query($0.sql, $0.parameters) }
+        return latest.compactMapValues { ($0.artifact.flatMap { large[$0] } ?? $0.value)?.mapValue }
+    }
+
     /// One process with all that has happened to it; nil when there is none of that id.
     package func process(_ id: String) async throws -> ProcessDetails? {
         try await prepare(makes: false)

@@ -20,6 +20,8 @@ package struct ProcessSummary: Sendable {
     package var ended: Timestamp?
     /// Why it fails, or is stuck.
     package var reason: String?
+    /// Set only by `ProcessEngine.withApprovals`.
+    package var needsApproval = false
 
     static let columns = """
         id::text, name, version, project, parent::text, status, reason, (extract(epoch FROM started) * 1000000)::bigint,

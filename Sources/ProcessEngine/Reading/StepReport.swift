@@ -17,6 +17,13 @@ package struct StepReport: Sendable {
         package var job: Job
         package var outcome = Outcome.running
         package var isCompensated = false
+        /// Whether it is the compensation of an attempt.
+        package var isCompensation = false
+        /// Milliseconds since 1970.
+        package var began = 0
+        package var ended: Int?
+        package var result = CeleryValue.null
+        package var error: String?
 
         package var text: String {
             outcome.rawValue.split(separator: "_").joined(separator: " ") + (isCompensated ? ", compensated" : "")
@@ -36,6 +43,8 @@ package struct StepReport: Sendable {
     package var state: StepState
     /// Of all items and rounds, the first at the beginning.
     package var attempts: [Attempt]
+    /// The attempts, their compensations, and the waits of approvals, timers and signals.
+    package var runs: [Attempt]
     /// Whether it succeeded twice, and an operator must keep or compensate the extra success.
     package var hasExtraSuccess: Bool
     /// Whether its compensation, or that of an item or an earlier attempt, has begun and not succeeded.
@@ -102,6 +111,7 @@ extension ProcessDetails {
         let attempts = Dictionary(grouping: attempts(), by: \.job.step)
         return definition.steps.map { step in
             let known = state.steps[step.name] ?? StepState()
+            let runs = attempts[step.name] ?? []
             let formers = state.formers.values.filter { $0.job.step == step.name }
             let undoing = ([known.job] + known.items + formers.map(\.state)).filter {
                 $0.status == .undoing || $0.status == .undoResting
@@ -109,7 +119,8 @@ extension ProcessDetails {
             return StepReport(
                 definition: step,
                 state: known,
-                attempts: ["task", "map", "process"].contains(step.kind) ? attempts[step.name] ?? [] : [],
+                attempts: ["task", "map", "process"].contains(step.kind) ? runs.filter { !$0.isCompensation } : [],
+                runs: runs,
                 hasExtraSuccess: state.outcome == nil && formers.contains { $0.fate == .held },
                 isCompensating: !undoing.isEmpty,
                 undoError: undoing.first { $0.status == .undoResting }?.error
@@ -117,33 +128,27 @@ extension ProcessDetails {
         }
     }
 
+    /// The approvals that it waits for.
+    package var approvals: [WaitingApproval] {
+        func time(_ milliseconds: Int) -> Timestamp { Timestamp(microsecondsSince1970: Int64(milliseconds) * 1000) }
+        return OpenApproval.all(in: state, definition).map {
+            WaitingApproval(
+                process: summary,
+                step: $0.step,
+                role: $0.role,
+                since: $0.began.map(time) ?? summary.started,
+                until: $0.until.map(time)
+            )
+        }
+    }
+
     /// The state keeps only the attempts that still matter, so these come from the history.
     private func attempts() -> [StepReport.Attempt] {
-        var attempts: OrderedDictionary<Int, StepReport.Attempt> = [:]
-        var latest: [Job: Int] = [:]
-        for event in changes.lazy.flatMap(\.events) {
-            guard let job = event.job else { continue }
-            let current = Job(job.step, item: job.item)
-            let call = event.call ?? latest[job] ?? 0
-            let isRunning = attempts[call]?.outcome == .running
-            switch event.kind {
-            case .began:
-                latest[job] = call
-                if attempts[call] == nil {
-                    attempts[call] = StepReport.Attempt(id: ProcessID.of(call: call, by: summary.id), job: job)
-                }
-            case .ended where isRunning: attempts[call]?.outcome = .succeeded
-            case .failed where isRunning, .dismissed where event.call != nil: attempts[call]?.outcome = .failed
-            case .lapsed where isRunning, .skipped where isRunning: attempts[call]?.outcome = .inDoubt
-            case .late:
-                attempts[call]?.outcome = .late
-                if job.former != nil { latest[job] = call }
-            case .retired: latest[job] = latest[current]
-            case .undone: attempts[call]?.isCompensated = true
-            default: break
-            }
+        var log = AttemptLog(process: summary.id)
+        for change in changes {
+            for event in change.events { log.apply(event, at: Int(change.time.microsecondsSince1970 / 1000)) }
         }
-        return Array(attempts.values)
+        return Array(log.attempts.values)
     }
 }
 

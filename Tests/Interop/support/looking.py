@@ -60,7 +60,7 @@ class House:
     def seen(self, task_id, *states):
         """Until the monitor's page of the task shows one of these states."""
         self.monitor.eventually(f"/tasks/{task_id}",
-                                lambda answer: any(f"\">{state}</span></h1>" in answer.text for state in states), WAIT,
+                                lambda answer: any(f'data-state="{state}"' in answer.text for state in states), WAIT,
                                 f"{task_id} as {' or '.join(states)}")
         return task_id
 

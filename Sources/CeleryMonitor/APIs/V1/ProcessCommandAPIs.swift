@@ -49,7 +49,12 @@ enum ProcessStartAPI: API {
             start.signal = (try signal.required("name"), signal.value, try signal.id())
         }
         do {
-            let id = try await monitor.asking { try await $0.start(start, id: id) }
+            let (id, isNew) = try await monitor.asking { [start] engine in
+                // Repeating or signalling the start of somebody else's process must not reveal its output.
+                let isNew = if let id { try await engine.summary(of: id) == nil } else { true }
+                return (try await engine.start(start, id: id), isNew)
+            }
+            if isNew { await monitor.recordSender(request.identity, of: [ProcessAPIs.senderKey(id)]) }
             return .json(["id": .string(id)])
         } catch let conflict as ProcessConflict {
             throw APIError(.conflict, "\(conflict)")

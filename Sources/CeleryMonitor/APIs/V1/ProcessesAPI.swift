@@ -54,7 +54,7 @@ enum ProcessesAPI: API {
                 try await engine.approvals(limit: maxApprovals + 1)
             )
         }
-        let redaction = Redaction(monitor.settings.redactedFields)
+        let redaction = monitor.redaction
         return .json([
             "processes": .array(processes.prefix(limit).map { .map($0.fields(redaction)) }),
             "next": CeleryValue(processes.count > limit ? processes[limit - 1].id : nil),
@@ -124,7 +124,7 @@ enum ProcessAPI: API {
     static let description = APIDescription(
         tag: "Processes",
         summary: "Get a process with its input, steps and output",
-        details: "Values whose names match monitor.redact are replaced with ***.",
+        details: "Values whose names match monitor.redact are replaced with ***, except in the output for its starter.",
         path: ProcessAPIs.id,
         schema: schema,
         refusals: [404: ProcessAPIs.missing, 503: ProcessAPIs.outage]
@@ -145,12 +145,13 @@ enum ProcessAPI: API {
             guard let details = try await engine.process(id) else { throw ProcessMissing(id: id) }
             return (details, try await engine.parentID(of: details.summary))
         }
-        let redaction = Redaction(monitor.settings.redactedFields)
+        let redaction = monitor.redaction
         var fields = details.summary.fields(redaction)
         fields["parent"] = CeleryValue(parent)
         fields["error_type"] = CeleryValue(details.state.errorType)
         fields["input"] = redaction.value(.map(details.state.input))
-        fields["output"] = redaction.value(details.state.output)
+        let own = await monitor.redaction(ofResult: ProcessAPIs.senderKey(id), for: request.identity)
+        fields["output"] = own.value(details.state.output)
         // Step by step, because the name of a step may look like that of a secret.
         fields["steps"] = .map(
             CeleryMap(uniqueKeysWithValues: details.steps.map { ($0.name, redaction.value($0.json)) })
@@ -177,6 +178,9 @@ extension ProcessSummary {
 
 /// Texts that the descriptions of the process endpoints share.
 enum ProcessAPIs {
+    /// Under which its starter is recorded. A task can have the same ID.
+    static func senderKey(_ id: String) -> String { "process:" + ProcessID.of(task: id) }
+
     static let id = ["id": "The process ID, percent-encoded."]
     static let missing = "no process has this ID"
     static let outage = "processes.url is not set, or the process database is unavailable"

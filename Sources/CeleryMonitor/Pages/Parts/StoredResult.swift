@@ -7,6 +7,7 @@ struct StoredResult: Sendable {
     var storedState: String?
     var storedClass: String
     var storedText: String?
+    var storedValues: KeyValues?
     var storedTraceback: String?
     var storedDone: String?
     var storedGroup: String?
@@ -35,6 +36,7 @@ struct StoredResult: Sendable {
             meta.exception.map { _ in ExceptionRecord(shown)?.pythonRepr ?? "" }
             ?? PythonRepr.repr(shown, maxLength: Self.longest)
         storedText = storedText.map { Format.short($0, Self.longest) }
+        storedValues = meta.exception == nil ? KeyValues(value: shown) : nil
         storedTraceback = meta.traceback.map { Format.short(redaction.text($0), Self.longest) }
         storedDone = meta.doneAt.map { Format.time($0.secondsSince1970).precise }
         storedGroup = meta.groupID.map { Format.short($0, 100) }

@@ -1,0 +1,34 @@
+import CeleryProtocol
+import ProcessEngine
+
+/// A pending approval with the input of its process and the form for the decision: the partial `approval.html`.
+struct ApprovalCard: Sendable {
+    var approvalKey: String
+    var processID: String
+    var shortID: String
+    var processPath: String
+    var processName: String
+    var stepName: String
+    var role: String
+    /// Who has that role, if the settings say.
+    var people: String?
+    /// Whether the reader can decide.
+    var isMine: Bool
+    var since: FormattedTime
+    var until: FormattedTime?
+    var input: KeyValues?
+
+    init(_ waiting: WaitingApproval, input: CeleryMap, for identity: Identity, _ monitor: Monitor) {
+        let (process, approvers) = (waiting.process, monitor.settings.access.approvers)
+        approvalKey = "\(process.id) \(waiting.step)"
+        (processID, shortID, processPath) = (
+            process.displayID, ProcessWords.shortID(process), ProcessWords.path(process)
+        )
+        (processName, stepName, role) = (process.name, waiting.step, waiting.role ?? "any operator")
+        people = approvers.roles.isEmpty ? nil : waiting.role.map(approvers.text)
+        isMine = monitor.mayDecide(identity, for: waiting.role)
+        since = Format.time(waiting.since.secondsSince1970)
+        until = waiting.until.map { Format.time($0.secondsSince1970) }
+        self.input = KeyValues(value: monitor.redaction.value(.map(input)))
+    }
+}

@@ -1,0 +1,31 @@
+import ChardDurableProcesses
+import ProcessEngine
+
+/// What an operator can do about a step that holds up its process.
+struct StepActions: Sendable {
+    var stepName: String
+    var stepQuery: String
+    var problem: String
+    var canSkip: Bool
+    var canRetryStep: Bool
+    /// Whether an extra success must be kept or compensated.
+    var canChoose: Bool
+
+    /// nil if there is nothing to do.
+    init?(_ step: StepReport, _ details: ProcessDetails, _ redaction: Redaction) {
+        let (job, isStuck) = (step.state.job, details.summary.status == .stuck)
+        let isHandled =
+            step.definition.isOptional
+            || step.definition.catches.contains { ErrorType.matches(job.errorType, $0.pattern) }
+        let isBlocking =
+            isStuck && (job.status == .resting || details.state.outcome == nil && job.status == .failed && !isHandled)
+        canChoose = step.hasExtraSuccess
+        canSkip = !canChoose && (isBlocking || step.isCompensating)
+        canRetryStep = !canChoose && (isBlocking || step.undoError != nil)
+        guard canChoose || canSkip || canRetryStep else { return nil }
+        stepName = step.name
+        stepQuery = RunView().query { $0.step = step.name }
+        let error = ProcessWords.error(of: step).map { Format.short(redaction.text($0), 300) }
+        problem = canChoose ? "succeeded twice" : error ?? "is being compensated"
+    }
+}

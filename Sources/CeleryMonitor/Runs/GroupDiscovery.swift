@@ -1,0 +1,154 @@
+import CeleryProtocol
+import Synchronization
+
+/// Finds the groups and chords that ran on Python workers, and records them in the history.
+///
+/// Celery's events name no group, but each member's stored result does. Reading every result would double the load on
+/// the result backend, so the search starts from the tasks on a page and follows their neighbours in the history.
+final class GroupDiscovery: Sendable {
+    typealias Read = @Sendable (_ id: String) async throws -> ResultMeta?
+
+    /// What a task's stored result says about it.
+    private struct Membership: Sendable {
+        var group: String?
+        /// The tasks that it sent itself. A chord's body is not among them.
+        var children: Set<String> = []
+    }
+
+    private struct State {
+        var known: [String: Membership] = [:]
+        /// Groups without a body so far, which can still grow, and when to look at them again.
+        var open: [String: ContinuousClock.Instant] = [:]
+        var isSearching = false
+    }
+
+    private let state = Mutex(State())
+    private let restFactor: Int
+
+    /// The search in one direction ends after so many tasks that are not members.
+    private static let maxMisses = 100
+    private static let maxKnown = 100_000
+    private static let maxOpen = 1000
+
+    /// - Parameter restFactor: A group is searched again only after so many times the duration of its last search.
+    init(restFactor: Int = 20) { self.restFactor = restFactor }
+
+    /// Returns at once if a search is running.
+    ///
+    /// - Returns: Whether the history has changed.
+    func search(from seeds: [TaskRecord], in history: History, read: Read) async throws -> Bool {
+        guard state.withLock({ state in !exchange(&state.isSearching, with: true) }) else { return false }
+        defer { state.withLock { $0.isSearching = false } }
+        var (searched, hasChanged) = (Set<String>(), false)
+        for seed in seeds where isWorthReading(seed) {
+            let parent = if let id = seed.parentID { try await history.task(id) } else { TaskRecord?.none }
+            guard parent?.chordID != seed.id, let group = try await membership(seed, read).group,
+                searched.insert(group).inserted
+            else { continue }
+            // A chord's body can carry the group of its header, and arrive long after it.
+            var first = seed
+            if let parent, try await membership(parent, read).group == group { first = parent }
+            if try await record(group, around: first, history, read) { hasChanged = true }
+        }
+        return hasChanged
+    }
+
+    private func isWorthReading(_ task: TaskRecord) -> Bool {
+        guard let group = task.groupID else { return task.isEnded && !task.isProcessStep }
+        return state.withLock { $0.open[group].map { $0 <= .now } ?? false }
+    }
+
+    private func record(_ group: String, around seed: TaskRecord, _ history: History, _ read: Read) async throws -> Bool
+    {
+        let began = ContinuousClock.now
+        var found = [seed]
+        for isLater in [false, true] { found += try await members(of: group, from: seed, isLater, history, read) }
+        let ids = Set(found.map(\.id))
+        let members = found.filter { $0.parentID == $0.id || $0.parentID.map(ids.contains) != true }
+        let body = try await body(after: members, history, read)
+        state.withLock { state in
+            if state.open.count >= Self.maxOpen { state.open = [:] }
+            state.open[group] = body == nil ? .now + (.now - began) * restFactor : nil
+        }
+        let isRecorded = members.allSatisfy { $0.groupID == group && (body == nil || $0.chordID != nil) }
+        guard !isRecorded else { return false }
+        try await history.join(members, group: group, body: body)
+        return true
+    }
+
+    private func members(
+        of group: String,
+        from seed: TaskRecord,
+        _ isLater: Bool,
+        _ history: History,
+        _ read: Read
+    ) async throws -> [TaskRecord] {
+        var (members, last, misses) = ([TaskRecord](), seed.id, 0)
+        while members.count < WorkflowOutline.maxTasks {
+            let tasks = try await history.neighbours(of: last, isLater: isLater, limit: Self.maxMisses)
+            guard let next = tasks.last else { break }
+            for task in tasks {
+                let own = if let told = task.groupID { told } else { try await membership(task, read).group }
+                misses = own == group ? 0 : misses + 1
+                if misses == 0 { members.append(task) }
+                if misses == Self.maxMisses { return members }
+            }
+            last = next.id
+        }
+        return members
+    }
+
+    /// The member that ends last sends the body, after it has stored its result with the list of its children.
+    private func body(after members: [TaskRecord], _ history: History, _ read: Read) async throws -> TaskRecord? {
+        for member in members.sorted(by: { $0.ended ?? .infinity > $1.ended ?? .infinity }).prefix(20) {
+            let children = try await history.children(of: member, limit: 1000)
+            guard !children.isEmpty else { continue }
+            let own = try await membership(member, read)
+            if own.group != nil, let body = children.first(where: { !own.children.contains($0.id) }) { return body }
+        }
+        return nil
+    }
+
+    private func membership(_ task: TaskRecord, _ read: Read) async throws -> Membership {
+        if let known = state.withLock({ $0.known[task.id] }) { return known }
+        let meta = try await read(task.id)
+        var membership = Membership(group: meta?.groupID)
+        if membership.group != nil { membership.children = Self.ids(in: .array(meta?.children ?? [])) }
+        guard task.isEnded else { return membership }
+        state.withLock { [membership] state in
+            if state.known.count >= Self.maxKnown { state.known = [:] }
+            state.known[task.id] = membership
+        }
+        return membership
+    }
+
+    /// Children are stored as nested lists of IDs.
+    private static func ids(in value: CeleryValue) -> Set<String> {
+        if let id = value.stringValue { return [id] }
+        return (value.arrayValue ?? []).reduce(into: []) { $0.formUnion(ids(in: $1)) }
+    }
+}
+
+extension Monitor {
+    /// Searches in the background. A page waits only briefly, and is updated live when the search takes longer.
+    ///
+    /// - Returns: Whether the history has changed in that time.
+    func discoverGroups(from seeds: [TaskRecord]) async -> Bool {
+        guard !seeds.isEmpty, !dependencies.isDown(.redis) else { return false }
+        let (answers, answer) = AsyncStream.makeStream(of: Bool.self)
+        // Detached, so that the limits of the page's own requests do not apply.
+        Task.detached {
+            let hasChanged = try? await groups.search(from: seeds, in: history) { id in
+                do { return try await storedResult(id) } catch is MonitorError { return nil }
+            }
+            if hasChanged == true { changes.announce(.tasks) }
+            answer.yield(hasChanged ?? false)
+        }
+        let timer = Task {
+            try await Task.sleep(for: .milliseconds(100))
+            answer.yield(false)
+        }
+        defer { timer.cancel() }
+        return await answers.first { _ in true } ?? false
+    }
+}

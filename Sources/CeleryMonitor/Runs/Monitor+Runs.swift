@@ -1,0 +1,30 @@
+import ProcessEngine
+
+extension Monitor {
+    func state(of task: TaskRecord, now: Double) -> RunState {
+        let phase = phase(of: task, now: now)
+        // A chord's body is known from its members before it is sent.
+        if phase == .queued, task.state == "PENDING", task.sent == nil, task.queue == nil {
+            return RunState("not started", "off", .unfinished)
+        }
+        let title = phase == .other ? Format.short(task.state.lowercased(), 40) : phase.title
+        let isFinished = task.isEnded || phase == .lost
+        return RunState(title, phase.style, phase == .failed ? .failed : isFinished ? .finished : .unfinished)
+    }
+
+    /// The durable processes with these IDs, by the ID that was asked for. Empty while the database is unavailable.
+    func summaries(of ids: [String]) async -> [String: ProcessSummary] {
+        guard processes != nil, !ids.isEmpty else { return [:] }
+        return (try? await asking { try await $0.summaries(of: ids) }) ?? [:]
+    }
+}
+
+extension TaskRecord {
+    /// The tasks whose ID is that of a durable process.
+    static let processTasks = ["chard.process.start", "chard.process.run", "chard.process.end"]
+
+    var standsForProcess: Bool { name.map(Self.processTasks.contains) ?? false }
+
+    /// The durable process that it starts or is a step of.
+    var processID: String? { standsForProcess ? id : isProcessStep ? rootID : nil }
+}

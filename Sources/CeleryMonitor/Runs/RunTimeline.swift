@@ -1,0 +1,185 @@
+/// One page of a run's steps with their bars: the partial `run-timeline.html`.
+struct RunTimeline: Sendable {
+    struct Row: Sendable {
+        var rowKey: String
+        var rowName: String
+        var rowDetail: String
+        /// Escaped already.
+        var rowArguments: String?
+        var isChild: Bool
+        var isSelected: Bool
+        /// Selects the step.
+        var rowQuery: String?
+        var rowState: RunState
+        var target: RunLink?
+        var bars: [RunBar]
+        var barsLabel: String
+        var waited: String
+        var ran: String
+        /// After the last child shown: leads to all of them.
+        var more: RunLink?
+    }
+
+    struct Label: Sendable {
+        var labelText: String
+        var labelX: String
+        var labelAnchor: String
+    }
+
+    struct Choice: Sendable {
+        var choiceText: String
+        var choiceQuery: String
+        var isChosen: Bool
+    }
+
+    /// The heading of the first column.
+    var rowNoun: String
+    var rows: [Row] = []
+    var axisStart: FormattedTime?
+    var axis: [Label] = []
+    var gridLines: [String] = []
+    var folds: [RunBar] = []
+    var legend: [String] = []
+    var choices: [Choice] = []
+    /// Set while the children of one step are listed.
+    var parentName: String?
+    var allStepsQuery: String
+    var position: String?
+    var previousQuery: String?
+    var nextQuery: String?
+
+    static let perPage = 50
+    /// A step with more children shows only the `sampled` most relevant.
+    private static let maxChildren = 6
+    private static let sampled = 3
+    /// Smaller runs need no filters.
+    private static let leastFiltered = 15
+
+    /// - Parameter isSelectable: Whether the page shows the details of a selected step.
+    init(_ steps: [RunStep], noun: String, view: RunView = RunView(), isSelectable: Bool = true) {
+        rowNoun = noun
+        allStepsQuery = view.query { ($0.parent, $0.filter, $0.page) = (nil, nil, 1) }
+        let parent = steps.first { $0.key == view.parent }
+        parentName = parent?.name
+        let leaves = parent?.children ?? steps.flatMap { $0.children.isEmpty ? [$0] : $0.children }
+        if isSelectable, leaves.count >= Self.leastFiltered || view.filter != nil {
+            choices = Self.choices(leaves, view)
+        }
+        let listed = view.filter.map { Self.filtered(leaves, by: $0) } ?? parent?.children ?? steps
+        let shown = page(of: listed, view)
+        let scale = TimeScale(shown.flatMap(\.spans))
+        for step in shown {
+            let children = Self.sample(step.children)
+            for (place, one) in ([step] + children).enumerated() {
+                rows.append(Self.row(one, isChild: place > 0, scale, isSelectable ? view : nil))
+            }
+            guard children.count < step.children.count else { continue }
+            rows[rows.count - 1].more = RunLink(
+                "Show all \(Format.count(step.children.count)) \(step.childNoun)",
+                view.query { ($0.parent, $0.page) = (step.key, 1) }
+            )
+        }
+        let kinds = Set(rows.flatMap(\.bars).map(\.barKind))
+        legend = RunSpan.Kind.allCases.map(\.rawValue).filter(kinds.contains)
+        if let scale { addAxis(scale) }
+    }
+
+    /// Shows the arguments of the rows that are tasks, which is all that tells the members of a group apart.
+    func withArguments(from history: History) async throws -> RunTimeline {
+        let tasks = rows.filter { $0.target?.linkPath.hasPrefix("/tasks/") == true }
+        let arguments = try await history.arguments(of: tasks.map(\.rowKey))
+        var timeline = self
+        for place in rows.indices {
+            let line = arguments[rows[place].rowKey].map { KeyValues.line(args: $0.args, kwargs: $0.kwargs) }
+            timeline.rows[place].rowArguments = line?.isEmpty == false ? line : nil
+        }
+        return timeline
+    }
+
+    private mutating func page(of steps: [RunStep], _ view: RunView) -> ArraySlice<RunStep> {
+        guard steps.count > Self.perPage else { return steps[...] }
+        let last = (steps.count - 1) / Self.perPage + 1
+        let page = min(view.page, last)
+        let shown = steps.dropFirst((page - 1) * Self.perPage).prefix(Self.perPage)
+        position =
+            "\(Format.count(shown.startIndex + 1))–\(Format.count(shown.endIndex)) of \(Format.count(steps.count))"
+        previousQuery = page > 1 ? view.query { $0.page = page - 1 } : nil
+        nextQuery = page < last ? view.query { $0.page = page + 1 } : nil
+        return shown
+    }
+
+    private mutating func addAxis(_ scale: TimeScale) {
+        func label(_ text: String, _ x: Double, _ anchor: String = "middle") -> Label {
+            Label(labelText: text, labelX: RunBar.text(x), labelAnchor: anchor)
+        }
+        axisStart = Format.time(scale.start)
+        axis = scale.ticks.map { label(Format.duration($0), scale.position(scale.start + $0)) }
+        gridLines = axis.map(\.labelX)
+        for fold in scale.folds {
+            let (from, to) = (scale.position(fold.lowerBound), scale.position(fold.upperBound))
+            let length = Format.duration(fold.upperBound - fold.lowerBound)
+            folds.append(RunBar("fold", from: from, to: to, title: "\(length), not to scale"))
+            axis.append(label(length, (from + to) / 2))
+        }
+        if folds.isEmpty { axis.append(label(Format.duration(scale.end - scale.start), 100, "end")) }
+    }
+
+    private static func row(_ step: RunStep, isChild: Bool, _ scale: TimeScale?, _ view: RunView?) -> Row {
+        let (waited, ran) = (Format.duration(step.waited), Format.duration(step.ran))
+        let times = [waited.map { "waited \($0)" }, ran.map { "ran \($0)" }].compactMap { $0 }
+        return Row(
+            rowKey: step.key,
+            rowName: step.name,
+            rowDetail: Format.short(step.detail, 300),
+            isChild: isChild,
+            isSelected: view?.step == step.key,
+            rowQuery: view?.query { $0.step = step.key },
+            rowState: step.state,
+            target: step.target.map { RunLink(Format.shortID($0.id), $0.folder + Format.path($0.id)) },
+            bars: scale.map { RunBar.bars(step.spans, on: $0) } ?? [],
+            barsLabel: times.isEmpty ? "not started" : times.joined(separator: ", "),
+            waited: waited ?? "",
+            ran: ran ?? ""
+        )
+    }
+
+    /// Failed steps first, then unfinished ones, then the slowest.
+    private static func sample(_ steps: [RunStep]) -> [RunStep] {
+        guard steps.count > maxChildren else { return steps }
+        let ranks = steps.enumerated().map { ($1.state.phase.rawValue, -($1.ran ?? 0), $0) }
+        var best: [(Int, Double, Int)] = []
+        for rank in ranks where best.count < sampled || rank < best[sampled - 1] {
+            best = Array((best + [rank]).sorted(by: <).prefix(sampled))
+        }
+        return best.map(\.2).sorted().map { steps[$0] }
+    }
+
+    private static func filtered(_ steps: [RunStep], by filter: RunView.Filter) -> [RunStep] {
+        switch filter {
+        case .failed: return steps.filter { $0.state.phase == .failed }
+        case .unfinished: return steps.filter { $0.state.phase == .unfinished }
+        case .slowest:
+            let times = steps.map { $0.ran ?? 0 }
+            return steps.indices.sorted { times[$0] > times[$1] }.map { steps[$0] }
+        }
+    }
+
+    private static func choices(_ steps: [RunStep], _ view: RunView) -> [Choice] {
+        func counted(_ title: String, _ phase: RunState.Phase) -> String {
+            "\(title) \(Format.count(steps.count { $0.state.phase == phase }))"
+        }
+        let all: [(String, RunView.Filter?)] = [
+            ("All", nil), (counted("Failed", .failed), .failed), (counted("Unfinished", .unfinished), .unfinished),
+            ("Slowest", .slowest),
+        ]
+        return all.map { text, filter in
+            let query = view.query { ($0.filter, $0.page) = (filter, 1) }
+            return Choice(choiceText: text, choiceQuery: query, isChosen: view.filter == filter)
+        }
+    }
+}
+
+extension Format {
+    /// The start of a UUID. Short IDs that users chose stay whole.
+    static func shortID(_ id: String) -> String { id.count > 13 ? String(id.prefix(8)) : id }
+}

@@ -1,0 +1,75 @@
+/// One attempt of a task, from its events.
+struct TaskAttempt: Sendable {
+    /// When it was sent, or when the attempt before it ended.
+    var queued: Double
+    var started: Double?
+    var ended: Double?
+    /// nil while it has not ended.
+    var outcome: Outcome?
+    var worker: String?
+    /// For example the exception that caused a retry.
+    var text: String?
+
+    enum Outcome: String, Sendable {
+        case succeeded, failed, retried, revoked, rejected
+        /// It was started again, or its worker is gone, without a final event.
+        case lost
+    }
+
+    /// - Parameter moments: In any order.
+    static func all(_ task: TaskRecord, _ moments: [TaskMoment]) -> [TaskAttempt] {
+        var attempts: [TaskAttempt] = []
+        var open: TaskAttempt?
+        func close(_ outcome: Outcome, at time: Double, _ text: String? = nil) {
+            guard var attempt = open else { return }
+            (attempt.outcome, attempt.ended, attempt.text) = (outcome, time, text == "None" ? nil : text)
+            attempts.append(attempt)
+            open = nil
+        }
+        for moment in moments.sorted(by: { ($0.time, order($0)) < ($1.time, order($1)) }) {
+            let outcome = Outcome(rawValue: String(moment.type.dropFirst("task-".count)))
+            if moment.type == "task-started", open?.started != nil { close(.lost, at: moment.time) }
+            // A sender can report after the worker, so only a worker's events begin a later attempt.
+            let begins = moment.type == "task-started" || outcome != nil || attempts.isEmpty
+            if open == nil, begins { open = TaskAttempt(queued: attempts.last?.ended ?? moment.time) }
+            if moment.type != "task-sent", let worker = moment.worker { open?.worker = worker }
+            if moment.type == "task-started" { open?.started = moment.time }
+            if let outcome { close(outcome, at: moment.time, moment.text) }
+        }
+        if open == nil, !task.isEnded, let ended = attempts.last?.ended { open = TaskAttempt(queued: ended) }
+        if task.isOrphaned { close(.lost, at: task.timestamp) }
+        return attempts + (open.map { [$0] } ?? [])
+    }
+
+    /// For events with the same time.
+    private static func order(_ moment: TaskMoment) -> Int {
+        switch moment.type {
+        case "task-sent": 0
+        case "task-received": 1
+        case "task-started": 2
+        default: 3
+        }
+    }
+
+    func spans(now: Double) -> [RunSpan] {
+        let waiting = RunSpan(.waiting, queued, started ?? ended ?? now)
+        let kind: RunSpan.Kind =
+            switch outcome {
+            case nil: .running
+            case .succeeded: .succeeded
+            case .failed: .failed
+            case .retried: .retried
+            case .revoked, .rejected, .lost: .stopped
+            }
+        let running = (started ?? ended).map { [RunSpan(kind, $0, ended ?? now)] } ?? []
+        return (waiting.to > waiting.from ? [waiting] : []) + running
+    }
+
+    /// nil while it has not ended.
+    var state: RunState? {
+        outcome.map { outcome in
+            let styles: [Outcome: String] = [.succeeded: "success", .failed: "failure", .retried: "retry"]
+            return RunState(outcome.rawValue, styles[outcome] ?? "revoked", outcome == .failed ? .failed : .finished)
+        }
+    }
+}

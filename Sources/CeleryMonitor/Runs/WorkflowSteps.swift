@@ -1,0 +1,74 @@
+import OrderedCollections
+import ProcessEngine
+
+/// The tasks of a chain, group or chord as the rows of a timeline.
+enum WorkflowSteps {
+    /// So many tasks with the same name and the same group or parent share one row.
+    private static let leastGrouped = 7
+
+    private struct Likeness: Hashable {
+        var name: String?
+        var origin: String
+    }
+
+    /// - Parameter processes: The durable processes that its tasks started, by task ID.
+    static func of(
+        _ outline: WorkflowOutline,
+        processes: [String: ProcessSummary] = [:],
+        now: Double,
+        state: (TaskRecord) -> RunState
+    ) -> [RunStep] {
+        var alike: OrderedDictionary<Likeness, [RunStep]> = [:]
+        let bodies = Set(outline.tasks.compactMap(\.chordID))
+        for task in outline.tasks {
+            let isBody = bodies.contains(task.id)
+            let attempts = outline.attempts(of: task)
+            let details = [isBody ? "chord body" : nil, attempts.count > 1 ? "\(attempts.count) attempts" : nil]
+            var step = RunStep(
+                key: task.id,
+                name: task.name ?? "unknown task",
+                detail: details.compactMap { $0 }.joined(separator: ", "),
+                state: state(task),
+                spans: attempts.flatMap { $0.spans(now: now) },
+                target: ("/tasks/", task.id)
+            )
+            if let process = processes[task.id] { step.show(process, now: now) }
+            let origin = isBody ? task.id : task.groupID ?? task.parentID ?? task.id
+            alike[Likeness(name: task.name, origin: origin), default: []].append(step)
+        }
+        let places = Dictionary(outline.tasks.enumerated().map { ($1.id, $0) }) { first, _ in first }
+        let rows = alike.values.flatMap { steps in
+            steps.count < leastGrouped ? steps.map { (places[$0.key], $0) } : [(places[steps[0].key], group(steps))]
+        }
+        return rows.sorted { $0.0 ?? 0 < $1.0 ?? 0 }.map(\.1)
+    }
+
+    private static func group(_ steps: [RunStep]) -> RunStep {
+        let (failed, unfinished) = (
+            steps.count { $0.state.phase == .failed }, steps.count { $0.state.phase == .unfinished }
+        )
+        let counts = [(failed, "failed"), (unfinished, "unfinished")].filter { $0.0 > 0 }
+        let states = ["FAILURE": failed, "STARTED": unfinished]
+        return RunStep(
+            key: "group-\(steps[0].key)",
+            name: steps[0].name,
+            detail: ([Format.number(steps.count, "task")] + counts.map { "\(Format.count($0)) \($1)" })
+                .joined(separator: ", "),
+            state: Set(steps.lazy.map(\.state)).count == 1 ? steps[0].state : RunState(states: states),
+            spans: steps.flatMap(\.spans),
+            children: steps,
+            isParallel: true
+        )
+    }
+}
+
+extension RunStep {
+    /// The task that starts a process has no result of its own, so its row shows the process.
+    fileprivate mutating func show(_ process: ProcessSummary, now: Double) {
+        (name, detail, state) = (process.name, "durable process", ProcessWords.state(process))
+        let kind: RunSpan.Kind =
+            !process.status.isOver ? .running : process.status == .completed ? .succeeded : .failed
+        spans = [RunSpan(kind, process.started.secondsSince1970, process.ended?.secondsSince1970 ?? now)]
+        target = ("/processes/", process.id)
+    }
+}

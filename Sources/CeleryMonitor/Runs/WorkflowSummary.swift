@@ -1,0 +1,52 @@
+import ProcessEngine
+
+/// What a workflow is, and its state as a whole.
+///
+/// The tasks of a durable process share a root, like those of a chain. But all of them can have succeeded while the
+/// process waits for an approval, so its state comes from the process database.
+struct WorkflowSummary: Sendable {
+    var name: String
+    var kind: String
+    var state: RunState
+    /// Set if the whole workflow is one durable process.
+    var processPath: String?
+
+    /// - Parameters:
+    ///   - states: How many of its tasks are in each of Celery's states.
+    ///   - processes: Those of `row.processIDs` that were found.
+    init(_ row: WorkflowRow, states: [String: Int], _ processes: [String: ProcessSummary]) {
+        let first = row.root.name ?? "unknown task"
+        name = first + (row.root.workflow == nil ? "" : row.bodyName.map { " → \($0)" } ?? "")
+        (kind, state) = (row.shape, RunState(states: states))
+        if let id = row.processID {
+            let process = processes[id]
+            (name, kind) = (process?.name ?? first, "process")
+            state = process.map { ProcessWords.state($0) } ?? RunState("unknown", "off", .unfinished)
+            processPath = process.map(ProcessWords.path)
+        } else if state.phase != .failed,
+            let open = row.processIDs.compactMap({ processes[$0] }).first(where: { !$0.status.isOver })
+        {
+            state = ProcessWords.state(open)
+        }
+    }
+}
+
+extension WorkflowRow {
+    /// The durable process whose steps its tasks are. A process that begins a canvas is not the whole workflow.
+    var processID: String? {
+        if root.id == id { return root.standsForProcess && !isFollowed ? id : nil }
+        return root.rootID == id && (root.isProcessStep || root.name?.hasPrefix("chard.process.") == true) ? id : nil
+    }
+
+    /// Its kind and size, as in `chord of 5`.
+    var shape: String {
+        switch kind {
+        case "chain": "chain of \(Format.count(tasks))"
+        case "calls": "task tree"
+        default: width.map { "\(kind) of \(Format.count($0))" } ?? kind
+        }
+    }
+
+    /// That process, and those that its tasks started.
+    var processIDs: [String] { (processID.map { [$0] } ?? []) + startedProcesses }
+}
