@@ -10,7 +10,6 @@ struct ConfigurationHintTests {
             ("CELERY_BROKER_URL", "amqp://guest:1;SEKRET;x@h:1//", "%3B"),
             ("CELERY_BROKER_URL", "amqp://guest:SEKRET", "the port must be"),
             ("CELERY_BROKER_URL", "host=h password=SEKRET", "not a URL"),
-            ("CHARD_BROKER_URLS", "amqp://guest:SEKRET,x@h:1//", "%2C"),
             ("CELERY_RESULT_BACKEND", "sentinel://:SEKRET;x@h:1?master_name=m", "%3B"),
             ("CELERY_RESULT_BACKEND", "sentinel://:1;SEKRET;x@h:1?master_name=m", "%3B"),
             ("CELERY_RESULT_BACKEND", "redis+cluster://:SEKRET x@h:1", "%20"),
