@@ -66,7 +66,7 @@ struct SavedFormsTests {
             ),
             (
                 "{worker:\u{a0}1}",
-                "queues.yaml:1: worker:\u{a0}1: unknown key; it contains a no-break space (U+00A0); use plain spaces"
+                "queues.yaml:1: worker: unknown key; it contains a no-break space (U+00A0); use plain spaces"
             ),
             ("```yaml\nworker: {}", "queues.yaml:1: ` cannot start a value; put the value in quotes"),
         ]
