@@ -1,6 +1,7 @@
 """Nodes of a RabbitMQ cluster fail under load: accepted = finished + dead-lettered, and work goes on by itself."""
 import contextlib
 import os
+import re
 import time
 import uuid
 
@@ -39,6 +40,9 @@ class Loads:
         self.redis = redis_client.Redis.from_url(backend, decode_responses=True, socket_timeout=30)
 
     def __call__(self, replication):
+        version = self.cluster.management().call("GET", "/overview")["rabbitmq_version"]
+        if replication == "mirrored" and not version.startswith("3."):
+            pytest.skip(f"RabbitMQ {version} has no mirrored queues")
         return ClusterLoad(self.cluster, replication, self.folder, self.workers, self.chard, self.redis)
 
 
@@ -121,4 +125,20 @@ def test_a_queue_that_went_with_its_node_holds_up_no_other(cluster, new_load, tm
     cluster.services("start", "rabbit3")
     eventually(lambda: redis.exists(key(waiting)), 60, what="the task that waited for its node")
     bare.close()
+    process.stop()
+
+
+def test_a_worker_leaves_a_node_that_is_cut_off(cluster, new_load):
+    """With Khepri, the node keeps its connections and reports an empty queue."""
+    queue = f"cut-{uuid.uuid4().hex[:10]}"
+    process = new_load.workers({queue: {"replication": "quorum"}})
+    process.wait_for_log("consuming from")
+    port = int(re.search(r"consuming from \S+ at \S+:(\d+)/", process.tail(100))[1])
+    node = next(name for name, member in cluster.members.items() if member.port("amqp") == port)
+    eventually(lambda: cluster.is_whole(queue), 60, 0.2, what="three copies of the queue")
+    with parted(cluster, node):
+        bare = Bare(next(member for name, member in cluster.members.items() if name != node).describe())
+        sent = bare.send_task(queue, "examples.add", (3, 4))
+        bare.close()
+        eventually(lambda: new_load.redis.exists(key(sent)), 120, 0.2, what="the task, run through another node")
     process.stop()

@@ -10,6 +10,8 @@ struct AbsentQueues {
 
     /// By the lane's index.
     private var lanes: Set<Int> = []
+    /// Those of them about which the broker does not even respond.
+    var hanging: [Int: HangingQueue] = [:]
     private(set) var nextLook = MonotonicTime.distantFuture
 
     func contains(_ lane: Int) -> Bool { lanes.contains(lane) }
@@ -20,7 +22,10 @@ struct AbsentQueues {
         return lanes.insert(lane).inserted
     }
 
-    mutating func remove(_ lane: Int) -> Bool { lanes.remove(lane) != nil }
+    mutating func remove(_ lane: Int) -> Bool {
+        hanging[lane] = nil
+        return lanes.remove(lane) != nil
+    }
 
     /// Those to look for now; the next look is later, or never when there are none.
     mutating func look() -> [Int] {
@@ -32,6 +37,7 @@ struct AbsentQueues {
 extension ConsumerLoop {
     /// Declares a queue and consumes it, or leaves it out until it can be had, so that the worker's others are served.
     func serve(_ lane: Lane, _ connection: AMQPConnection) throws(AMQPError) {
+        guard absent.hanging[lane.index]?.responds(lane.queue, parts.site.configuration) ?? true else { return }
         do throws(AMQPError) {
             try parts.topology.declare(lane.queue, on: connection)
             try open(lane, connection)
@@ -40,9 +46,18 @@ extension ConsumerLoop {
             // To declare what is not there makes it. Not found is only what is there, on a node that is not.
             if channels.removeValue(forKey: lane.index) != nil { connection.closeChannel(lane.channel) }
             turning.remove(lane.index)
-            guard absent.insert(lane.index) else { return }
-            logger.warning("\(error); the worker will resume consuming queue \(lane.queue.name) when it is available")
+            leaveOut(lane, error)
+        } catch  where error.code == .timedOut && !lane.isPartition {
+            // The connection is lost. The next one serves the other queues first.
+            absent.hanging[lane.index] = HangingQueue()
+            leaveOut(lane, error)
+            throw error
         }
+    }
+
+    private func leaveOut(_ lane: Lane, _ error: AMQPError) {
+        guard absent.insert(lane.index) else { return }
+        logger.warning("\(error); the worker will resume consuming queue \(lane.queue.name) when it is available")
     }
 
     /// Returns when it wants to be called again.

@@ -31,6 +31,8 @@ struct ConsumptionWatch {
                         reason: "the queue has messages, but none were delivered for 30 s; reconnecting"
                     )
                 )
+            } else {
+                try loop.checkQuorum(on: connection)
             }
         } catch {
             loop.session.lose(error)
@@ -50,5 +52,17 @@ extension ConsumerLoop {
             if status.messages > 0 { return lane.queue.name }
         }
         return nil
+    }
+
+    /// Times out on a node that is cut off from its cluster.
+    ///
+    /// With Khepri, such a node keeps its connections and reports its last known queue lengths. Adding a consumer to a
+    /// quorum queue needs a majority, and needs no further permission.
+    fileprivate func checkQuorum(on connection: AMQPConnection) throws(AMQPError) {
+        let lanes = parts.pool.consumed.filter { $0.queue.kind == .quorum && !$0.isPartition }
+        guard let lane = lanes.first(where: { channels[$0.index] == true }) else { return }
+        let tag = "\(parts.site.nodename).probe"
+        try connection.consume(lane.queue.name, consumerTag: tag, channel: lane.channel)
+        try connection.cancelConsumer(tag, channel: lane.channel)
     }
 }

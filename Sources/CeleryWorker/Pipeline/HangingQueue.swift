@@ -1,0 +1,48 @@
+import ChardAMQP
+import ChardClient
+import ChardConfig
+import Logging
+import Synchronization
+
+/// A queue whose declaration got no response in time.
+///
+/// With Khepri, the default from RabbitMQ 4.2 on, the broker takes a minute to admit that a classic queue's node is
+/// down. Such a queue is therefore tried on a connection of its own, so that the worker keeps serving the others.
+final class HangingQueue: Sendable {
+    private enum State { case silent, probing, responds }
+
+    private let state = Mutex(State.silent)
+
+    /// Whether the broker has responded since. If not, starts a probe unless one is running.
+    func responds(_ queue: QueueSettings, _ configuration: WorkerConfiguration) -> Bool {
+        let before = state.withLock { state in
+            defer { if state == .silent { state = .probing } }
+            return state
+        }
+        if before == .silent {
+            Task {
+                let responds = await Self.probe(queue, configuration)
+                state.withLock { $0 = responds ? .responds : .silent }
+            }
+        }
+        return before == .responds
+    }
+
+    private static func probe(_ queue: QueueSettings, _ configuration: WorkerConfiguration) async -> Bool {
+        let calls = AMQPPublisher(
+            urls: configuration.broker.urls,
+            options: configuration.amqpOptions(name: "chard probe"),
+            logger: Logger(label: "chard.probe") { _ in SwiftLogNoOpLogHandler() }
+        )
+        defer { calls.stop() }
+        do throws(AMQPError) {
+            try await calls.perform { (connection, channel) throws(AMQPError) in
+                try connection.declare(queue, channel: channel)
+            }
+            return true
+        } catch {
+            // A prompt refusal is a response too, and the consumer reports it.
+            return !error.endsConnection
+        }
+    }
+}
