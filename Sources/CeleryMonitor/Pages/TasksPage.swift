@@ -4,7 +4,7 @@ import CeleryWorker
 struct TasksPage: Page {
     struct Model: Sendable {
         var chips: [Chip]
-        var search: [String: String]
+        var search: SearchForm
         /// Whose times the form's fields are.
         var zone: String
         var hidden: [Pair]
@@ -38,6 +38,18 @@ struct TasksPage: Page {
         var queueChoices: [String]
         /// Whether there are such on this page.
         var asksQueue: Bool
+    }
+
+    /// What the search form's fields contain. A dictionary would hide a misspelled name from the template test.
+    struct SearchForm: Sendable {
+        var q, name, id, worker, queue, tenant, root, exception, log, from, to, runtime: String?
+
+        init(_ fields: [String: String]) {
+            (q, name, id, worker) = (fields["q"], fields["name"], fields["id"], fields["worker"])
+            (queue, tenant, root) = (fields["queue"], fields["tenant"], fields["root"])
+            (exception, log) = (fields["exception"], fields["log"])
+            (from, to, runtime) = (fields["from"], fields["to"], fields["runtime"])
+        }
     }
 
     struct Chip: Sendable {
@@ -99,7 +111,7 @@ struct TasksPage: Page {
         let filters = query.formFields.filter { $0.key != "q" }.map { "\($0.key): \($0.value)" }.sorted()
         return Model(
             chips: chips(found),
-            search: query.formFields,
+            search: SearchForm(query.formFields),
             zone: ReaderZone.current.name,
             hidden: hidden,
             spans: TaskSearch.spans.map {
@@ -187,16 +199,16 @@ struct TasksPage: Page {
                 isCurrent: isCurrent
             )
         }
-        var chips = [chip("all", nil, nil, isCurrent: query.states.isEmpty)]
+        var chips = [chip("All", nil, nil, isCurrent: query.states.isEmpty)]
         for phase in TaskPhase.allCases where phase != .other {
             let (count, isCurrent) = (found.counts.map { max(0, $0[phase] ?? 0) }, query.phase == phase)
             guard QueueStates.phases.contains(phase) || isCurrent || count ?? 0 > 0 else { continue }
-            chips.append(chip(phase.title, phase.rawValue, count, isCurrent: isCurrent))
+            chips.append(chip(phase.label, phase.rawValue, count, isCurrent: isCurrent))
         }
         let others = (found.page.states ?? [:]).filter { $1 > 0 && TaskPhase(state: $0) == .other }.keys
         for state in Set(others).union(query.phase == nil ? query.states : []).sorted().prefix(20) {
             let isCurrent = query.states.contains(state)
-            chips.append(chip(state.lowercased(), state, found.page.states?[state], isCurrent: isCurrent))
+            chips.append(chip(state, state, found.page.states?[state], isCurrent: isCurrent))
         }
         return chips
     }
