@@ -62,6 +62,11 @@ def test_a_task_is_opened_by_its_id(house: House, browser: Browser) -> None:
 
 def test_why_a_task_failed_a_while_ago(house: House, browser: Browser) -> None:
     """A click on the chart, where there are failures, leads to those of that time, each with its exception."""
+    # The chart starts at the oldest data.
+    oldest = str(uuid.uuid4())
+    with EventSender(house.broker) as sender:
+        sender.send(failed(oldest, time.time() - 3500, "KeyError('oldest')"))
+    house.all_seen([oldest], "FAILURE")
     with job(house, browser, 2) as hand:
         middle = ("(() => { const chart = Chart.getChart(document.querySelector('.chart canvas')); "
                   "return chart.data.labels[Math.round(chart.scales.x.getValueForPixel(chart.width / 2))]; })()")
@@ -84,7 +89,7 @@ def test_why_a_task_failed_a_while_ago(house: House, browser: Browser) -> None:
         clicked = browser.evaluate("Number(sessionStorage.clicked)")
         assert browser.evaluate("Number(new URLSearchParams(location.search).get('from'))") == clicked
         hand.click(f"tbody a[href$='{ids[clicked]}']")
-        browser.wait_text("section:has(h2:text-is('Traceback'))", "/app/shop.py")
+        browser.wait_text("pre[aria-label=Traceback]", "/app/shop.py")
 
 
 def test_failures_are_sent_again(house: House, browser: Browser) -> None:

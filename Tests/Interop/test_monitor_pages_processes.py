@@ -93,7 +93,7 @@ def test_a_process_is_approved_there(house: Thing, browser: Thing, command: Thin
     browser.look(width=375, height=667)
     for path in (f"/processes/{process}", "/approvals"):
         browser.open(house.url + path)
-        assert browser.evaluate("document.querySelector('[value=approve]').getBoundingClientRect().bottom <= innerHeight")
+        assert browser.evaluate("document.querySelector('[value=approve]').getBoundingClientRect().bottom") <= 667
         shown = browser.pairs(".approval dl > div")
         assert (shown["amount"], shown["card_token"]) == ("40", "***")
     browser.fill("textarea[name=comment]", "a <good> customer")

@@ -72,8 +72,8 @@ def test_a_chord_on_python_workers_is_a_chord(house: House) -> None:
     members = [house.signature("add", n, n).set(queue="python") for n in range(5)]
     result = chord(members, house.signature("echo").set(queue="python")).apply_async()
     assert result.get(timeout=WAIT) == [0, 2, 4, 6, 8]
-    listed = house.monitor.eventually("/workflows", lambda answer: ">chord of 5<" in answer.text, WAIT, "the chord").text
-    assert "chain of 2" not in listed
+    listed = house.monitor.eventually("/workflows", lambda answer: ">chord of 5<" in answer.text, WAIT, "the chord")
+    assert "chain of 2" not in listed.text
     for task in (result.parent.results[0], result):
         state(house.monitor, task.id, f'href="/workflows/{result.parent.id}?step={task.id}"')
     assert "chord of 5" in house.monitor.get(f"/workflows/{result.parent.id}").text

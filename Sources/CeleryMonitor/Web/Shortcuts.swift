@@ -38,7 +38,9 @@ struct Shortcuts: Sendable {
         if task != nil || Self.isWholeID(text) { return "/tasks/\(Format.path(text))" }
         let found =
             text.count < 4 ? [] : try await monitor.history.tasks(TaskFilter(id: text), after: nil, limit: 2).tasks
-        if processes.count == 1, found.allSatisfy({ $0.id == processes[0].id }) { return ProcessWords.path(processes[0]) }
+        if processes.count == 1, found.allSatisfy({ $0.id == processes[0].id }) {
+            return ProcessWords.path(processes[0])
+        }
         switch found.count {
         case 0: return "/tasks?q=\(Format.query(text))"
         case 1: return "/tasks/\(Format.path(found[0].id))"
