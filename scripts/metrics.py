@@ -86,13 +86,15 @@ SECTIONS: list[tuple[str, str, dict[str, tuple[str, str]]]] = [
         "chard_workers": ("state", "Workers that are `alive`, `offline` (shut down) or `lost` (no heartbeats)."),
         "chard_queue_messages": ("queue state", "Queue length: messages that are `ready` or `unacked`. The queue "
                                  "metrics cover the 1,000 fullest queues, and omit temporary queues."),
-        "chard_queue_held_tasks": ("queue reason", "Tasks that are `paused` or wait for a concurrency `slot`. Only the tasks "
+        "chard_queue_held_tasks": ("queue reason", "Tasks that are `paused` or wait for a concurrency `slot`. "
+                                   "Only the tasks "
                                    "of a queue that is paused as a whole are also in its `ready` messages."),
         "chard_pauses": ("", "Active pauses."),
         "chard_queue_consumers": ("queue", "Consumers of the queue."),
         "chard_queue_oldest_message_seconds": ("queue", "The age of the first message in the queue, if it is known."),
-        "chard_dependency_state": ("dependency, state", "1 for the current state of a [dependency](monitor.md#dependencies): "
-                                   "`ok`, `degraded`, `failing`, `unreachable` or `unknown`."),
+        "chard_dependency_state": ("dependency state", "1 for the current state of a "
+                                   "[dependency](monitor.md#dependencies): `ok`, `degraded`, `failing`, `unreachable` "
+                                   "or `unknown`."),
         "chard_dependency_check_age_seconds": ("dependency", "The time since the dependency was last checked."),
         "chard_broker_up": ("", "1 if RabbitMQ's management API responds. Always 0 without `management.url`."),
         "chard_broker_alarms": ("", "Active memory and disk alarms."),

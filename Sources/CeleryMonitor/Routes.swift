@@ -2,6 +2,7 @@
 enum Routes {
     static let pages: [any Page.Type] = [
         OverviewPage.self,
+        DependenciesPage.self,
         QueuesPage.self,
         QueuePage.self,
         WorkersPage.self,
@@ -13,7 +14,7 @@ enum Routes {
         TaskDetailPage.self,
         WorkflowsPage.self,
         WorkflowPage.self,
-        ProcessesPage.self, ProcessPage.self, ProcessVersionsPage.self,
+        ProcessesPage.self, ProcessPage.self, ProcessVersionsPage.self, ApprovalsPage.self,
         DeadLettersPage.self,
         DeadQueuePage.self,
         DeadLetterPage.self,

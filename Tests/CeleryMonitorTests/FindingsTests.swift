@@ -191,7 +191,7 @@ import Testing
         )
     }
 
-    @Test func aPausedQueueIsNotedAndWhoConsumesItAllTheSameWarnedOf() {
+    @Test func aPausedQueueNeedsNoConsumerAndShouldHaveNone() {
         var situation = Self.situation { situation in
             situation.broker.queues[0].consumers = 0
             situation.broker.queues[0].ready = 4
@@ -199,11 +199,11 @@ import Testing
             situation.paused = ["orders": PausedQueue(queue: "orders", since: 0, who: "ada", consumers: [])]
             situation.reports = ["w@a": Self.report([])]
         }
-        #expect(FindingRules.findings(situation).map(\.text) == ["Queue orders was paused by ada."])
+        #expect(FindingRules.findings(situation).isEmpty)
         situation.reports = ["w@a": Self.report(["orders"])]
         #expect(
             FindingRules.findings(situation).map(\.text) == [
-                "Queue orders is paused, but w@a still consumes it.", "Queue orders was paused by ada.",
+                "Queue orders is paused, but w@a still consumes it.",
             ]
         )
         // What a worker said before it died is not so any more.

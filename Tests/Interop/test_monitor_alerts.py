@@ -23,7 +23,7 @@ pytestmark = pytest.mark.chard
 
 RULES = ["error-rate", "oldest-message", "no-consumer", "dead-letters", "worker-lost", "worker-cpu", "worker-memory",
          "cache-hits", "redis-lag", "schedule", "broker-alarm", "broker-node", "broker-silent",
-         "service-health", "autoscaler-limit"]
+         "service-health", "autoscaler-limit", "dependency", "no-progress"]
 SECRET = "a secret of the test"
 
 

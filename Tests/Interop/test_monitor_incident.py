@@ -63,7 +63,7 @@ def test_an_incident_is_a_few_lines(house: House, browser: Browser, services: Se
             task = received(str(uuid.uuid4()), name="shop.charge_card", hostname="web@shop")
             sender.send([task, {**task, "type": "task-failed", "exception": "KeyError('iban')",
                                 "timestamp": time.time()}])
-    browser.wait_text(".verdict h1", "5 of them shop.charge_card")
+    browser.wait_text(".verdict h1", "Task shop.charge_card fails every time")
     browser.wait_text(".changes li", "web@shop restarted with shop 2.5.0 Linux, before shop 2.4.1 Linux")
     browser.wait_text("tr[data-key='shop.charge_card KeyError']", "KeyError('iban')")
 

@@ -8,9 +8,11 @@ extension Monitor {
     ///
     /// - Throws: `MonitorError` when it is too large.
     func storedResult(_ id: String) async throws -> ResultMeta? {
-        let size = try await celery.resultSize(id)
-        guard size <= Self.mostBytes else { throw Self.tooLarge(size) }
-        return try await celery.result(id).meta()
+        try await ask(.redis) {
+            let size = try await celery.resultSize(id)
+            guard size <= Self.mostBytes else { throw Self.tooLarge(size) }
+            return try await celery.result(id).meta()
+        }
     }
 
     /// Waits for the end of a task.

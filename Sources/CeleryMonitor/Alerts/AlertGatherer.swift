@@ -30,8 +30,10 @@ final class AlertGatherer: Sendable {
             return began
         }
         inputs.broker = monitor.broker.picture
+        inputs.held = monitor.holds.current
         inputs.hasManagement = monitor.broker.hasManagement
         inputs.isListening = monitor.fleet.isListening
+        inputs.dependencies = monitor.dependencies.all
         inputs.workers = monitor.fleet.workers
         if wants(WorkerCPURule.self) != nil || wants(WorkerMemoryRule.self) != nil {
             inputs.reports = monitor.inspector.known(age: 30)
@@ -47,7 +49,12 @@ final class AlertGatherer: Sendable {
         }
         if wants(AutoscalerLimitRule.self) != nil { inputs.scaled = await scaled(monitor, now) }
         if let engine = monitor.processes {
-            let gatherer = ProcessGatherer(engine: engine, now: now)
+            let gatherer = ProcessGatherer(
+                engine: engine,
+                dependencies: monitor.dependencies,
+                redaction: monitor.redaction,
+                now: now
+            )
             if wants(StuckProcessRule.self) != nil { inputs.stuckProcesses = await gatherer.stuck() }
             if wants(ProcessDecisionRule.self) != nil { inputs.decisions = await gatherer.decisions() }
             func ended(_ status: ProcessState.Status, _ rule: any AlertRule.Type) async -> [AlertInputs.ProcessAtIssue]?
@@ -57,7 +64,7 @@ final class AlertGatherer: Sendable {
             inputs.failedProcesses = await ended(.failed, ProcessFailedRule.self)
             inputs.completedProcesses = await ended(.completed, ProcessCompletedRule.self)
         }
-        guard let client = monitor.celery.resultClient else { return inputs }
+        guard let client = monitor.celery.resultClient, !monitor.dependencies.isDown(.redis) else { return inputs }
         if wants(RedisLagRule.self) != nil { inputs.replicas = await replicas(client, now) }
         if let rule = wants(CacheHitsRule.self) { inputs.cache = await cache(client, now, max(60, rule.hold)) }
         return inputs
@@ -98,7 +105,7 @@ final class AlertGatherer: Sendable {
     private func schedule(_ monitor: Monitor) async -> [AlertInputs.ScheduledRun]? {
         // Without Redis nobody remembers a run.
         guard monitor.celery.configuration.resultBackend.url != nil else { return [] }
-        guard let listing = try? await BeatListing(monitor.celery) else { return nil }
+        guard let listing = try? await monitor.ask(.redis, { try await BeatListing(monitor.celery) }) else { return nil }
         return listing.rows.map { row in
             .init(name: row.entry.name, next: row.next?.secondsSince1970, hasRun: row.last != nil)
         }

@@ -18,6 +18,8 @@ protocol AlertRule: Sendable {
     /// Whether enough is known to call a subject good again: a monitor that has just begun does not remember what made it
     /// bad. Until then its alert stays as it is.
     static func canTell(_ subject: String, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool
+
+    static func mayEnd(_ alert: Alert, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool
 }
 
 extension AlertRule {
@@ -64,6 +66,8 @@ struct AlertReading: Sendable, Hashable {
     var text: String
     var advice: String
     var topic: AlertTopic?
+    /// Lowers the severity of the rule for this subject.
+    var severityLimit = Finding.Severity.critical
 
     /// Bad above the threshold, good again when a tenth below it.
     static func above(_ threshold: Double, _ value: Double) -> Level {

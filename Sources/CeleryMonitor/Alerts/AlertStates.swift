@@ -73,9 +73,10 @@ struct AlertStates: Sendable {
             end(alert, now, &changes)
             return
         }
+        if alert.goodSince != nil { changes.isChanged = true }
         alert.goodSince = nil
         (alert.value, alert.text, alert.advice) = (reading.value, reading.text, reading.advice)
-        alert.severity = settings.severity
+        alert.severity = min(settings.severity, reading.severityLimit)
         fire(&alert, settings, now, &changes)
         alerts[key] = alert
     }
@@ -90,7 +91,7 @@ struct AlertStates: Sendable {
         var alert = Alert(
             rule: key.rule,
             subject: key.subject,
-            severity: settings.severity,
+            severity: min(settings.severity, reading.severityLimit),
             phase: .pending,
             since: now,
             value: reading.value,

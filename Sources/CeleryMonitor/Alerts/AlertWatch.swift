@@ -47,6 +47,12 @@ final class AlertWatch: Sendable {
         }
     }
 
+    /// Those that fire, without those that only wait for `resolve_after`.
+    var ongoing: [FiringAlert] {
+        let recovered = state.withLock { Set($0.states.alerts.values.filter { $0.goodSince != nil }.map(\.key)) }
+        return firing.filter { !recovered.contains($0.key) }
+    }
+
     /// Those that fire and that somebody should look at: nobody has acknowledged or silenced them.
     var open: [FiringAlert] {
         let (now, silences) = (WallClock.seconds, silences)
@@ -105,7 +111,10 @@ final class AlertWatch: Sendable {
             if !isLoaded || !isWriter { try await load(monitor, isWriter) }
             guard isWriter else { return }
             let now = WallClock.seconds
-            let inputs = await gatherer.gather(monitor, settings, now: now)
+            // A server that hangs must not delay the alert about it.
+            let inputs = await Impatience.$current.withValue(Impatience(limit: .seconds(5))) {
+                await gatherer.gather(monitor, settings, now: now)
+            }
             try await step(inputs, monitor)
         } catch {
             logger.error("cannot evaluate the alert rules: \(error)")

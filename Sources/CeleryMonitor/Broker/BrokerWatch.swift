@@ -16,12 +16,14 @@ final class BrokerWatch: Sendable {
     private let settings: MonitorSettings
     private let history: History
     private let changes: ChangeHub
-    private let calls: AMQPPublisher
+    let calls: AMQPPublisher
     let paused: PausedQueues
     let pauser: QueuePauser
     let findings = FindingsKeeper()
     private let state = Mutex(BrokerPicture())
+    private let pauseUpkeep = Remembered<Void>()
     private let memory = Mutex(QueueMemory())
+    private let stuckDelays = Mutex(StuckDelays())
 
     init(celery: Celery, settings: MonitorSettings, history: History, changes: ChangeHub) {
         let configuration = celery.configuration
@@ -60,9 +62,8 @@ final class BrokerWatch: Sendable {
 
     /// Asks once, now.
     func look() async {
-        await paused.refresh()
-        let now = WallClock.seconds
-        for queue in paused.all.values where queue.until.map({ $0 <= now }) ?? false { _ = try? await pauser.resume(queue.queue) }
+        // A Redis that hangs must not stop the broker's metrics. The upkeep then continues in the background.
+        try? await within(.seconds(2)) { try await self.pauseUpkeep.value(age: .zero) { await self.updatePauses() } }
         var new = await ask()
         for index in new.queues.indices { complete(&new.queues[index]) }
         new.findDeadLetters()
@@ -76,6 +77,14 @@ final class BrokerWatch: Sendable {
         state.withLock { [new] in $0 = new }
         if new.problem == nil || new.isPartial { try? await history.add(samples(new)) }
         changes.announce(.queues)
+    }
+
+    private func updatePauses() async {
+        await paused.refresh()
+        let now = WallClock.seconds
+        for queue in paused.all.values where queue.until.map({ $0 <= now }) ?? false {
+            _ = try? await pauser.resume(queue.queue)
+        }
     }
 
     /// Whether the queue holds dead letters, so that it may be read.
@@ -136,6 +145,10 @@ final class BrokerWatch: Sendable {
         new.connections = overview.objects?.connections
         new.channels = overview.objects?.channels
         new.queues = queues.map(QueuePicture.init)
+        new.stuckDelays = stuckDelays.withLock { [now = new.time] in
+            $0.observe(queues, now: now)
+            return $0.stuck(for: 20, now: now)
+        }
         do throws(ManagementError) {
             new.nodes = try await management.nodes()
         } catch {
@@ -182,7 +195,7 @@ final class BrokerWatch: Sendable {
         } catch {
             new = last
             new.isPartial = false
-            new.problem = "The broker is unavailable: \(error)."
+            new.problem = "The broker is unavailable: \(error)\("\(error)".hasSuffix("?") ? "" : ".")"
             new.advice =
                 last.time > 0 ? "Showing the last known values." : "Start it, or check broker.url."
         }

@@ -17,4 +17,26 @@ struct Finding: Sendable, Hashable {
     var alert: AlertKey?
     /// How many are held up.
     var messages = 0
+    /// When it began, if that is known; seconds since 1970.
+    var since: Double?
+    /// For a root cause: the alert rules whose symptoms it explains.
+    var explains: Set<String> = []
+    /// If not empty, it explains only symptoms of these queues.
+    var queues: Set<String> = []
+    var fix: Fix?
+
+    /// An action that fixes it, as a form with one field.
+    struct Fix: Sendable, Hashable {
+        var fixTitle: String
+        var fixAction: String
+        var fixField: String
+        var fixValue: String
+    }
+
+    /// The rules that any sick server can trigger.
+    static let symptoms: Set = [
+        NoProgressRule.name, OldestMessageRule.name, ErrorRateRule.name, DeadLettersRule.name, ScheduleRule.name,
+    ]
+    /// Takes the place of a rule's name in findings that the monitor hears no worker.
+    static let noWorkers = "no-workers"
 }

@@ -14,7 +14,7 @@ enum FindingRules {
         let all =
             broker(situation) + nodes(situation) + consumers(situation) + copies(situation) + unacknowledged(situation)
             + pausedQueues(situation) + deadLetters(situation) + control(situation) + silentWorkers(situation)
-            + events(situation)
+            + lostWorkers(situation) + failingTasks(situation) + events(situation)
             + services(situation) + clocks(situation) + endedSilently(situation) + gaps(situation)
         return all.enumerated().sorted { ($1.element.severity, $0.offset) < ($0.element.severity, $1.offset) }
             .map(\.element)
@@ -53,7 +53,8 @@ enum FindingRules {
                     severity: .critical,
                     text: "The broker is blocking publishers: \(text).",
                     advice: "Free memory or disk space on that node, or change the alarm threshold.",
-                    link: "/broker"
+                    link: "/broker",
+                    explains: Finding.symptoms.union([WorkerLostRule.name, BrokerAlarmRule.name, Finding.noWorkers])
                 )
             }
             guard let lost = node.partitions, !lost.isEmpty else { return alarms }
@@ -159,17 +160,9 @@ enum FindingRules {
 
     static func pausedQueues(_ situation: Situation) -> [Finding] {
         situation.paused.values.sorted { $0.queue < $1.queue }.flatMap { paused -> [Finding] in
-            let note = Finding(
-                severity: .note,
-                text: "Queue \(paused.queue) was paused by \(paused.who).",
-                advice: "Resume it on the queue's page. \(count(paused.consumers.count, "worker")) will consume it "
-                    + "again.",
-                link: link(paused.queue)
-            )
             let consuming = claims(paused.queue, situation)
-            guard !consuming.isEmpty else { return [note] }
+            guard !consuming.isEmpty else { return [] }
             return [
-                note,
                 Finding(
                     severity: .warning,
                     text:
@@ -177,7 +170,7 @@ enum FindingRules {
                             + "consume\(consuming.count == 1 ? "s" : "") it.",
                     advice: "Workers started after the pause consume their configured queues. Pause it again.",
                     link: link(paused.queue)
-                ),
+                )
             ]
         }
     }
@@ -222,7 +215,9 @@ enum FindingRules {
         let answering = Set(situation.reports.filter { $0.value.asked >= situation.surveyed }.keys)
         let alive = situation.workers.filter(\.isAlive)
         let silent = alive.filter { !answering.contains($0.name) && $0.lastHeard < situation.surveyed }
-        let unheard = answering.subtracting(alive.map(\.name)).sorted()
+        // A worker that still sent heartbeats when it replied has stopped since then.
+        let heard = situation.workers.filter { $0.isAlive || $0.lastHeard + 2 * $0.frequency + 2 > situation.surveyed }
+        let unheard = answering.subtracting(heard.map(\.name)).sorted()
         return silent.map { worker in
             Finding(
                 severity: .warning,

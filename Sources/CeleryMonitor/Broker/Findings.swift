@@ -10,19 +10,19 @@ final class FindingsKeeper: Sendable {
         var beforeTime = 0.0
         var deadBefore: [String: Int] = [:]
         var deadTime = 0.0
-        var endedSilently: [Situation.Disagreement] = []
-        var endedTime = 0.0
     }
 
     /// Findings of this age are found out anew; none older than the second is shown.
     private static let (age, oldest) = (Duration.seconds(4), Duration.seconds(10))
     private let found = Remembered<[Finding]>()
+    private let ended = Remembered<[Situation.Disagreement]>()
     private let state = Mutex(State())
 
     func findings(_ monitor: Monitor) async -> [Finding] {
         // What is asked here throws nothing.
         let found = try? await found.recent(age: Self.age, atMost: Self.oldest) {
-            FindingRules.findings(await self.situation(monitor))
+            // The result is shared, so it does not belong to the page that happens to ask first.
+            await Impatience.$current.withValue(nil) { FindingRules.findings(await self.situation(monitor)) }
         }
         return found ?? []
     }
@@ -39,7 +39,10 @@ final class FindingsKeeper: Sendable {
         situation.deadBefore = await deadLettersBefore(monitor, situation.now)
         situation.before = progressBefore(situation)
         situation.gaps = (try? await monitor.history.gaps(from: situation.now - 3600, to: situation.now)) ?? []
-        situation.endedSilently = await endedSilently(monitor, situation.now)
+        // This needs Redis, so it never delays the findings.
+        ended.refresh(age: .seconds(60)) { [now = situation.now] in await Self.endedSilently(monitor, now) }
+        situation.endedSilently = ended.last ?? []
+        situation.alwaysFailing = await alwaysFailing(monitor, situation.now)
         return situation
     }
 
@@ -74,9 +77,7 @@ final class FindingsKeeper: Sendable {
     }
 
     /// Asks the result store about a few tasks that are said to run and have told nothing for a minute.
-    private func endedSilently(_ monitor: Monitor, _ now: Double) async -> [Situation.Disagreement] {
-        let known = state.withLock { now - $0.endedTime < 60 ? $0.endedSilently : nil }
-        if let known { return known }
+    private static func endedSilently(_ monitor: Monitor, _ now: Double) async -> [Situation.Disagreement] {
         var filter = TaskFilter(states: ["STARTED", "RECEIVED"])
         filter.order = .timestamp
         let page = try? await monitor.history.tasks(filter, after: nil, limit: 50)
@@ -85,15 +86,26 @@ final class FindingsKeeper: Sendable {
             guard let meta = try? await monitor.storedResult(task.id), meta.status.isReady else { continue }
             found.append(.init(id: task.id, state: task.state, stored: meta.status.rawValue))
         }
-        state.withLock { [found] state in
-            state.endedSilently = found
-            state.endedTime = now
-        }
         return found
+    }
+
+    /// Looks at several periods, because a frequent task may have just begun to fail, and a rare one fails rarely.
+    private func alwaysFailing(_ monitor: Monitor, _ now: Double) async -> [Situation.FailingTask] {
+        var found: [Situation.FailingTask] = []
+        var candidates: [String]?
+        for period in [300.0, 60, 20] where candidates?.isEmpty != true {
+            let totals = try? await monitor.history.totals(only: candidates, from: now - period, to: now + 10, step: 10)
+            let failing = (totals ?? []).filter { $0.bucket.failed >= FindingRules.fewestFailures }
+            found += failing.filter { $0.bucket.succeeded == 0 }.map { .init(name: $0.name, failures: $0.bucket.failed) }
+            candidates = failing.filter { $0.bucket.succeeded > 0 }.map(\.name)
+        }
+        return found.sorted { $0.failures > $1.failures }
     }
 }
 
 /// Where the sources disagree now, the gravest first; of the last seconds.
 func findings(_ monitor: Monitor) async -> [Finding] {
-    (monitor.history.findings + (await monitor.broker.findings.findings(monitor))).sorted { $0.severity > $1.severity }
+    let causes = monitor.dependencies.all.compactMap(\.finding) + monitor.pauseFindings
+    let others = monitor.history.findings + (await monitor.broker.findings.findings(monitor))
+    return (causes + others).sorted { $0.severity > $1.severity }
 }

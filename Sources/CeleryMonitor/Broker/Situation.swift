@@ -23,6 +23,14 @@ struct Situation: Sendable {
     /// Tasks that have an end in the result store, and none in the events.
     var endedSilently: [Disagreement] = []
 
+    /// The most failures first.
+    var alwaysFailing: [FailingTask] = []
+
+    struct FailingTask: Sendable, Hashable {
+        var name: String
+        var failures: Int
+    }
+
     /// How much a worker did, by its own word and by its events.
     struct Progress: Sendable, Hashable {
         var processed: Int

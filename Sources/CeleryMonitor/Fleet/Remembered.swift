@@ -40,6 +40,9 @@ package final class Remembered<Value: Sendable>: Sendable {
     /// Finds the answer out in the background unless there is one that is younger than `age`.
     package func refresh(age: Duration, _ ask: @escaping @Sendable () async throws -> Value) { _ = look(age, ask) }
 
+    /// The last answer, however old.
+    package var last: Value? { state.withLock { $0.value } }
+
     /// Makes the next look ask again.
     package func expire() { state.withLock { $0.time = nil } }
 

@@ -51,7 +51,8 @@ extension History {
                     ) UNION ALL SELECT * FROM (
                       SELECT time, 'action', subject, who, action, details, outcome
                       FROM audit WHERE time >= :from AND time < :to AND NOT is_error
-                        AND (action GLOB 'queue-*' OR action GLOB 'worker-*' OR action IN ('tasks-retry', 'dead-requeue'))
+                        AND (action GLOB 'queue-*' OR action GLOB 'worker-*' OR action GLOB 'flow-*'
+                          OR action IN ('tasks-retry', 'tasks-pause', 'tasks-resume', 'dead-requeue'))
                         AND action NOT IN ('worker-events', 'worker-forget', 'worker-forget-dead')
                         AND (:subject IS NULL OR subject = :subject OR details LIKE '%, at all workers')
                       ORDER BY time DESC LIMIT :limit
@@ -85,6 +86,11 @@ extension Annotation {
         // A worker's answer to a new limit does not say which.
         if action.hasPrefix("worker-"), !details.isEmpty {
             text = "\(action.dropFirst("worker-".count).replacing("-", with: " ")) \(details)"
+        }
+        // The command line records only that it has succeeded.
+        if text == "done" {
+            let verbs = ["pause": "Paused", "resume": "Resumed", "set": "Set rules for", "reset": "Reset the rules for"]
+            text = "\(action.split(separator: "-").last.flatMap { verbs[String($0)] } ?? action) \(subject)"
         }
         text = "\(who): \(text)"
     }

@@ -36,7 +36,11 @@ struct LimitsPage: Page {
         let workers = monitor.fleet.workers.filter(\.isAlive).map(\.name)
         var (found, problem): ([LimitRow], String?) = ([], nil)
         do {
-            found = LimitRow.all(workers.isEmpty ? [] : try await monitor.inspector.limits(of: workers))
+            found = try await monitor.ask(.workers) {
+                LimitRow.all(workers.isEmpty ? [] : try await monitor.inspector.limits(of: workers))
+            }
+        } catch is DependencyUnavailable {
+            // The page gets a note, and its live update waits longer.
         } catch {
             problem = "Cannot inspect the workers: \(error)"
         }

@@ -1,7 +1,10 @@
+import CeleryWorker
+
 /// The whole at a glance: whether the system is well, and if not, where to look.
 struct OverviewPage: Page {
     struct Model: Sendable {
         var verdict: Verdict
+        var dependencies: [DependencyRow]
         var figures: [Figure]
         var ranges: [TimeRange.Choice]
         var charts: [ChartModel]
@@ -10,7 +13,6 @@ struct OverviewPage: Page {
         var queueNote: String?
         var slowest: [NameLine]
         var workers: [WorkerLine]
-        var workerNote: String
         var failures: [FailureRow]
         var failureNote: String
         var range: String
@@ -23,6 +25,8 @@ struct OverviewPage: Page {
         var queueName: String
         var path: String
         var ready: String
+        /// By a pause or a concurrency limit.
+        var held: String
         var unacknowledged: String
         var consumers: String
         var spark: String
@@ -60,21 +64,13 @@ struct OverviewPage: Page {
 
     func title(_ model: Model) -> String { model.verdict.verdictTitle }
 
-    private static func workerNote(_ count: Int) -> String {
-        switch count {
-        case 0: "No workers seen yet."
-        case 1: "The only worker is healthy."
-        default: "All \(Format.count(count)) workers are healthy."
-        }
-    }
-
     func model(_ monitor: Monitor) async throws -> Model {
         let now = Format.now
-        let (from, to) = range.bounds(now: now)
-        let buckets = try await monitor.history.series(from: from, to: to, step: range.step)
-        let depths = try await monitor.history.depths(from: from, to: to, step: range.step, queue: nil)
+        let window = await ChartWindow(range, monitor.history, now: now)
+        let (from, to) = (window.from, window.to)
+        let buckets = try await monitor.history.series(from: from, to: to, step: window.step)
+        let depths = try await monitor.history.depths(from: from, to: to, step: window.step, queue: nil)
             .filter { !QueueNaming.isInternal($0.queue) }
-        let times = stride(from: from, to: to, by: range.step).map { $0 }
         let failures = try await monitor.history.newestFailures(of: range, most: Self.mostFailures, now: now)
         let workers = monitor.fleet.workers
         let slow = try await monitor.history.slowWorkers(lately: now)
@@ -83,30 +79,27 @@ struct OverviewPage: Page {
                 if one.isAlive != other.isAlive { return !one.isAlive }
                 return slow[one.name]?.factor ?? 0 > slow[other.name]?.factor ?? 0
             }
+        var verdict = await monitor.verdict(now: now)
+        if !canOperate { verdict.verdictFix = nil }
         return Model(
-            verdict: Verdict(
-                monitor,
-                findings: await findings(monitor),
-                elsewhere: await Self.elsewhere(monitor, now),
-                now: now
-            ),
+            verdict: verdict,
+            dependencies: monitor.dependencies.all.map { DependencyRow($0, now: now) },
             figures: try await figures(monitor, buckets, workers, now),
             ranges: range.choices(),
             charts: [
-                .throughput(buckets, step: range.step, range, since: try await monitor.history.listenedSince()),
+                .throughput(buckets, step: window.step, range, since: try await monitor.history.listenedSince()),
                 .latency(buckets, range),
-                .depths(depths, times: times, step: range.step, range),
+                .depths(depths, times: window.times, step: window.step, range),
             ],
             changes: try await Changes(monitor, range, now: now),
             queues: queues(monitor, depths),
             queueNote: monitor.broker.picture.problem,
-            slowest: try await names(monitor, from: from, to: to),
+            slowest: try await names(monitor, now: now),
             workers: troubled.prefix(8).map { worker in
                 var line = WorkerLine(worker, nil, now: now)
                 line.tell(nil, slow[worker.name])
                 return line
             },
-            workerNote: Self.workerNote(workers.count),
             failures: failures.prefix(Self.mostGroups).map { FailureRow($0, span: range.rawValue, now: now) },
             failureNote: Self.failureNote(failures, range),
             range: range.words,
@@ -119,21 +112,6 @@ struct OverviewPage: Page {
     private static func failureNote(_ groups: [FailureGroup], _ range: TimeRange) -> String {
         let count = groups.reduce(0) { $0 + $1.count }
         return "\(count >= mostFailures ? "the newest " : "")\(Format.count(count)) in the \(range.words)"
-    }
-
-    /// What is wrong at further brokers.
-    private static func elsewhere(_ monitor: Monitor, _ now: Double) async -> [Troubles.Trouble] {
-        var all: [Troubles.Trouble] = []
-        for branch in monitor.branches {
-            let path = branch.settings.urlPrefix.dropFirst(monitor.settings.urlPrefix.count)
-            all += Verdict(branch, findings: await findings(branch), now: now).troubles.map { trouble in
-                var trouble = trouble
-                trouble.text = "\(branch.brokerName): \(trouble.text)"
-                trouble.link = path + (trouble.link ?? "/")
-                return trouble
-            }
-        }
-        return all
     }
 
     private func figures(
@@ -157,6 +135,7 @@ struct OverviewPage: Page {
         let unacknowledged = queues.reduce(0) { $0 + $1.unacknowledged }
         let oldest = queues.compactMap(\.oldest).min()
         let isBrokerKnown = picture.time > 0
+        let parked = picture.queues.filter { QueueNaming.isWaitingRoom($0.name) }.reduce(0) { $0 + $1.ready }
         return [
             Figure("Throughput", Format.rate(Double(ended) / max(1, now - since)), under: "finished, last minute"),
             Figure(
@@ -174,10 +153,13 @@ struct OverviewPage: Page {
             ),
             Figure(
                 "Messages in queues",
-                isBrokerKnown ? Format.count(ready + unacknowledged) : "–",
+                isBrokerKnown ? Format.count(ready + unacknowledged + parked) : "–",
                 under: !isBrokerKnown
                     ? "no broker data"
-                    : oldest.map { "oldest \(Format.duration(max(0, now - $0)))" } ?? "\(Format.count(ready)) ready",
+                    : parked > 0
+                        ? "\(Format.count(parked)) held"
+                        : oldest.map { "oldest \(Format.duration(max(0, now - $0)))" }
+                            ?? "\(Format.count(ready)) ready",
                 path: "/queues"
             ),
             Figure(
@@ -192,6 +174,12 @@ struct OverviewPage: Page {
     }
 
     private func queues(_ monitor: Monitor, _ depths: [QueueSample]) -> [QueueLine] {
+        let held = monitor.holds.current
+        // The held tasks of a paused queue are its ready ones.
+        func depth(_ queue: QueuePicture) -> Int {
+            let parked = held[queue.name].waitingForSlot + (queue.isPaused ? 0 : held[queue.name].paused)
+            return queue.ready + queue.unacknowledged + parked
+        }
         var lines: [String: [Double?]] = [:]
         for sample in depths { lines[sample.queue, default: []].append(Double(sample.ready + sample.unacknowledged)) }
         return monitor.broker.picture.queues
@@ -199,14 +187,15 @@ struct OverviewPage: Page {
                 guard !QueueNaming.isInternal(queue.name) else { return false }
                 return queue.ready + queue.unacknowledged > 0 || !queue.isDeadLetters
             }
-            .sorted { ($0.ready + $0.unacknowledged, $1.name) > ($1.ready + $1.unacknowledged, $0.name) }
+            .sorted { (depth($0), $1.name) > (depth($1), $0.name) }
             .prefix(8)
             .map { queue in
-                let isBad = queue.ready > 0 && queue.consumers == 0
+                let isBad = queue.ready > 0 && queue.consumers == 0 && !queue.isPaused
                 return QueueLine(
                     queueName: queue.name,
                     path: "/queues/\(Format.path(queue.name))",
                     ready: Format.count(queue.ready),
+                    held: Format.count(held[queue.name].paused + held[queue.name].waitingForSlot),
                     unacknowledged: Format.count(queue.unacknowledged),
                     consumers: Format.count(queue.consumers),
                     spark: Sparkline.svg(lines[queue.name] ?? [], label: "depth of \(queue.name), \(range.words)"),
@@ -216,8 +205,10 @@ struct OverviewPage: Page {
     }
 
     /// The names that failed most, then those that took longest.
-    private func names(_ monitor: Monitor, from: Double, to: Double) async throws -> [NameLine] {
-        try await monitor.history.totals(from: from, to: to, step: range.step).prefix(8).map { name, bucket in
+    private func names(_ monitor: Monitor, now: Double) async throws -> [NameLine] {
+        let (from, to) = range.bounds(now: now)
+        let totals = try await monitor.history.totals(from: from, to: to, step: range.step)
+        return totals.prefix(8).map { name, bucket in
             let ended = bucket.succeeded + bucket.failed
             let share = ended == 0 ? 0 : Double(bucket.failed) / Double(ended)
             let query = Format.query(name)

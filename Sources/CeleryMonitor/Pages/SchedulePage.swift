@@ -22,6 +22,7 @@ struct SchedulePage: Page {
         /// Without arguments, which may be secret.
         var definition: String
         var facts: FactGroup
+        var arguments: KeyValues?
         var runs: [Run]
     }
 
@@ -48,8 +49,10 @@ struct SchedulePage: Page {
         let (entries, runs): ([BeatEntry], [BeatRun])
         do {
             control = try BeatControl(monitor.celery)
-            entries = try await control.entries()
-            runs = entries.contains { $0.name == name } ? try await control.runs(of: name) : []
+            (entries, runs) = try await monitor.ask(.redis) { [control] in
+                let entries = try await control.entries()
+                return (entries, entries.contains { $0.name == name } ? try await control.runs(of: name) : [])
+            }
         } catch {
             throw PageError.unavailable(
                 "Cannot read the runs from Redis: \(error). Start Redis, or check result_backend.url."
@@ -58,6 +61,7 @@ struct SchedulePage: Page {
         guard let entry = entries.first(where: { $0.name == name }) else {
             throw PageError.notFound("There is no periodic task \(name); it may have been deleted.")
         }
+        let blocker = try? await monitor.ask(.redis) { try await control.blocker(of: entry) }
         let now = Format.now
         return Model(
             entryName: name,
@@ -66,24 +70,26 @@ struct SchedulePage: Page {
             isInFile: monitor.celery.configuration.beat.entries.contains { $0.name == name },
             canOperate: canOperate,
             definition: control.text(of: entry),
-            facts: Self.facts(entry, monitor),
+            facts: Self.facts(entry, monitor, blocker: blocker),
+            arguments: KeyValues(args: entry.args, kwargs: entry.kwargs, monitor.redaction),
             runs: runs.map { Self.run($0, now) }
         )
     }
 
-    private static func facts(_ entry: BeatEntry, _ monitor: Monitor) -> FactGroup {
-        func text(_ value: CeleryValue) -> String { monitor.history.redact(PythonRepr.repr(value, maxLength: 2000)) }
-        return FactGroup(
+    private static func facts(_ entry: BeatEntry, _ monitor: Monitor, blocker: BeatBlocker?) -> FactGroup {
+        FactGroup(
             "Details",
             [
-                ("Task", entry.task), ("Arguments", entry.args.isEmpty ? nil : text(.array(entry.args))),
-                ("Keyword arguments", entry.kwargs.isEmpty ? nil : text(.map(entry.kwargs))),
+                ("Task", entry.task),
                 (
                     "Queue",
                     entry.options.queue ?? monitor.celery.configuration.catalogue.queue(forTask: entry.task).name
                 ),
                 ("Schedule", "\(entry.schedule)"), ("Time zone", entry.zone.identifier),
                 ("Missed runs", entry.catchUp.rawValue), ("Overlapping runs", entry.overlap.rawValue),
+                ("Blocked by", blocker.map { "\($0)" }),
+                ("Start time", entry.startTime.map { BeatListing.text($0, in: entry.zone) }),
+                ("End time", entry.endTime.map { BeatListing.text($0, in: entry.zone) }),
             ]
         )
     }

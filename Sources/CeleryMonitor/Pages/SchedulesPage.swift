@@ -59,7 +59,7 @@ struct SchedulesPage: Page {
     func model(_ monitor: Monitor) async throws -> Model {
         let listing: BeatListing
         do {
-            listing = try await BeatListing(monitor.celery)
+            listing = try await monitor.ask(.redis) { try await BeatListing(monitor.celery) }
         } catch {
             throw PageError.unavailable(
                 "Cannot read the last runs from Redis: \(error). Start Redis, or check result_backend.url."
@@ -118,6 +118,10 @@ struct SchedulesPage: Page {
     private static func state(_ row: BeatListing.Row, isOverdue: Bool, isSent: Bool) -> (String, String) {
         if !row.entry.isEnabled { return ("disabled", "off") }
         if let pause = row.pause { return (pause.reason.isEmpty ? "paused" : "paused: \(pause.reason)", "warning") }
+        if let blocker = row.blocker, isSent {
+            let text = "blocked: the previous run \(blocker.whereabouts)"
+            return (text, isOverdue ? "critical" : blocker.state == "running" ? "started" : "warning")
+        }
         if isOverdue { return ("overdue", "critical") }
         if !isSent { return ("no active beat", "warning") }
         return row.isPending ? ("being sent", "started") : ("on time", "good")

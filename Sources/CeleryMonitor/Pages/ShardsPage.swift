@@ -51,7 +51,9 @@ struct ShardsPage: Page {
 
     func model(_ monitor: Monitor) async throws -> Model {
         guard let shards = monitor.shards else { return Model(servers: [], tables: [], isEmpty: true) }
-        let report = await shards.report()
+        let report =
+            (try? await monitor.ask(.stores) { await shards.report() })
+            ?? shards.lastReport ?? Self.withoutContents(monitor.dependencies.all)
         return Model(
             servers: report.servers.map { server in
                 Server(
@@ -65,6 +67,20 @@ struct ShardsPage: Page {
             tables: report.tables.filter { !$0.rows.isEmpty }.map(Self.table),
             isEmpty: report.servers.isEmpty
         )
+    }
+
+    /// The stores as their checks know them.
+    private static func withoutContents(_ all: [DependencyStatus]) -> ShardsReport {
+        let servers = all.filter { $0.dependency.link == path }.map { status in
+            ShardsReport.Server(
+                name: status.dependency.name,
+                kind: "",
+                address: status.dependency.server?.address ?? "",
+                problem: status.condition.problem,
+                facts: []
+            )
+        }
+        return ShardsReport(servers: servers, tables: [])
     }
 
     private static func table(_ table: ShardsReport.Table) -> Table {

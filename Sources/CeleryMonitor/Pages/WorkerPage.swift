@@ -103,11 +103,13 @@ struct WorkerPage: Page {
             return (known, known.map { text + Format.time($0.asked).ago + "." })
         }
         do {
-            let report = try await monitor.inspector.report(name, age: 4)
+            let report = try await monitor.ask(.workers) { try await monitor.inspector.report(name, age: 4) }
             return (
                 report,
                 report.stats == nil ? "The worker did not reply within 1 s. Its control queue may be blocked." : nil
             )
+        } catch is DependencyUnavailable {
+            return (known, nil)
         } catch {
             return (known, "Cannot inspect the worker: \(error)")
         }

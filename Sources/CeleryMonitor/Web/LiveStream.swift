@@ -21,6 +21,9 @@ struct LiveStream: Sendable {
     let kind: Kind
     private static let pause = Duration.seconds(1)
 
+    /// The page is already on the screen, so an update may wait for slow workers.
+    private static func patience() -> Impatience { Impatience(limit: .seconds(5)) }
+
     func response<P: Page>(_ type: P.Type, _ request: Request, _ context: WebContext) async throws -> Response {
         var asked = try pages.asked(request, context)
         asked.path = String(asked.path.dropFirst(kind.rawValue.count))
@@ -29,10 +32,11 @@ struct LiveStream: Sendable {
         let zone = ReaderZone(request)
         return try streams.response(request, context) { events in
             var sent: String?
-            for await _ in Self.occasions(page.topics, pages.monitor.changes).cancelOnGracefulShutdown() {
+            let topics = page.topics.union([.dependencies])
+            for await _ in Self.occasions(topics, pages.monitor.changes).cancelOnGracefulShutdown() {
                 guard events.isAlive() else { return try await events.send("end", "") }
                 do {
-                    let html = try await pages.content(page, surroundings, in: zone).main
+                    let html = try await pages.content(page, surroundings, in: zone, Self.patience()).main
                     if sent == html {
                         try await events.beat()
                     } else if kind == .changes, let sent {

@@ -4,6 +4,11 @@ import Hummingbird
 
 /// Answers requests for pages: whole, or live as Server-Sent Events.
 struct PageHandler: Sendable {
+    /// For missing.html.
+    struct Missing: Sendable {
+        var reason: String
+    }
+
     var monitor: Monitor
     let templates: Templates
     let sessions: Sessions
@@ -12,20 +17,36 @@ struct PageHandler: Sendable {
     func whole<P: Page>(_ type: P.Type, _ request: Request, _ context: WebContext) async throws -> Response {
         let asked = try self.asked(request, context)
         let page = try P(asked)
-        let (title, main) = try await content(page, surroundings(asked, context, request), in: ReaderZone(request))
+        let shown = try await content(page, surroundings(asked, context, request), in: ReaderZone(request), Impatience())
         let live = "\(monitor.settings.urlPrefix)\(LiveStream.Kind.changes.rawValue)\(here(request))"
-        return html(frame(P.section, title, main, asked, context, request, live: live), request)
+        var response = html(frame(P.section, shown.title, shown.main, asked, context, request, live: live), request)
+        response.status = shown.status
+        return response
     }
 
-    /// The page's title, and what lies in its `<main>`.
+    /// The page's title and the contents of its `<main>`, which name any dependency that the page had to do without.
     func content<P: Page>(
         _ page: P,
         _ surroundings: Templates.Surroundings,
-        in zone: ReaderZone
-    ) async throws -> (title: String, main: String) {
+        in zone: ReaderZone,
+        _ scope: Impatience
+    ) async throws -> (title: String, main: String, status: HTTPResponse.Status) {
         try await ReaderZone.$current.withValue(zone) {
-            let model = try await page.model(monitor)
-            return (page.title(model), try templates.main(P.template, model, surroundings))
+            let model: P.Model
+            do {
+                model = try await Impatience.$current.withValue(scope) { try await page.model(monitor) }
+            } catch {
+                // A slow worker does not turn an unknown ID into an outage.
+                if case PageError.notFound = error, scope.missing.allSatisfy({ $0.id == .workers }) { throw error }
+                guard let cause = scope.missing.first else { throw error }
+                let advice = monitor.dependencies.all.first { $0.dependency.id == cause.id }?.condition.advice ?? ""
+                let model = ErrorModel(title: cause.description, text: "This page appears when it is back. \(advice)")
+                return (model.title, try templates.main("error", model, surroundings), .serviceUnavailable)
+            }
+            let notes = try scope.missing.map {
+                try templates.main("missing", Missing(reason: $0.description), surroundings)
+            }
+            return (page.title(model), try notes.joined() + templates.main(P.template, model, surroundings), .ok)
         }
     }
 
@@ -38,6 +59,11 @@ struct PageHandler: Sendable {
         )
     }
 
+    struct ErrorModel: Sendable {
+        var title: String
+        var text: String
+    }
+
     /// A page that says why there is none; for whoever asks, known or not.
     func failure(
         _ title: String,
@@ -46,11 +72,7 @@ struct PageHandler: Sendable {
         _ request: Request,
         _ context: WebContext
     ) throws -> Response {
-        struct Model {
-            var title: String
-            var text: String
-        }
-        var response = try plain("error", Model(title: title, text: text), title: title, request, context)
+        var response = try plain("error", ErrorModel(title: title, text: text), title: title, request, context)
         response.status = status
         return response
     }
@@ -109,10 +131,11 @@ struct PageHandler: Sendable {
             brokers: context.identity == nil ? [] : brokers.entries(at: monitor),
             entries: context.identity == nil
                 ? []
-                : Section.allCases.filter { $0 != .shards || monitor.shards != nil }.map {
+                : monitor.sections(current: section).map {
                     .init(
                         heading: $0.heading,
                         title: $0.title,
+                        icon: $0.rawValue,
                         path: prefix + $0.path,
                         isCurrent: $0 == section,
                         badge: $0 == .alerts && firing > 0 ? "\(firing)" : nil

@@ -52,7 +52,10 @@ struct StatsCommand: ControlCommand {
         let limits = core.runs.running.all.map(\.hardTimeLimit)
         let longest = limits.compactMap { $0?.secondsValue }.max() ?? 0
         let stuck = core.runs.stuck.all.map { CeleryValue.map(["id": .string($0.id), "name": .string($0.task)]) }
+        var slots: CeleryMap = [:]
+        for lane in core.pool.consumed { slots[lane.queue.name] = .int(lane.queue.concurrency) }
         return [
+            "slots": .map(slots),
             "running": .int(counts.running), "waiting": .int(counts.waiting), "threads": .int(counts.threads),
             "stuck": .array(stuck), "events-dropped": .int(core.events.droppedCount.load(ordering: .relaxed)),
             "duplicates": .int(core.runs.totals.duplicates.load(ordering: .relaxed)), "machine": .map(Machine.size),

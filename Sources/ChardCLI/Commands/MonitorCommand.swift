@@ -54,6 +54,7 @@ struct MonitorCommand: AsyncParsableCommand {
             celery: celery,
             settings: chosen,
             shards: StoresReporter(configuration),
+            dependencies: MonitoredDependencies.all(configuration, writes: !chosen.isReadOnly),
             brokers: brokers,
             logger: celery.logger
         ) { url in

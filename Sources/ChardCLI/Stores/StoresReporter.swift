@@ -25,6 +25,8 @@ final class StoresReporter: ShardsReporter {
         (try? await known.value(age: Self.age) { await self.ask() }) ?? ShardsReport(servers: [], tables: [])
     }
 
+    var lastReport: ShardsReport? { known.last }
+
     private func ask() async -> ShardsReport {
         async let postgres = askPostgres()
         async let stores = askVectors()

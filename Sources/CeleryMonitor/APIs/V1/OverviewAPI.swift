@@ -15,6 +15,7 @@ enum OverviewAPI: API {
         schema: .schema([
             ("time", "number"), ("workers", "object"), ("tasks", "object"), ("runtime", "object?"),
             ("waiting", "object?"), ("queues", "object"), ("alerts", "object"), ("history", "object"),
+            ("status", "object"), ("dependencies", "array"),
         ])
     )
 
@@ -45,7 +46,27 @@ enum OverviewAPI: API {
                 "tasks": .int(size.tasks), "bytes": .int(size.bytes), "oldest": CeleryValue(size.oldest),
                 "dropped": .int(size.dropped),
             ],
+            "status": status(await monitor.verdict(now: now)),
+            "dependencies": .array(monitor.dependencies.all.map(dependency)),
         ])
+    }
+
+    private static func status(_ verdict: Verdict) -> CeleryValue {
+        [
+            "level": .string(verdict.verdictClass == "good" ? "ok" : verdict.verdictClass),
+            "headline": .string(verdict.verdictTitle), "advice": .string(verdict.verdictText),
+            "link": CeleryValue(verdict.verdictLink), "effects": .array(verdict.effects.map { .string($0.text) }),
+        ]
+    }
+
+    private static func dependency(_ status: DependencyStatus) -> CeleryValue {
+        let condition = status.condition
+        return [
+            "id": .string(status.dependency.id.text), "name": .string(status.dependency.name),
+            "state": .string(condition.state.rawValue), "summary": .string(condition.summary),
+            "problem": CeleryValue(condition.problem), "advice": .string(condition.advice),
+            "checked": CeleryValue(status.checked), "since": CeleryValue(status.since),
+        ]
     }
 
     /// Workers say what they like.

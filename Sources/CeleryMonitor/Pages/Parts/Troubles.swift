@@ -1,4 +1,4 @@
-/// What needs attention, as a person would tell it: one line for each cause, the gravest and newest first. Pure.
+/// What needs attention, one line for each cause: the most severe first, then root causes, then the newest. Pure.
 struct Troubles: Sendable {
     /// Something that is wrong, by what was found, by an alert, or by both.
     struct Trouble: Sendable, Hashable {
@@ -10,6 +10,12 @@ struct Troubles: Sendable {
         var since: Double?
         var alert: AlertKey?
         var messages = 0
+        /// As in `Finding`.
+        var explains: Set<String> = []
+        var queues: Set<String> = []
+        var fix: Finding.Fix?
+        /// The troubles that it explains.
+        var effects: [Trouble] = []
     }
 
     private(set) var open: [Trouble] = []
@@ -22,12 +28,14 @@ struct Troubles: Sendable {
     /// - Parameters:
     ///   - alerts: That fire and that nobody has acknowledged.
     init(findings: [Finding], alerts: [FiringAlert], silences: [AlertSilence], now: Double) {
-        var untold = alerts
-        var all = findings.map { finding -> Trouble in
+        // The checks behind these rules are more current than their alerts.
+        var untold = alerts.filter { ![DependencyRule.name, NoProgressRule.name].contains($0.rule) }
+        var keys: Set<AlertKey> = []
+        var all = findings.filter { $0.alert.map { keys.insert($0).inserted } ?? true }.map { finding -> Trouble in
             var trouble = Trouble(finding)
             for alert in alerts where Self.isSame(finding, alert) {
                 trouble.severity = max(trouble.severity, alert.severity)
-                trouble.since = alert.since
+                trouble.since = finding.since ?? alert.since
                 trouble.alert = alert.key
                 untold.removeAll { $0 == alert }
             }
@@ -46,13 +54,29 @@ struct Troubles: Sendable {
             }
             open.append(trouble)
         }
-        open = Self.sorted(Self.grouped(open))
+        open = Self.sorted(Self.grouped(Self.folded(Self.sorted(open))))
+    }
+
+    /// Moves each symptom below the first cause that explains it.
+    private static func folded(_ sorted: [Trouble]) -> [Trouble] {
+        var all: [Trouble] = []
+        for trouble in sorted {
+            let cause = all.firstIndex { cause in
+                guard let alert = trouble.alert, cause.explains.contains(alert.rule) else { return false }
+                return cause.queues.isEmpty || cause.queues.contains(alert.subject)
+            }
+            if let cause { all[cause].effects.append(trouble) } else { all.append(trouble) }
+        }
+        for index in all.indices { all[index].effects = grouped(all[index].effects) }
+        return all
     }
 
     static func sorted(_ troubles: [Trouble]) -> [Trouble] {
         troubles.enumerated().sorted { one, other in
             let (a, b) = (one.element, other.element)
             if a.severity != b.severity { return a.severity > b.severity }
+            if a.rank != b.rank { return a.rank < b.rank }
+            if a.rank == 0 { return one.offset < other.offset }
             let (since, otherSince) = (a.since ?? .infinity, b.since ?? .infinity)
             return since == otherSince ? one.offset < other.offset : since > otherSince
         }.map(\.element)
@@ -62,16 +86,17 @@ struct Troubles: Sendable {
         if finding.alert == alert.key || finding.text == alert.text {
             return true
         }
+        guard alert.rule != DependencyRule.name, finding.fix == nil else { return false }
         return finding.alert == nil && !alert.subject.isEmpty && finding.severity == alert.severity
             && finding.text.contains(alert.subject)
     }
 
     /// What one rule says of several subjects becomes one line, in the place of the first.
     private static func grouped(_ all: [Trouble]) -> [Trouble] {
-        let groups = Dictionary(grouping: all.filter { $0.alert?.subject.isEmpty == false }) { $0.alert?.rule }
+        let groups = Dictionary(grouping: all.filter { $0.alert?.subject.isEmpty == false && $0.rank > 0 }) { $0.alert?.rule }
         return all.compactMap { trouble in
             guard let rule = trouble.alert?.rule, let group = groups[rule], group.count > 1,
-                trouble.alert?.subject.isEmpty == false
+                group.contains(trouble)
             else { return trouble }
             guard group.first == trouble else { return nil }
             let names = FindingRules.list(group.compactMap(\.alert?.subject))
@@ -103,20 +128,32 @@ struct Troubles: Sendable {
         case DeadLettersRule.name: Section.deadLetters.path
         case WorkerLostRule.name: Section.workers.path
         case ErrorRateRule.name: FailuresPage.path
+        case ScheduleRule.name: Section.schedules.path
+        case StuckProcessRule.name, ProcessDecisionRule.name: Section.processes.path
         default: Section.alerts.path
         }
     }
 }
 
 extension Troubles.Trouble {
+    /// 0 for a root cause, 1 for the standstill that stands in for an unknown one, 2 for the rest.
+    fileprivate var rank: Int {
+        if alert?.rule == NoProgressRule.name { return 1 }
+        return explains.isEmpty && alert?.rule != DependencyRule.name ? 2 : 0
+    }
+
     fileprivate init(_ finding: Finding) {
         self.init(
             severity: finding.severity,
             text: finding.text,
             advice: finding.advice,
             link: finding.link,
+            since: finding.since,
             alert: finding.alert,
-            messages: finding.messages
+            messages: finding.messages,
+            explains: finding.explains,
+            queues: finding.queues,
+            fix: finding.fix
         )
     }
 
@@ -130,5 +167,12 @@ extension Troubles.Trouble {
             since: alert.since,
             alert: alert.key
         )
+        // The subject of these is an ID, which means nothing to a reader.
+        if alert.rule == StuckProcessRule.name {
+            (text, link) = ("Process \(alert.text)", "/processes/\(Format.path(alert.subject))")
+            advice = "Retry, skip or resolve the step on the page of the process."
+        } else if alert.rule == ProcessDecisionRule.name {
+            text = "Step \(alert.text)"
+        }
     }
 }

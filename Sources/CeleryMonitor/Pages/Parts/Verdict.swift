@@ -1,4 +1,4 @@
-/// Whether the system is well, and if not, what needs attention: one line and a list.
+/// The Overview's headline: the root cause, its fix, its effects, and any other problems.
 struct Verdict: Sendable {
     struct Line: Sendable {
         /// A class of style.css: `note`, `warning`, `critical`.
@@ -10,7 +10,9 @@ struct Verdict: Sendable {
 
         init(_ trouble: Troubles.Trouble, now: Double) {
             severity = Verdict.name(trouble.severity)
-            text = trouble.text
+            // Other texts may begin with a name, whose case matters.
+            let isWord = ["the ", "cannot ", "broker ", "service ", "memory "].contains { trouble.text.hasPrefix($0) }
+            text = isWord ? Line.sentence(trouble.text) : trouble.text
             advice = Line.sentence(trouble.advice)
             link = trouble.link
             since = Format.time(trouble.since, now: now)
@@ -25,44 +27,62 @@ struct Verdict: Sendable {
 
     /// All that needs attention.
     let troubles: [Troubles.Trouble]
+    /// `good`, `unknown`, `warning` or `critical`.
     var verdictClass: String
-    /// The gravest cause.
     var verdictTitle: String
-    var verdictLink: String?
     var verdictText: String
     var verdictSince: FormattedTime?
-    /// The next gravest.
+    /// The page that helps, and the text of its button.
+    var verdictLink: String?
+    var verdictLinkText = ""
+    /// Offered to operators instead of the link.
+    var verdictFix: Finding.Fix?
+    /// What the headline's cause explains.
+    var effects: [Line] = []
+    var effectsText = ""
+    /// The next most severe problems.
     var findings: [Line]
-    /// The others, and what they are together.
     var others: [Line]
     var othersText: String
     var silenced: [Line]
     var silencedText: String
 
-    /// How many are told at once; a person in trouble reads no more.
-    private static let most = 5
+    /// Problems that are shown unfolded, including the headline.
+    private static let most = 4
 
-    /// - Parameter elsewhere: What is wrong at further brokers.
+    /// - Parameter elsewhere: The problems of further brokers.
     init(_ monitor: Monitor, findings: [Finding], elsewhere: [Troubles.Trouble] = [], now: Double) {
-        var found = findings
         let workers = monitor.fleet.workers
         let alive = workers.count(where: \.isAlive)
-        if alive == 0 {
-            found.append(monitor.fleet.deafness.map(Self.unheard) ?? Self.noWorkers(workers))
-        }
-        let troubles = Troubles(
-            findings: found,
-            alerts: monitor.alerts.firing.filter { !$0.isAcknowledged },
-            silences: monitor.alerts.silences,
+        let absence = monitor.fleet.deafness.map(Self.unheard) ?? (alive == 0 ? Self.noWorkers(workers) : nil)
+        self.init(
+            Troubles(
+                findings: findings + (absence.map { [$0] } ?? []),
+                alerts: monitor.alerts.ongoing.filter { !$0.isAcknowledged },
+                silences: monitor.alerts.silences,
+                now: now
+            ),
+            elsewhere: elsewhere,
+            dependencies: monitor.dependencies.all,
+            workers: alive,
             now: now
         )
+    }
+
+    init(
+        _ troubles: Troubles,
+        elsewhere: [Troubles.Trouble] = [],
+        dependencies: [DependencyStatus],
+        workers: Int,
+        now: Double
+    ) {
         let open = Troubles.sorted(troubles.open + elsewhere)
         self.troubles = open
         let worst = open.first.flatMap { $0.severity > Finding.Severity.note ? $0 : nil }
         let lines = open.map { Line($0, now: now) }
-        let isHeadline = worst != nil
-        self.findings = Array(lines.prefix(Self.most).dropFirst(isHeadline ? 1 : 0))
-        others = Array(lines.dropFirst(Self.most))
+        findings = Array(lines.prefix(Self.most).dropFirst(worst == nil ? 0 : 1))
+        // The effects of other causes are kept, but out of the way.
+        others = lines.dropFirst(Self.most) + open.dropFirst().flatMap(\.effects).map { Line($0, now: now) }
         othersText = "\(Format.count(others.count)) more"
         silenced = troubles.silent.map { trouble, silence in
             var line = Line(trouble, now: now)
@@ -71,15 +91,23 @@ struct Verdict: Sendable {
             return line
         }
         silencedText = "\(Format.count(silenced.count)) silenced"
+        let unknown = dependencies.filter { $0.condition.state == .unknown }
         if let worst, let line = lines.first {
             verdictClass = Self.name(worst.severity)
             verdictTitle = line.text.hasSuffix(".") ? String(line.text.dropLast()) : line.text
-            (verdictLink, verdictText, verdictSince) = (line.link, line.advice, line.since)
+            (verdictLink, verdictText, verdictSince, verdictFix) = (line.link, line.advice, line.since, worst.fix)
+            effects = worst.effects.map { Line($0, now: now) }
+            effectsText = Format.number(effects.count, "likely effect")
+        } else if let first = unknown.first {
+            verdictClass = "unknown"
+            verdictTitle = "Not checked: \(FindingRules.list(unknown.map(\.dependency.name)))"
+            (verdictLink, verdictText) = (DependenciesPage.path, first.condition.advice)
         } else {
             verdictClass = "good"
-            verdictTitle = "No problems"
-            verdictText = "\(Format.number(alive, "worker")) online."
+            verdictTitle = silenced.isEmpty ? "No problems" : "No problems except silenced ones"
+            verdictText = "\(Format.number(workers, "worker")) online."
         }
+        verdictLinkText = Section.allCases.first { $0.path == verdictLink }.map { "Open \($0.title)" } ?? "Show details"
     }
 
     private static func unheard(_ reason: String) -> Finding {
@@ -88,26 +116,27 @@ struct Verdict: Sendable {
             text: "Not receiving events, so workers cannot be shown: \(Format.short(reason, 300))",
             advice:
                 "Check that the broker is running, and that its user can read the celeryev exchange and declare "
-                    + "celeryev.* queues.",
-            link: "/workers"
+                + "celeryev.* queues.",
+            link: "/workers",
+            alert: AlertKey(rule: Finding.noWorkers, subject: "")
         )
     }
 
     private static func noWorkers(_ workers: [WorkerStatus]) -> Finding {
-        workers.isEmpty
-            ? Finding(
-                severity: .warning,
-                text: "No workers seen",
-                advice: "Start a worker with events: chard worker -E, or celery -A app worker -E.",
-                link: "/workers"
-            )
-            : Finding(
-                severity: .critical,
-                text: "No workers are online; the last of \(Format.count(workers.count)) was seen "
-                    + Format.ago(Format.now - (workers.map(\.lastHeard).max() ?? 0)),
-                advice: "Check that the workers are running and can reach the broker.",
-                link: "/workers"
-            )
+        let key = AlertKey(rule: Finding.noWorkers, subject: "")
+        guard let last = workers.map(\.lastHeard).max() else {
+            let advice = "Start a worker with events: chard worker -E, or celery -A app worker -E."
+            return Finding(severity: .warning, text: "No workers seen", advice: advice, link: "/workers", alert: key)
+        }
+        return Finding(
+            severity: .critical,
+            text: "No workers are online",
+            advice: "The last one was seen \(Format.ago(Format.now - last)). Check that the workers are running and "
+                + "can reach the broker.",
+            link: "/workers",
+            alert: key,
+            explains: [WorkerLostRule.name, NoConsumerRule.name, OldestMessageRule.name]
+        )
     }
 
     static func name(_ severity: Finding.Severity) -> String {
@@ -116,5 +145,24 @@ struct Verdict: Sendable {
         case .warning: "warning"
         case .critical: "critical"
         }
+    }
+}
+
+extension Monitor {
+    /// With the problems of further brokers.
+    func verdict(now: Double) async -> Verdict {
+        var elsewhere: [Troubles.Trouble] = []
+        for branch in branches {
+            let path = branch.settings.urlPrefix.dropFirst(settings.urlPrefix.count)
+            func moved(_ trouble: Troubles.Trouble) -> Troubles.Trouble {
+                var trouble = trouble
+                trouble.text = "\(branch.brokerName): \(trouble.text)"
+                trouble.link = path + (trouble.link ?? "/")
+                (trouble.fix, trouble.effects) = (nil, trouble.effects.map(moved))
+                return trouble
+            }
+            elsewhere += Verdict(branch, findings: await findings(branch), now: now).troubles.map(moved)
+        }
+        return Verdict(self, findings: await findings(self), elsewhere: elsewhere, now: now)
     }
 }

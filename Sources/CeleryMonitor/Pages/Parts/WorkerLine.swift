@@ -1,4 +1,5 @@
 import CeleryProtocol
+import CeleryWorker
 import OrderedCollections
 
 /// A worker as a row of a table.
@@ -112,6 +113,9 @@ struct WorkerStats: Sendable {
         let pool = stats["pool"]
         self.pool = pool?["implementation"]?.stringValue.map(Self.poolName)
         slots = pool?["max-concurrency"]?.intValue.flatMap { (0...1_000_000).contains($0) ? $0 : nil }
+        // The queue of process reports has a thousand slots, which no task can use.
+        let reports = stats["chard"]?["slots"]?[QueueCatalogue.processQueue]?.intValue ?? 0
+        if let all = slots, (0..<all).contains(reports) { slots = all - reports }
         memory = stats["rusage"]?["maxrss"]?.intValue.flatMap { (1...(1 << 40)).contains($0) ? $0 * 1024 : nil }
         prefetch = stats["prefetch_count"]?.intValue
         uptime = stats["uptime"]?.intValue

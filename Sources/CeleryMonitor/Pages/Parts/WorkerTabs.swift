@@ -33,7 +33,7 @@ struct WorkerOverview: Sendable {
             ]
         )
         let page = try await monitor.history.tasks(TaskFilter(worker: worker.name), after: nil, limit: 10)
-        newest = page.tasks.map { TaskLine($0, now: now) }
+        newest = page.tasks.map { TaskLine($0, now: now, held: monitor.holds.current) }
     }
 
     private static func drift(_ drift: Double) -> String {
@@ -89,7 +89,7 @@ struct WorkerTasks: Sendable {
         var id: String
         var taskPath: String
         var taskName: String
-        var arguments: String
+        var argumentsHTML: String
         var when: String
         var pid: String
     }
@@ -157,19 +157,18 @@ struct WorkerTasks: Sendable {
             id: id,
             taskPath: "/tasks/\(Format.path(id))",
             taskName: Format.short(task["name"]?.stringValue ?? "?", 200),
-            arguments: arguments(task),
+            argumentsHTML: arguments(task),
             when: start ?? eta ?? "–",
             pid: task["worker_pid"].map(FactGroup.text) ?? "–"
         )
     }
 
     private static func arguments(_ task: CeleryValue) -> String {
-        let texts = ["args", "kwargs"].compactMap { key -> String? in
+        func text(_ key: String) -> String? {
             guard let value = task[key], !value.isNull else { return nil }
-            let text = value.stringValue ?? PythonRepr.repr(value, maxLength: 200)
-            return ["()", "[]", "{}"].contains(text) ? nil : text
+            return value.stringValue ?? PythonRepr.repr(value)
         }
-        return Format.short(texts.joined(separator: " "), 240)
+        return KeyValues.line(args: text("args"), kwargs: text("kwargs"))
     }
 }
 
@@ -181,7 +180,9 @@ struct WorkerLimits: Sendable {
 
     /// What a worker that does not answer said last has no time limits.
     init(_ monitor: Monitor, _ worker: WorkerStatus, _ report: WorkerReport?) async {
-        let told = worker.isAlive ? try? await monitor.inspector.limits(of: [worker.name]) : nil
+        let told = try? await monitor.ask(.workers) {
+            worker.isAlive ? try await monitor.inspector.limits(of: [worker.name]) : []
+        }
         self.worker = worker.name
         limits = LimitRow.all(told.flatMap { $0.isEmpty ? nil : $0 } ?? [report?.registered ?? []])
     }

@@ -1,0 +1,21 @@
+/// Every dependency that this module knows. A new kind is a line here.
+enum Dependencies {
+    /// Causes come before their effects. nil: not configured.
+    ///
+    /// - Parameter further: nil for the monitor of a further broker, which has no stores and no schedule.
+    static func all(of monitor: Monitor, further: [Dependency]?) -> [Dependency] {
+        let servers: [Dependency?] = [
+            .broker(monitor),
+            .resultBackend(monitor),
+            .processDatabase(monitor),
+        ]
+        let services: [Dependency?] = [
+            .consul(monitor),
+            further == nil ? nil : .beat(monitor),
+            .workers(monitor),
+            .pauses(monitor),
+            .progress(monitor),
+        ]
+        return servers.compactMap(\.self) + (further ?? []) + services.compactMap(\.self)
+    }
+}

@@ -1,0 +1,98 @@
+import ChardIO
+import Synchronization
+
+/// Checks every dependency in the background, each in its own loop, and keeps the results.
+final class DependencyWatch: Sendable {
+    /// A check that takes longer has failed.
+    static let timeout = Duration.seconds(3)
+    /// For the calls of a check. It is shorter, so that the reason shown is the client's own.
+    static let callTimeout = Duration.milliseconds(2500)
+
+    private let dependencies: [Dependency]
+    private let state: Mutex<[DependencyStatus]>
+    /// At most one check of a dependency runs at a time.
+    private let running: [Remembered<DependencyCondition>]
+    private let changes: ChangeHub
+
+    init(_ dependencies: [Dependency], changes: ChangeHub) {
+        self.dependencies = dependencies
+        self.changes = changes
+        state = Mutex(dependencies.map(DependencyStatus.init))
+        running = dependencies.map { _ in Remembered() }
+    }
+
+    /// - Parameter further: See `Dependencies.all`.
+    convenience init(_ monitor: Monitor, further: [Dependency]?) {
+        self.init(Dependencies.all(of: monitor, further: further), changes: monitor.changes)
+    }
+
+    /// Causes come before their effects.
+    var all: [DependencyStatus] { DependencyStatus.shown(state.withLock { $0 }, now: WallClock.seconds) }
+
+    /// Whether it is known not to respond.
+    func isDown(_ id: Dependency.ID) -> Bool {
+        state.withLock { $0.contains { $0.dependency.id == id && $0.condition.state == .unreachable } }
+    }
+
+    func server(_ id: Dependency.ID) -> Dependency.Server? { dependencies.first { $0.id == id }?.server }
+
+    /// Checks it now.
+    func responds(_ id: Dependency.ID, within limit: Duration) async -> Bool {
+        guard let index = dependencies.firstIndex(where: { $0.id == id }) else { return false }
+        return (try? await within(limit) { await self.check(index).state != .unreachable }) ?? false
+    }
+
+    /// Runs until it is cancelled.
+    func run() async {
+        await withDiscardingTaskGroup { group in
+            for index in dependencies.indices {
+                group.addTask {
+                    while !Task.isCancelled {
+                        // A shutdown must not wait for a server that hangs.
+                        _ = try? await within(Self.timeout * 2) { await self.check(index) }
+                        try? await Task.sleep(for: self.pause(index))
+                    }
+                }
+            }
+        }
+    }
+
+    private func pause(_ index: Int) -> Duration {
+        let status = state.withLock { $0[index] }
+        if status.isInDoubt || status.dependency.isLocal { return .seconds(1) }
+        return [.ok, .unused].contains(status.condition.state) ? .seconds(5) : .seconds(2)
+    }
+
+    private func check(_ index: Int) async -> DependencyCondition {
+        let condition = try? await running[index].value(age: .zero) {
+            let condition = await Self.condition(of: self.dependencies[index])
+            self.record(condition, index)
+            return condition
+        }
+        return condition ?? .unknown("The check was cancelled.")
+    }
+
+    private func record(_ condition: DependencyCondition, _ index: Int) {
+        let isChanged = state.withLock { state in
+            let before = state[index].condition
+            state[index].record(condition, now: WallClock.seconds)
+            return state[index].condition != before
+        }
+        if isChanged { changes.announce(.dependencies) }
+    }
+
+    private static func condition(of dependency: Dependency) async -> DependencyCondition {
+        do {
+            return try await within(timeout, dependency.check)
+        } catch {
+            let reason = DependencyCondition.reason(error)
+            guard let server = dependency.server else { return .unknown("The check failed. \(reason)") }
+            return DependencyCondition(
+                state: .unreachable,
+                summary: "not responding",
+                problem: "\(server.subject) is not responding.",
+                advice: "\(server.advice) \(reason)"
+            )
+        }
+    }
+}

@@ -1,0 +1,20 @@
+import CeleryWorker
+
+extension Dependency {
+    /// Pauses of queues and tasks. `FindingRules.pauses` reports each of them.
+    static func pauses(_ monitor: Monitor) -> Dependency {
+        var dependency = Dependency(ID("pauses"), "Pauses") {
+            let held = monitor.holds.current
+            if let problem = held.problem { return .unknown("They cannot be read. Reason: \(problem).") }
+            if held.time == 0, monitor.celery.resultClient != nil { return .unknown("They have not been read yet.") }
+            let pauses = monitor.pauseFindings
+            guard !pauses.isEmpty else { return .ok("none") }
+            let count = pauses.reduce(0) { $0 &+ $1.messages }
+            return .degraded(
+                count == 0 ? "\(Format.count(pauses.count)) active" : "\(Format.number(count, "task")) held"
+            )
+        }
+        (dependency.link, dependency.needs, dependency.isLocal) = (Section.flow.path, [.redis], true)
+        return dependency
+    }
+}

@@ -1,0 +1,69 @@
+import Synchronization
+
+/// A call was skipped or abandoned, because its dependency does not respond.
+struct DependencyUnavailable: Error, Hashable, CustomStringConvertible {
+    var id: Dependency.ID
+    /// A sentence without its full stop.
+    var description: String
+}
+
+/// The scope of work that must not wait for a sick server: one render of a page, or one round of the alert rules.
+final class Impatience: Sendable {
+    @TaskLocal static var current: Impatience?
+
+    /// When to stop waiting for replies that no server check can vouch for, such as those of workers.
+    let deadline: ContinuousClock.Instant
+    private let failures = Mutex<[DependencyUnavailable]>([])
+
+    init(limit: Duration = .milliseconds(750)) { deadline = .now + limit }
+
+    /// What the work had to do without.
+    var missing: [DependencyUnavailable] { failures.withLock { $0 } }
+
+    fileprivate func note(_ failure: DependencyUnavailable) {
+        failures.withLock { if !$0.contains(failure) { $0.append(failure) } }
+    }
+}
+
+extension Monitor {
+    /// Calls a dependency. Within an `Impatience`, it throws `DependencyUnavailable` rather than wait for a sick one.
+    func ask<Answer: Sendable>(
+        _ id: Dependency.ID,
+        _ body: @escaping @Sendable () async throws -> Answer
+    ) async throws -> Answer {
+        try await dependencies.ask(id, body)
+    }
+}
+
+extension DependencyWatch {
+    /// A slow call is not a sick server, so a call that takes longer than the first time triggers a check. It is
+    /// abandoned only if the check takes longer than the second.
+    private static let (slowCall, slowCheck) = (Duration.milliseconds(150), Duration.milliseconds(550))
+
+    func ask<Answer: Sendable>(
+        _ id: Dependency.ID,
+        _ body: @escaping @Sendable () async throws -> Answer
+    ) async throws -> Answer {
+        guard let scope = Impatience.current else { return try await body() }
+        let server = server(id)
+        let failure = DependencyUnavailable(
+            id: id,
+            description: server.map { "\($0.subject) is not responding" } ?? "Not all \(id.text) have replied"
+        )
+        do {
+            if isDown(id) || scope.missing.contains(failure) { throw failure }
+            return try await race(body) {
+                if server == nil {
+                    try await Task.sleep(until: scope.deadline)
+                } else {
+                    try await Task.sleep(for: Self.slowCall)
+                    while await self.responds(id, within: Self.slowCheck) { try await Task.sleep(for: Self.slowCheck) }
+                }
+                throw failure
+            }
+        } catch let error as DependencyUnavailable {
+            scope.note(error)
+            throw error
+        }
+    }
+}

@@ -1,0 +1,40 @@
+import ChardIO
+
+struct NoResponse: Error, CustomStringConvertible {
+    var limit: Duration
+
+    var description: String { "no response within \(Format.duration(limit.inSeconds))" }
+}
+
+/// Runs `body` until it ends or `objection` throws.
+///
+/// Unlike a task group, it does not wait for the loser, because a call to a frozen server may ignore cancellation.
+func race<Value: Sendable>(
+    _ body: @escaping @Sendable () async throws -> Value,
+    against objection: @escaping @Sendable () async throws -> Void
+) async throws -> Value {
+    let (results, continuation) = AsyncThrowingStream.makeStream(of: Value.self)
+    let work = Task {
+        do { continuation.yield(try await body()) } catch { continuation.finish(throwing: error) }
+    }
+    let watch = Task {
+        do { try await objection() } catch { continuation.finish(throwing: error) }
+    }
+    defer {
+        work.cancel()
+        watch.cancel()
+    }
+    for try await value in results { return value }
+    throw CancellationError()
+}
+
+/// - Throws: `NoResponse` after `limit`.
+func within<Value: Sendable>(
+    _ limit: Duration,
+    _ body: @escaping @Sendable () async throws -> Value
+) async throws -> Value {
+    try await race(body) {
+        try await Task.sleep(for: limit)
+        throw NoResponse(limit: limit)
+    }
+}

@@ -1,0 +1,57 @@
+/// Measures how long tasks have been waiting while none finished. Pure: the time comes with each sample.
+struct Standstill: Sendable {
+    struct Sample: Sendable {
+        /// Tasks that a connected worker should start. Other rules cover paused queues and those without a consumer.
+        var waiting: Int
+        var running: Int
+        /// Any change means that a task has ended.
+        var ended: Int
+        var isAcknowledging: Bool
+
+        init(_ queues: [QueuePicture], _ workers: [WorkerStatus]) {
+            let served = queues.filter { !QueueNaming.isInternal($0.name) && !$0.isDeadLetters && $0.consumers > 0 }
+            let open = served.filter { !$0.isPaused }
+            let alive = workers.filter(\.isAlive)
+            running = alive.reduce(0) { $0 + ($1.active ?? 0) }
+            // Celery's workers keep tasks with an ETA unacknowledged, so only Chard's prefetched tasks are known to be due.
+            let isAllChard = alive.allSatisfy { $0.software?.hasPrefix("chard ") == true }
+            let prefetched = isAllChard ? max(0, open.reduce(0) { $0 + $1.unacknowledged } - running) : 0
+            waiting = alive.isEmpty ? 0 : open.reduce(prefetched) { $0 + $1.ready }
+            ended = workers.reduce(0) { sum, worker in
+                let counts = worker.counts
+                return sum &+ counts.succeeded &+ counts.failed &+ counts.retried &+ counts.revoked
+                    &+ (worker.processed ?? 0)
+            }
+            isAcknowledging = served.contains { $0.acknowledged > 0 }
+        }
+    }
+
+    /// A task that is running.
+    struct Run: Sendable {
+        var name: String
+        /// Seconds.
+        var elapsed: Double
+        /// Earlier runs of the same task.
+        var history: SeriesBucket?
+
+        /// A task with too few earlier runs may simply be a long one.
+        var isOverdue: Bool {
+            guard let history, history.succeeded >= 20, let usual = history.runtime?.p99 else { return false }
+            return elapsed > 5 * usual
+        }
+    }
+
+    private var ended: Int?
+    private var since: Double?
+
+    /// - Returns: The seconds without progress.
+    mutating func update(_ sample: Sample, now: Double) -> Double {
+        if sample.waiting == 0 {
+            since = nil
+        } else if since == nil || sample.ended != ended || sample.isAcknowledging {
+            since = now
+        }
+        ended = sample.ended
+        return now - (since ?? now)
+    }
+}

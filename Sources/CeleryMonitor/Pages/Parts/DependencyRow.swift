@@ -1,0 +1,25 @@
+/// A dependency in the Overview's strip and on the Dependencies page.
+struct DependencyRow: Sendable {
+    var dependencyID: String
+    var dependencyName: String
+    var dependencyPath: String
+    var address: String
+    /// As in the API.
+    var state: String
+    /// A class of style.css.
+    var stateClass: String
+    var summary: String
+    var explanation: String
+    var checked: FormattedTime?
+
+    init(_ status: DependencyStatus, now: Double) {
+        let (dependency, condition) = (status.dependency, status.condition)
+        (dependencyID, dependencyName, dependencyPath) = (dependency.id.text, dependency.name, dependency.link)
+        address = dependency.server?.address ?? ""
+        (state, summary) = (condition.state.rawValue, condition.summary)
+        stateClass =
+            condition.state == .ok ? "good" : condition.state == .unknown ? "off" : Verdict.name(status.severity)
+        explanation = [condition.problem ?? "", condition.advice].filter { !$0.isEmpty }.joined(separator: " ")
+        checked = Format.time(status.checked, now: now)
+    }
+}

@@ -1,0 +1,18 @@
+import CeleryMonitor
+import CeleryWorker
+
+/// The dependencies whose settings only `chard` knows, for the monitor. A new kind is a line here.
+enum MonitoredDependencies {
+    /// - Parameter writes: False for a read-only monitor, whose users may not be allowed to write.
+    static func all(_ configuration: WorkerConfiguration, writes: Bool) -> [Dependency] {
+        Array(
+            [
+                Dependency.state(configuration, writes: writes),
+                Dependency.shards(configuration, writes: writes),
+                Dependency.vectorStores(configuration),
+                Dependency.modelServers(configuration),
+                Dependency.outbox(configuration, writes: writes),
+            ].joined()
+        )
+    }
+}
