@@ -41,7 +41,8 @@ def test_what_is_wrong_at_another_broker(eu: str, vhost: str, new_monitor: Calla
     monitor = new_monitor(settings, broker=vhost, env={"FLOWER_UNAUTHENTICATED_API": "true"})
     try:
         make_app("orders", broker=eu).send_task("examples.add", (1, 2))
-        page = monitor.eventually("/", lambda answer: re.search('href="/brokers/eu/[^"]*">eu: .*orders', answer.text))
+        page = monitor.eventually("/", lambda answer: re.search('<h1>eu: [^<]*orders', answer.text))
+        assert 'class="button" href="/brokers/eu/queues' in page.text
         assert 'aria-label="Brokers"' in page.text and "eu: " not in monitor.get("/brokers/eu/").text
         notice = json.loads(eventually(lambda: told.asked("/hook"), what="the notification")[0][2])
         assert notice["broker"] == "eu" and notice["title"].startswith("Chard, eu: ")

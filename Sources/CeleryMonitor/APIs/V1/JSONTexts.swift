@@ -8,8 +8,11 @@ extension CeleryValue {
     init(_ number: Int?) { self = number.map(CeleryValue.int) ?? .null }
 
     /// A schema of an object with these members, all of which are there; a type that ends in `?` may be null.
-    static func schema(_ members: [(String, String)]) -> CeleryValue {
+    ///
+    /// - Parameter items: For members that are arrays, the schema of their items.
+    static func schema(_ members: [(String, String)], items: [String: CeleryValue] = [:]) -> CeleryValue {
         let properties = members.map { name, type -> (String, CeleryValue) in
+            if let item = items[name] { return (name, ["type": "array", "items": item]) }
             let plain = String(type.hasSuffix("?") ? type.dropLast() : type[...])
             return (name, ["type": type.hasSuffix("?") ? .array([.string(plain), "null"]) : .string(plain)])
         }

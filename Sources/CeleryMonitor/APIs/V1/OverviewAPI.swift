@@ -12,12 +12,19 @@ enum OverviewAPI: API {
         tag: "Overview",
         summary: "Get summary metrics",
         details: "Task metrics cover the last five minutes. Times are in seconds.",
-        schema: .schema([
-            ("time", "number"), ("workers", "object"), ("tasks", "object"), ("runtime", "object?"),
-            ("waiting", "object?"), ("queues", "object"), ("alerts", "object"), ("history", "object"),
-            ("status", "object"), ("dependencies", "array"),
-        ])
+        schema: .schema(
+            [
+                ("time", "number"), ("workers", "object"), ("tasks", "object"), ("runtime", "object?"),
+                ("waiting", "object?"), ("queues", "object"), ("alerts", "object"), ("history", "object"),
+                ("status", "object"), ("dependencies", "array"),
+            ],
+            items: ["dependencies": dependencySchema]
+        )
     )
+    private static let dependencySchema = CeleryValue.schema([
+        ("id", "string"), ("name", "string"), ("state", "string"), ("summary", "string"), ("problem", "string?"),
+        ("advice", "string"), ("checked", "number?"), ("since", "number?"),
+    ])
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
         let now = WallClock.seconds
