@@ -1,6 +1,5 @@
 import CeleryProtocol
 import CeleryWorker
-import Synchronization
 import Testing
 
 @testable import CeleryMonitor
@@ -8,11 +7,17 @@ import Testing
 /// What keeps a retry from running a task twice.
 @Suite struct RetrySafetyTests {
     @Test func aDoubleClickRunsOnce() async throws {
-        let (recent, runs) = (RecentRequests(), Mutex(0))
-        @Sendable func click(_ key: String) async throws -> String {
-            try await recent.once([key]) { "Run \(runs.withLock { $0 += 1
-return $0 })."
+        actor Counter {
+            private var runs = 0
+
+            func run() -> String {
+                runs += 1
+                return "Run \(runs)."
             }
+        }
+        let (recent, counter) = (RecentRequests(), Counter())
+        @Sendable func click(_ key: String) async throws -> String {
+            try await recent.once([key]) { await counter.run() }
         }
         async let one = click("a")
         async let two = click("a")

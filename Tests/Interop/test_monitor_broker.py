@@ -64,8 +64,7 @@ def test_depths_and_consumers_are_the_brokers(watch, bare, queue, worker, manage
     truth = management.queue("/", queue)
     assert (truth["messages_ready"], truth["messages_unacknowledged"], truth["consumers"]) == (7, 5, 1)
     page = read(monitor.get(f"/queues/{queue}"))
-    assert (page.figures["Ready"], page.figures["Unacknowledged"], page.figures["Consumers"]) == ("7", "5", "1")
-    assert "2 consumers" not in page.text and "1 consumer" in page.text
+    assert page.figures["Queued"] == "7" and "1 consumer · 7 ready · 5 unacknowledged" in page.text
 
 
 def test_internal_queues_are_shown_on_request_only(watch, shared):

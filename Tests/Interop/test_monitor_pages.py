@@ -70,6 +70,14 @@ def test_a_phone_shows_the_first_task_and_has_a_menu(house, tasks, browser):
     browser.wait_text("h1", "Workers")
 
 
+def test_charts_fit_a_new_monitor_and_write_durations_in_whole_units(house, tasks, browser):
+    browser.open(house.url + "/?range=24h")
+    browser.wait_for("Object.values(window.Chart?.instances ?? {}).length == 3")
+    latency = "Chart.getChart(document.querySelectorAll('canvas')[1])"
+    assert browser.evaluate(f"Date.now() / 1000 - {latency}.data.labels[0]") < 3600
+    assert browser.evaluate(f"{latency}.config.options.scales.y.ticks.callback(100)") == "1 min 40 s"
+
+
 def test_pages_are_useful_without_scripts(house, tasks, pages, browser):
     browser.look(scripts=False)
     for name, path in pages.items():
@@ -221,9 +229,9 @@ def test_searches_have_addresses_and_counts(house, browser):
     browser.click("button:text-is('Search')")
     browser.wait_url(f"**q={word}**")
     assert len(browser.rows("table.data")) == 4
-    assert browser.text(".chip:has-text('SUCCESS') b") == "3" and browser.text(".chip:has-text('FAILURE') b") == "1"
-    browser.click(".chip:has-text('FAILURE')")
-    browser.wait_url("**state=FAILURE**")
+    assert browser.text(".chip:has-text('Succeeded') b") == "3" and browser.text(".chip:has-text('Failed') b") == "1"
+    browser.click(".chip:has-text('Failed')")
+    browser.wait_url("**state=failed**")
     assert [row[1] for row in browser.rows("table.data")] == ["examples.fail"]
     browser.open(f"{house.url}/tasks?id={bad[:13]}&cols=name&cols=exception")
     assert [row[1:] for row in browser.rows("table.data")] == [["examples.fail", f"ValueError('{word} broke')"]]

@@ -67,24 +67,24 @@ def test_many_at_once(house, browser):
     submit(browser, "#retry-marked button", "3 tasks were retried")
     assert all(task_id[:8] in house.monitor.get("/audit").text for task_id in ids), "which they were"
     def states():
-        return re.findall(r'<td class="" data-label="State"><span class="state (\w+)"', house.monitor.get(f"/tasks?q={word}").text)
+        return re.findall(r'data-label="State"><span class="state (\w+)"', house.monitor.get(f"/tasks?q={word}").text)
 
-    house.eventually(lambda: states() == ["success"] * 6, "six tasks")
+    house.eventually(lambda: states() == ["succeeded"] * 6, "six tasks")
     browser.open(f"{house.url}/tasks?q={word}")
     browser.click("#all-matching > summary")
     browser.fill("#all-matching form[action$='tasks-retry'] input[name=confirm]", "retry")
     # Three of the six were sent again above, and are so only when somebody wants it.
     submit(browser, "#all-matching form[action$='tasks-retry'] button", "3 tasks were retried. 3 skipped")
-    house.eventually(lambda: states() == ["success"] * 9, "nine tasks")
-    browser.open(f"{house.url}/tasks?q={word}")
+    house.eventually(lambda: states() == ["succeeded"] * 9, "nine tasks")
+    newest = house.monitor.get("/audit").text.partition("</table>")[0].split("<tr data-key")[1]
+    told = re.findall(r"[0-9a-f]{8}-[0-9a-f-]{27}", newest.rpartition("</summary>")[2])
+    assert len(told) == 3 and not set(ids) & set(told), "which they were"
+    house.monitor.eventually(f"/tasks/{ids[0]}", lambda answer: "under way" not in answer.text)
+    browser.open(f"{house.url}/tasks?id={ids[0]}")
     browser.click("#all-matching > summary")
     browser.fill("#all-matching form[action$='tasks-retry'] input[name=confirm]", "retry")
     browser.click("#all-matching input[name=repeated]")
-    submit(browser, "#all-matching form[action$='tasks-retry'] button", "9 tasks were retried")
-    house.eventually(lambda: states() == ["success"] * 18, "eighteen tasks")
-    newest = house.monitor.get("/audit").text.partition("</table>")[0].split("<tr data-key")[1]
-    told = re.findall(r"[0-9a-f]{8}-[0-9a-f-]{27}", newest.rpartition("</summary>")[2])
-    assert len(told) == 9 and set(ids) <= set(told), "which they were"
+    submit(browser, "#all-matching form[action$='tasks-retry'] button", "1 task was retried")
     refused = house.monitor.act("tasks-retry", "/tasks", 400, scope="all", query=f"q={word}", confirm="yes")
     assert "Type retry" in json.dumps(refused)
 

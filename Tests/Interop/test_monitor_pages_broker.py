@@ -9,7 +9,7 @@ from conftest import CHARD, clean_environment
 
 from support.looking import QUEUE
 from support.page_fixtures import (  # noqa: F401
-    LOOKS, MARKS, _browser, browser, flaws, house, moves, place, submit)
+    LOOKS, MARKS, _browser, browser, cells, flaws, house, moves, place, submit)
 from support.process import WorkerProcess
 
 pytestmark = MARKS
@@ -59,10 +59,9 @@ def filled(house):
 
 def row(browser, queue, *columns):
     """What the queue's row on the page says in those columns."""
-    columns = columns or ("State", "Dead letters", "Ready", "Unacked", "Consumers")
-    heads = browser.evaluate("[...document.querySelectorAll('table.data thead th')].map(one => one.textContent)")
-    cells = next(cells for cells in browser.rows("table.data") if cells[0] == queue)
-    return {name: cells[heads.index(name)] for name in columns}
+    columns = columns or ("State", "Queued", "Consumers")
+    found = cells(browser)[queue]
+    return {name: found[name] for name in columns}
 
 
 # --- how they look ----------------------------------------------------------------------------------------------------
@@ -112,19 +111,16 @@ def test_queues_are_reached_by_the_keyboard(house, filled, browser):
 
 def test_queues_are_what_the_broker_says(house, filled, browser, truth):
     browser.open(f"{house.url}/queues")
-    for queue, state, dead in ((IDLE, "no consumer", "0"), (QUEUE, "consumed", "2")):
+    for queue, state in ((IDLE, "no consumer"), (QUEUE, "consumed")):
         def agrees():
             said = truth(queue)
             return row(browser, queue) == {
-                "State": state, "Dead letters": dead, "Ready": str(said["messages_ready"]),
-                "Unacked": str(said["messages_unacknowledged"]), "Consumers": str(said["consumers"])}
+                "State": state, "Queued": str(said["messages_ready"]), "Consumers": str(said["consumers"])}
         house.eventually(agrees, f"{queue} as the broker says")
     assert truth(IDLE)["messages_ready"] == 3 and truth(QUEUE)["messages_unacknowledged"] >= 1
     assert row(browser, IDLE, "Oldest message")["Oldest message"].endswith(("s", "min")), "as what was taken since tells"
-    figures = browser.pairs(".figure")
-    assert figures["No consumer"] == "1" and figures["Dead letters"] == "2"
-    names = {cells[0] for cells in browser.rows("table.data")}
-    assert names == {IDLE, QUEUE}
+    assert "2 dead letters" in browser.text(f"tr[data-key={QUEUE}]")
+    assert set(cells(browser)) == {IDLE, QUEUE}
     browser.click("a:has-text('internal queue')")
     browser.wait_text("table.data", f"{house.node}.celery.pidbox")
     assert browser.rows("table.data") != [] and DEAD in browser.text("table.data")
@@ -133,9 +129,9 @@ def test_queues_are_what_the_broker_says(house, filled, browser, truth):
 def test_a_queues_page_is_what_broker_and_workers_say(house, filled, browser, truth):
     browser.open(f"{house.url}/queues/{QUEUE}")
     def agrees():
-        said, figures = truth(QUEUE), browser.pairs(".figure")
-        return [figures[name] for name in ("Ready", "Unacknowledged", "Consumers")] == [
-            str(said[name]) for name in ("messages_ready", "messages_unacknowledged", "consumers")]
+        said = truth(QUEUE)
+        wanted = f"1 consumer · {said['messages_ready']} ready · {said['messages_unacknowledged']} unacknowledged"
+        return wanted in browser.text(".lead")
     house.eventually(agrees, "the broker's figures")
     said = truth(QUEUE)
     assert house.node in browser.wait_text("section:has(h2:text-is('Consumers'))", "the workers report the same")
@@ -176,7 +172,7 @@ def test_the_broker_is_what_its_api_says(house, browser, management):
     assert facts["Erlang"] == overview["erlang_version"]
     assert "guest:guest" not in browser.text("body")
     rows = browser.rows("table.data")
-    assert [cells[0] for cells in rows] == [node["name"] for node in nodes]
+    assert [one[0] for one in rows] == [node["name"] for node in nodes]
     assert rows[0][1] == "running" and rows[0][-1] == "none"
     assert browser.pairs(".figure")["Nodes"] == f"{len(nodes)} / {len(nodes)}"
     house.eventually(lambda: browser.pairs(".figure")["Connections"] == str(
@@ -191,7 +187,7 @@ def test_schedules_are_what_redis_remembers(house, beat, browser):
     browser.wait_text("tr[data-key=tick]", "on time")
 
     def settled():
-        found = {cells[0]: cells for cells in browser.rows("table.data")}
+        found = {one[0]: one for one in browser.rows("table.data")}
         return found if found["tick"][3] == "on time" else None
     rows = house.eventually(settled, "the periodic task on time")
     assert set(rows) == {"tick", "weekly-report", "asleep"}
@@ -277,7 +273,7 @@ def test_a_queue_is_paused_and_resumed(house, browser, truth):
     assert not consumed()
     held = house.send("add", 20, 22, queue=queue)
     house.eventually(lambda: house.bare.ready(queue) == 1, "the message")
-    browser.wait_for("document.querySelector('.figure dd').innerText === '1'")
+    browser.wait_for("document.querySelector('.figure a[href*=\"state=paused\"]').innerText === '1'")
     house.eventually(lambda: (truth(queue)["consumers"], truth(queue)["messages_ready"]) == (0, 1), "the broker's word")
     assert "will consume it when resumed" in browser.text(".note.warning")
     browser.open(f"{house.url}/queues")

@@ -69,7 +69,7 @@ def test_a_search_by_time_is_by_the_readers_clock(house: House, browser: Browser
     now, hour = datetime.now(ZoneInfo("Australia/Adelaide")).replace(second=30), timedelta(hours=1)
     browser.fill("input[name=from]", f"{now - hour:%Y-%m-%dT%H:%M:%S}")
     browser.fill("input[name=to]", f"{now + hour:%Y-%m-%dT%H:%M:%S}")
-    browser.click("button:text-is('Search')")
+    browser.click("button:text-is('Apply filters')")
     browser.wait_url("**from=**")
     browser.wait_text("td", task_id[:8])
     assert browser.evaluate("document.querySelector('input[name=from]').value") == f"{now - hour:%Y-%m-%dT%H:%M:%S}"
@@ -152,7 +152,7 @@ def test_what_a_task_logs_is_on_its_page(house: House, browser: Browser) -> None
     browser.open(f"{house.url}/tasks")
     browser.click("#more-fields > summary")
     browser.fill("input[name=log]", "try 1 password")
-    browser.click("button:text-is('Search')")
+    browser.click("button:text-is('Apply filters')")
     browser.wait_url("**log=try**")
     assert f"/tasks/{task_id}" in browser.evaluate("document.querySelector('table.data td.name a').href")
     browser.open(f"{house.url}/tasks?log=hunter2")

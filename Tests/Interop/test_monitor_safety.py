@@ -132,7 +132,7 @@ def test_held_tasks_are_counted_and_not_retried(house):
     # The events also show that `chard check` has not stopped the monitor from listening.
     house.eventually(lambda: listed(house, "state=succeeded") >= paused | limited, "their successes")
     assert (runs(house, "held"), runs(house, "limited")) == (3, 3)
-    assert "charging" in house.monitor.get(f"/tasks/{min(paused)}").text, "standard error, although the log level hides it"
+    assert "charging" in house.monitor.get(f"/tasks/{min(paused)}").text, "standard error, at any log level"
 
 
 def test_a_double_click_and_a_dead_letter_retry_once(house):
@@ -172,7 +172,8 @@ def test_a_dead_step_is_retried_through_its_process(house):
     letter = {"queue": f"{QUEUE}.dead", "key": letter_key(house, task_id)}
     refused = house.monitor.act("dead-edit", status=400, headers="{}", body="[[], {}, {}]", **letter)
     assert "page of the process" in refused["error"]
-    assert re.search("retried by the durable process|In progress", house.monitor.act("dead-requeue", **letter)["message"])
+    said = house.monitor.act("dead-requeue", **letter)["message"]
+    assert "retried by the durable process" in said or "In progress" in said
     house.eventually(lambda: len(attempts(house, process)) == 2, "a second attempt")
 
 

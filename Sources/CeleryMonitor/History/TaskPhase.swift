@@ -11,6 +11,9 @@ enum TaskPhase: String, CaseIterable, Sendable {
 
     var title: String { self == .waiting ? "waiting for a slot" : rawValue }
 
+    /// For headings.
+    var label: String { title.prefix(1).uppercased() + title.dropFirst() }
+
     /// The class of its badge.
     var style: String { self == .lost ? "warning" : rawValue }
 

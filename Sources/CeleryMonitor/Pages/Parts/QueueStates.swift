@@ -43,7 +43,7 @@ struct QueueStates: Sendable {
         Self.phases.map { phase in
             let count = count(phase, in: queue)
             return Count(
-                countTitle: Self.label(phase),
+                countTitle: phase.label,
                 countText: text(count, phase),
                 countPath: Self.path(phase, queue: queue.name),
                 countClass: count == 0 ? "zero" : Self.kind(phase)
@@ -56,7 +56,7 @@ struct QueueStates: Sendable {
         Self.phases.map { phase in
             let count = queues.reduce(0) { $0 &+ self.count(phase, in: $1) }
             return Figure(
-                Self.label(phase),
+                phase.label,
                 text(count, phase),
                 under: phase.isFinal ? span(phase) : "",
                 kind: count > 0 ? Self.kind(phase) : "",
@@ -72,10 +72,6 @@ struct QueueStates: Sendable {
     private func span(_ phase: TaskPhase) -> String {
         let span = activity.spans[phase] ?? QueueActivity.longestSpan
         return span > QueueActivity.longestSpan - 1 ? "last hour" : "last \(Format.duration(span.rounded()))"
-    }
-
-    private static func label(_ phase: TaskPhase) -> String {
-        phase.title.prefix(1).uppercased() + phase.title.dropFirst()
     }
 
     private static func kind(_ phase: TaskPhase) -> String {
