@@ -46,7 +46,7 @@ def log_in(browser, house, name):
     browser.fill("input[name=name]", name)
     browser.fill("input[name=password]", USERS[name]["password"])
     browser.press("Enter")
-    browser.wait_text(".foot", name)
+    browser.wait_text(".side:has(.who)", name)  # on a phone, the name is in the closed menu
 
 
 @pytest.fixture

@@ -96,7 +96,7 @@ def test_a_letter_shows_its_real_bytes(house, letters, browser):
     facts = browser.pairs("section:has(h2:text-is('Details')) dl > div")
     assert facts["Task ID"] == "unknown-1" and facts["Source queue"] == QUEUE and facts["Worker"] == house.node
     pairs = browser.pairs("section:has(h2:text-is('Arguments')) dl > div")
-    assert pairs == {"0": "1", "password": "'***'", "plain": "'text 1'"}
+    assert pairs == {"arg 1": "1", "password": "***", "plain": "text 1"}
     body = json.dumps([[1], {"password": "hush", "plain": "text 1"}, None])
     assert browser.text("section:has(h2:text-matches('^Body')) pre") == body
     fetch = "async () => [...new Uint8Array(await (await fetch(document.querySelector('a[download]').href)).arrayBuffer())]"

@@ -96,7 +96,10 @@ final class EventFeed: Sendable {
         }
         changes.announce(.workers)
         changes.announce(.tasks)
-        if batch.events.contains(where: ScalingBatch.has) { changes.announce(.autoscaler) }
+        if batch.events.contains(where: ScalingBatch.has) {
+            history.hasAutoscaler.store(true, ordering: .relaxed)
+            changes.announce(.autoscaler)
+        }
         let rate = lastTaken.withLock { last in
             defer { last = now }
             return Double(batch.events.count) / max(now - last, 0.001)
