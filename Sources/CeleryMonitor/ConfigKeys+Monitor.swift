@@ -50,6 +50,10 @@ extension ConfigKeys {
             "broker_interval",
             "How often the monitor polls the broker and Consul. Default: 5s."
         )
+        static let pageTimeout = ConfigKey(
+            "page_timeout",
+            "How long a page waits for a server or for workers that do not respond, 100ms to 1m. Default: 750ms."
+        )
         static let hosts = ConfigKey(
             "hosts",
             "The host names that browsers can use to reach the monitor when no login is required."
@@ -59,7 +63,7 @@ extension ConfigKeys {
         static let all = [
             address, port, urlPrefix, assets, readOnly, history, maxTasks, maxAge, maxText, enableEvents,
             eventPatience, forgetWorkersAfter, redact, brokerInterval, hosts, access, Alerts.section,
-            traceURL, brokers,
+            traceURL, brokers, pageTimeout,
         ]
     }
 }

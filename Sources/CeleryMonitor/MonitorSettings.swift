@@ -25,6 +25,7 @@ package struct MonitorSettings: SettingsSection {
     package var maxText = 8192
     /// Between two questions to the broker.
     var brokerInterval = Duration.seconds(5)
+    var pageTimeout = Duration.milliseconds(750)
     /// Workers are asked to tell of their tasks.
     package var enablesEvents = true
     /// How long events wait in the broker while they are not read; then they are lost.
@@ -72,6 +73,7 @@ package struct MonitorSettings: SettingsSection {
         maxText = reader.size(keys.maxText, in: 64...(16 << 20)) ?? maxText
         brokerInterval =
             reader.duration(keys.brokerInterval, in: .milliseconds(100) ... .seconds(600)) ?? brokerInterval
+        pageTimeout = reader.duration(keys.pageTimeout, in: .milliseconds(100) ... .seconds(60)) ?? pageTimeout
         enablesEvents = reader.flag(keys.enableEvents) ?? enablesEvents
         eventPatience = reader.duration(keys.eventPatience, in: .seconds(1) ... .seconds(3600)) ?? eventPatience
         forgetWorkersAfter =

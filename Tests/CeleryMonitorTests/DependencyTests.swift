@@ -93,7 +93,7 @@ struct DependencyTests {
         let pauses = FindingRules.pauses(queues: [paused], held: HeldCounts(), broker: broker)
         let verdict = Self.verdict([], pauses, ["pay", "mail"].map { Self.alert(OldestMessageRule.name, $0) })
         #expect(verdict.verdictTitle == "A pause of queue pay holds 368 tasks")
-        #expect(verdict.verdictFix?.fixAction == "queue-resume" && verdict.verdictFix?.fixValue == "pay")
+        #expect(verdict.verdictFix?.fixPath == "/actions/queue-resume" && verdict.verdictFix?.fixValue == "pay")
         #expect(verdict.effects.map(\.text) == ["pay: symptom"] && verdict.findings.map(\.text) == ["mail: symptom"])
     }
 
@@ -165,7 +165,9 @@ struct DependencyTests {
             await Self.hang()
             return .ok()
         }
-        let (watch, scope) = (DependencyWatch([dependency], changes: ChangeHub()), Impatience())
+        let (watch, scope) = (
+            DependencyWatch([dependency], changes: ChangeHub()), Impatience(limit: .milliseconds(750))
+        )
         await Impatience.$current.withValue(scope) {
             await #expect(throws: DependencyUnavailable.self) { try await watch.ask(.redis) { await Self.hang() } }
             await #expect(throws: DependencyUnavailable.self) { try await watch.ask(.redis) { 1 } }
@@ -177,7 +179,7 @@ struct DependencyTests {
         let watch = DependencyWatch([Dependency(.redis, "Redis", server: Self.server) { .ok() }], changes: ChangeHub())
         // A busy machine can delay even this check, so one success is enough.
         for _ in 1...20 {
-            let answer: Void? = try? await Impatience.$current.withValue(Impatience(limit: .zero)) {
+            let answer: Void? = try? await Impatience.$current.withValue(Impatience(limit: .milliseconds(750))) {
                 try await watch.ask(.redis) { try await Task.sleep(for: .seconds(1)) }
             }
             if answer != nil { return }

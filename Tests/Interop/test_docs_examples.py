@@ -201,7 +201,11 @@ def check(program: dict[str, Any], words: list[str]) -> str | None:
     if name in ("chard", ".build/debug/chard"):
         if words[1:2] == ["-A"]:                                         # an option of Celery's, for the loader
             words = [word for word in words if not word.startswith("--pidfile=")]
-        return mistake(program, words[3:] if words[1:2] == ["-A"] else words[1:])    # the loader takes -A APP
+        leading = ("-A", "-b", "--config") if words[1:2] == ["-A"] else ("-b",)      # as in Celery, before the command
+        words = words[1:]
+        while words[:1] and words[0] in leading:
+            words = words[2:]
+        return mistake(program, words)
     if words[:2] == ["swift", "run"]:                                    # a worker of one's own takes the same options
         return mistake(program, ["worker", *words[3:]])
     if name == "make":

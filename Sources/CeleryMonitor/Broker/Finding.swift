@@ -28,7 +28,7 @@ struct Finding: Sendable, Hashable {
     /// An action that fixes it, as a form with one field.
     struct Fix: Sendable, Hashable {
         var fixTitle: String
-        var fixAction: String
+        var fixPath: String
         var fixField: String
         var fixValue: String
     }

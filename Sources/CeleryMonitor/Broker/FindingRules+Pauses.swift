@@ -9,7 +9,12 @@ extension FindingRules {
                 holding: [paused.queue: broker.queue(paused.queue)?.ready ?? 0],
                 details: (paused.who, paused.reason ?? "", paused.since, paused.until),
                 link: "/queues/\(Format.path(paused.queue))",
-                fix: .init(fixTitle: "Resume", fixAction: ResumeQueue.name, fixField: "queue", fixValue: paused.queue)
+                fix: .init(
+                    fixTitle: "Resume",
+                    fixPath: "/actions/\(ResumeQueue.name)",
+                    fixField: "queue",
+                    fixValue: paused.queue
+                )
             )
         }
         let ofTasks = held.pauses.filter { !$0.pause.isOfWholeQueue }.map { paused in
@@ -19,7 +24,12 @@ extension FindingRules {
                 holding: paused.queues,
                 details: (one.who, one.reason, one.since.secondsSince1970, one.until?.secondsSince1970),
                 link: Section.flow.path,
-                fix: .init(fixTitle: "Resume", fixAction: ResumeTasks.name, fixField: "pause", fixValue: one.id)
+                fix: .init(
+                    fixTitle: "Resume",
+                    fixPath: "/actions/\(ResumeTasks.name)",
+                    fixField: "pause",
+                    fixValue: one.id
+                )
             )
         }
         return (ofQueues + ofTasks).sorted { ($1.messages, $0.text) < ($0.messages, $1.text) }

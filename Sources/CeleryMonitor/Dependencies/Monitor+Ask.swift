@@ -13,9 +13,16 @@ final class Impatience: Sendable {
 
     /// When to stop waiting for replies that no server check can vouch for, such as those of workers.
     let deadline: ContinuousClock.Instant
+    /// A slow call is not a sick server, so a call that takes longer than `slowCall` triggers a check. It is abandoned
+    /// only if the check takes longer than `slowCheck`.
+    fileprivate let slowCall: Duration
+    fileprivate let slowCheck: Duration
     private let failures = Mutex<[DependencyUnavailable]>([])
 
-    init(limit: Duration = .milliseconds(750)) { deadline = .now + limit }
+    init(limit: Duration) {
+        deadline = .now + limit
+        (slowCall, slowCheck) = (limit / 5, limit * 3 / 4)
+    }
 
     /// What the work had to do without.
     var missing: [DependencyUnavailable] { failures.withLock { $0 } }
@@ -36,10 +43,6 @@ extension Monitor {
 }
 
 extension DependencyWatch {
-    /// A slow call is not a sick server, so a call that takes longer than the first time triggers a check. It is
-    /// abandoned only if the check takes longer than the second.
-    private static let (slowCall, slowCheck) = (Duration.milliseconds(150), Duration.milliseconds(550))
-
     func ask<Answer: Sendable>(
         _ id: Dependency.ID,
         _ body: @escaping @Sendable () async throws -> Answer
@@ -56,8 +59,10 @@ extension DependencyWatch {
                 if server == nil {
                     try await Task.sleep(until: scope.deadline)
                 } else {
-                    try await Task.sleep(for: Self.slowCall)
-                    while await self.responds(id, within: Self.slowCheck) { try await Task.sleep(for: Self.slowCheck) }
+                    try await Task.sleep(for: scope.slowCall)
+                    while await self.responds(id, within: scope.slowCheck) {
+                        try await Task.sleep(for: scope.slowCheck)
+                    }
                 }
                 throw failure
             }

@@ -89,7 +89,9 @@ extension Annotation {
         }
         // The command line records only that it has succeeded.
         if text == "done" {
-            let verbs = ["pause": "Paused", "resume": "Resumed", "set": "Set rules for", "reset": "Reset the rules for"]
+            let verbs = [
+                "pause": "Paused", "resume": "Resumed", "set": "Set rules for", "reset": "Reset the rules for",
+            ]
             text = "\(action.split(separator: "-").last.flatMap { verbs[String($0)] } ?? action) \(subject)"
         }
         text = "\(who): \(text)"

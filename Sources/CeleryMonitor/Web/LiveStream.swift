@@ -22,7 +22,7 @@ struct LiveStream: Sendable {
     private static let pause = Duration.seconds(1)
 
     /// The page is already on the screen, so an update may wait for slow workers.
-    private static func patience() -> Impatience { Impatience(limit: .seconds(5)) }
+    private func patience() -> Impatience { Impatience(limit: max(.seconds(5), pages.monitor.settings.pageTimeout)) }
 
     func response<P: Page>(_ type: P.Type, _ request: Request, _ context: WebContext) async throws -> Response {
         var asked = try pages.asked(request, context)
@@ -35,8 +35,9 @@ struct LiveStream: Sendable {
             let topics = page.topics.union([.dependencies])
             for await _ in Self.occasions(topics, pages.monitor.changes).cancelOnGracefulShutdown() {
                 guard events.isAlive() else { return try await events.send("end", "") }
+                let began = ContinuousClock.now
                 do {
-                    let html = try await pages.content(page, surroundings, in: zone, Self.patience()).main
+                    let html = try await pages.content(page, surroundings, in: zone, patience()).main
                     if sent == html {
                         try await events.beat()
                     } else if kind == .changes, let sent {
@@ -48,7 +49,8 @@ struct LiveStream: Sendable {
                 } catch let error as PageError {
                     try await events.send("failure", ActionRunner.text(error))
                 }
-                try await Task.sleep(for: Self.pause)
+                // The page of a huge run must not keep a core busy for as long as its tab is open.
+                try await Task.sleep(for: min(max(Self.pause, began.duration(to: .now) * 2), .seconds(5)))
             }
         }
     }

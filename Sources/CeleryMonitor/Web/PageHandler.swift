@@ -17,7 +17,8 @@ struct PageHandler: Sendable {
     func whole<P: Page>(_ type: P.Type, _ request: Request, _ context: WebContext) async throws -> Response {
         let asked = try self.asked(request, context)
         let page = try P(asked)
-        let shown = try await content(page, surroundings(asked, context, request), in: ReaderZone(request), Impatience())
+        let patience = Impatience(limit: monitor.settings.pageTimeout)
+        let shown = try await content(page, surroundings(asked, context, request), in: ReaderZone(request), patience)
         let live = "\(monitor.settings.urlPrefix)\(LiveStream.Kind.changes.rawValue)\(here(request))"
         var response = html(frame(P.section, shown.title, shown.main, asked, context, request, live: live), request)
         response.status = shown.status
@@ -135,7 +136,7 @@ struct PageHandler: Sendable {
                     .init(
                         heading: $0.heading,
                         title: $0.title,
-                        icon: $0.rawValue,
+                        iconPath: "/static/icons.svg#\($0.rawValue)",
                         path: prefix + $0.path,
                         isCurrent: $0 == section,
                         badge: $0 == .alerts && firing > 0 ? "\(firing)" : nil

@@ -72,7 +72,7 @@ struct Templates: Sendable {
             var heading: String?
             var title: String
             /// A symbol in icons.svg.
-            var icon: String
+            var iconPath: String
             var path: String
             var isCurrent: Bool
             var badge: String?

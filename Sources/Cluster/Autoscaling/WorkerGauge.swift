@@ -42,7 +42,9 @@ struct WorkerGauge: Sendable {
             let machine = own?["machine"]
             var reading = Reading()
             reading.queues = (queues[name]?.arrayValue ?? []).compactMap { $0["name"]?.stringValue }
-            reading.slots = max(1, stats["pool"]?["max-concurrency"]?.doubleValue ?? 1)
+            // The queue of process reports has a thousand slots, which no task can use.
+            let reports = own?["slots"]?[QueueCatalogue.processQueue]?.doubleValue ?? 0
+            reading.slots = max(1, (stats["pool"]?["max-concurrency"]?.doubleValue ?? 1) - reports)
             reading.running = own?["running"]?.doubleValue
             if let limit = own?["time-limit"] { reading.timeLimit = limit.doubleValue ?? .infinity }
             reading.processors = machine?["processors"]?.doubleValue

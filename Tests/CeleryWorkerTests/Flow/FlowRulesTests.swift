@@ -34,7 +34,7 @@ struct FlowRulesTests {
 
     @Test(arguments: [
         ("{concurrency: 0}", "from 1 to 1000000"), ("{concurrency: {key: a}}", "is missing"),
-        ("{concurrency: {limt: 1}}", "did you mean"), ("{unique: {while: sleeping}}", "waiting or running or period"),
+        ("{concurrency: {limt: 1}}", "did you mean"), ("{unique: {while: sleeping}}", "waiting, running, period"),
         ("{unique: maybe}", "true or false"), ("{debounce: {key: a}}", "is missing"),
         ("{debounce: {wait: 5s, at_most: 1s}}", "must not be shorter"), ("{debounce: soon}", "a duration"),
     ])

@@ -148,7 +148,8 @@ class Monitor(Client):
                  options=(), broken=False, ca=None):
         folder.mkdir(exist_ok=True, parents=True)
         config = self.config = folder / "monitor.yaml"
-        settings = self.settings = {"history": str(folder / "monitor.sqlite"), **(settings or {})}
+        # On a busy machine, healthy servers and workers can take longer than a page waits by default.
+        settings = self.settings = {"history": str(folder / "monitor.sqlite"), "page_timeout": "10s", **(settings or {})}
         mapping = queues or {"monitored": catalogue.queue(["examples.*"], concurrency=1)}
         config.write_text(yaml.safe_dump({**(top or {}), "monitor": settings, "queues": mapping}, sort_keys=False))
         command = [program, "monitor", "--config", str(config), "--port", "0", "--broker", broker,

@@ -72,7 +72,7 @@ class System:
             self.start("beat", [CHARD, "beat", "--config", config])
         rules = {**MACHINE, "error-rate": {"enabled": False}, "dependency": {"for": 0},
                  "no-progress": {"threshold": STANDSTILL}}
-        settings = {"access": {"unauthenticated_api": True}, "alerts": {"rules": rules}}
+        settings = {"access": {"unauthenticated_api": True}, "alerts": {"rules": rules}, "page_timeout": "750ms"}
         if not whole:
             settings["broker_interval"] = settings["alerts"]["interval"] = "500ms"
         self.monitor = Monitor(CHARD, folder / "monitor", clean_environment(), broker, services.backend,

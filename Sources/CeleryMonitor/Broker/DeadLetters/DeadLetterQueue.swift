@@ -82,7 +82,13 @@ package struct DeadLetterQueue: Sendable {
         _ rate: Double?,
         _ progress: @escaping @Sendable (Int) -> Void
     ) async -> Outcome {
-        let order = DeadOrder(queue: name, selection: .matching(filter), deed: deed, rate: rate, who: "chard dead requeue")
+        let order = DeadOrder(
+            queue: name,
+            selection: .matching(filter),
+            deed: deed,
+            rate: rate,
+            who: "chard dead requeue"
+        )
         let celery = Celery(configuration: configuration)
         defer { celery.close() }
         let processes = configuration.section(ProcessSettings.self).url.map { ProcessEngine(celery, $0) }

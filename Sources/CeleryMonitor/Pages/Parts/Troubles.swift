@@ -93,7 +93,9 @@ struct Troubles: Sendable {
 
     /// What one rule says of several subjects becomes one line, in the place of the first.
     private static func grouped(_ all: [Trouble]) -> [Trouble] {
-        let groups = Dictionary(grouping: all.filter { $0.alert?.subject.isEmpty == false && $0.rank > 0 }) { $0.alert?.rule }
+        let groups = Dictionary(grouping: all.filter { $0.alert?.subject.isEmpty == false && $0.rank > 0 }) {
+            $0.alert?.rule
+        }
         return all.compactMap { trouble in
             guard let rule = trouble.alert?.rule, let group = groups[rule], group.count > 1,
                 group.contains(trouble)
