@@ -64,8 +64,15 @@ public struct BeatControl: Sendable {
     @discardableResult
     public func resume(_ name: String) async throws -> Bool {
         _ = try await entry(name)
-        return try await store.set(nil, of: name)
+        guard try await isPaused(name) else { return false }
+        try await skipMissedRuns(of: name)
+        return true
     }
+
+    func isPaused(_ name: String) async throws -> Bool { try await store.pauses()[name]?.isOver(at: Self.now) == false }
+
+    /// Stores a pause that ends now. It tells a scheduler that was down not to catch up on the time before.
+    func skipMissedRuns(of name: String) async throws { try await store.set(BeatPause(until: Self.now), of: name) }
 
     /// All entries: those of queues.yaml, and what was set while beats run.
     ///

@@ -36,12 +36,14 @@ public struct BeatListing: Sendable {
         let memory: BeatMemory
         var pauses: [String: BeatPause] = [:]
         var blockers: [String: BeatBlocker] = [:]
+        var imported: [String: Timestamp] = [:]
         var entries = settings.entries
         let sender = BeatSender(celery: celery, prefix: prefix)
         if let client = celery.results?.client {
             let store = RedisBeatStore(client: client, prefix: prefix)
             memory = try await store.memory(timeout: Self.patience)
             pauses = try await store.pauses()
+            imported = try await store.importedRuns()
             entries = settings.entries(with: try await store.liveEntries())
             let overlaps = OverlapGuard(store: store, sender: sender)
             for entry in entries { blockers[entry.name] = try await overlaps.blocker(of: entry) }
@@ -51,6 +53,7 @@ public struct BeatListing: Sendable {
             memory = BeatMemory()
         }
         let now = Timestamp(microsecondsSince1970: WallClock.microseconds)
+        let resumed = pauses.compactMapValues { $0.isOver(at: now) ? $0.until : nil }
         pauses = pauses.filter { !$0.value.isOver(at: now) }
         rows = entries.map { entry in
             let stored = memory.last[entry.name]
@@ -58,10 +61,10 @@ public struct BeatListing: Sendable {
             let last = memory.begun[entry.name] ?? stored?.time
             return Row(
                 entry: entry,
-                last: last,
+                last: last ?? imported[entry.name],
                 lastID: last.map { sender.id(of: entry.name, at: $0) },
                 next: entry.isEnabled && entry.endTime.map { $0 > now } != false
-                    ? entry.next(after: from, anchor: from) : nil,
+                    ? entry.next(after: max(from, resumed[entry.name] ?? from), anchor: from) : nil,
                 isPending: memory.pending[entry.name] != nil,
                 pause: pauses[entry.name],
                 blocker: blockers[entry.name]

@@ -37,8 +37,8 @@ struct BeatSender: Sendable {
             options.headers[FlowArguments.stepHeader] = true
         }
         if isBackfill || entry.overlap != .allow { options.headers[Celery.watchedHeader] = true }
-        // A result is the quickest sign that a run has ended.
-        if entry.overlap != .allow, celery.results != nil { options.ignoreResult = false }
+        // A result is the quickest sign that a run has ended, and the only one that it has succeeded.
+        if isBackfill || entry.overlap != .allow, celery.results != nil { options.ignoreResult = false }
         options.confirmTimeout = min(celery.configuration.broker.publishTimeout, .seconds(10))
         return try await celery.send(entry.task, args: entry.args, kwargs: entry.kwargs, options).id
     }

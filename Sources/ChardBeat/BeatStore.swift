@@ -18,7 +18,7 @@ package protocol BeatStore: Sendable {
     /// Counts the entry from `time` on, as if it had run then.
     func reset(_ entry: String, to time: Timestamp, fingerprint: String, lease: LeaderLease) async throws
 
-    /// Forgets an entry that is switched off.
+    /// Forgets from when a disabled entry counts.
     func forget(_ entry: String, lease: LeaderLease) async throws
 
     /// The entries that somebody has paused.
@@ -35,6 +35,11 @@ package protocol BeatStore: Sendable {
 
     /// Replaces it, unless it has changed. This needs no lease.
     func swapCurrentRun(of entry: String, from old: String?, to new: String?) async throws -> Bool
+
+    /// The grids of all intervals that the entry has had, the oldest first.
+    func allGrids(of entry: String) async throws -> [IntervalGrid]
+
+    func add(_ grid: IntervalGrid, of entry: String) async throws
 
     /// What is remembered, for those who only look.
     func memory() async throws -> BeatMemory

@@ -45,6 +45,7 @@ struct BeatTerm: Sendable {
             } else {
                 try await reset(entry, to: last)
             }
+            try await beat.store.noteGrid(of: entry, last: last, now: Self.now)
             var item = Item(entry: entry, last: last, pending: memory.pending[entry.name])
             item.next = entry.next(after: last, anchor: last)
             try await beat.overlaps.adopt(entry, lastRun: memory.begun[entry.name] ?? nil)
@@ -69,9 +70,12 @@ struct BeatTerm: Sendable {
         for index in items.indices {
             if items[index].entry.isFromWrongClock(items[index].last, now: now) { try await restart(index, now) }
             // What was claimed already is sent.
-            if items[index].pending == nil, let pause = pauses[items[index].entry.name], !pause.isOver(at: now) {
-                try await leaveOut(index, now, "it is paused\(pause.reason.isEmpty ? "" : ": \(pause.reason)")")
-                continue
+            if items[index].pending == nil, let pause = pauses[items[index].entry.name] {
+                guard let end = pause.until, end <= now else {
+                    try await leaveOut(index, now, "it is paused\(pause.reason.isEmpty ? "" : ": \(pause.reason)")")
+                    continue
+                }
+                try await leaveOut(index, end, "it was paused or disabled")
             }
             if try await isHeldUp(index, now) { continue }
             if let runs = due(index, now) { jobs[index] = runs }
@@ -201,6 +205,7 @@ struct BeatTerm: Sendable {
             """
         )
         try await reset(entry, to: now)
+        try await beat.store.noteGrid(of: entry, last: now, now: now)
         items[index].last = now
         items[index].next = entry.next(after: now, anchor: now)
     }

@@ -77,6 +77,40 @@ def test_it_outlives_beats_and_a_redis_that_forgets(beats: Beats, beat: Say, red
     assert set(listed(beat)) == {"kept"}, "the beat has written it down again"
 
 
+def test_a_backfill_keeps_its_times_and_asks_for_results(beats: Beats, beat: Say) -> None:
+    beats.configure({"iv": {"schedule": "1d", "ignore_result": True}, "tick": {"schedule": "300ms", "queue": beats.queue},
+                     "berlin": {"schedule": {"crontab": "0 0 * * *"}, "timezone": "Europe/Berlin"}})
+    span = ("--from", "2020-01-01", "--to", "2020-01-03")
+    said = beat("backfill", "iv", *span)
+    assert "has ignore_result" in said
+    assert [one.headers["ignore_result"] for one in beats.messages()] == [False, False]
+    beats.start().wait_for_log("Sending due task tick")
+    assert beat("backfill", "iv", *span).split()[:2] == said.split()[:2]
+    assert "use --from 2020-01-01T00:00:00+01:00 --to" in beat("backfill", "berlin", *span, "--dry-run")
+    assert "are UTC" not in beat("backfill", "berlin", "--from", "2020-01-01T00:00Z", "--to", "2020-01-03T00:00Z", "--dry-run")
+
+
+def test_paused_and_disabled_time_is_not_caught_up_after_an_outage(beats: Beats, beat: Say, tmp_path: Path) -> None:
+    beats.configure({})
+    names = ["disabled", "resumed", "timed", "missed"]
+    last = (datetime.now(UTC) - timedelta(hours=36)).replace(microsecond=0)
+    rows = [{"model": "django_celery_beat.intervalschedule", "pk": 1, "fields": {"every": 1, "period": "days"}}]
+    rows += [{"model": "django_celery_beat.periodictask", "pk": pk, "fields": {
+        "name": name, "task": "examples.echo", "interval": 1, "queue": beats.queue, "enabled": True,
+        "args": "[]", "kwargs": "{}", "last_run_at": last.isoformat()}} for pk, name in enumerate(names)]
+    (tmp_path / "dump.json").write_text(json.dumps(rows))
+    beat("import", "django", str(tmp_path / "dump.json"))
+    assert datetime.fromisoformat(str(listed(beat)["missed"]["last_run"])) == last
+    for words in (("pause", "timed", "--for", "100ms"), ("set", "disabled", "enabled: false"),
+                  ("set", "disabled", "enabled: true"), ("pause", "resumed"), ("resume", "resumed")):
+        beat(*words)
+    process = beats.start()
+    process.wait_for_log("Sending due task missed")
+    for name in names[:3]:
+        process.wait_for_log(f"{name} is skipped because it")
+    assert [name for name in names if "has not run yet" not in beat("runs", name)] == ["missed"]
+
+
 def test_the_past_is_filled_once(beats: Beats, beat: Say, app: Celery) -> None:
     beats.configure({"daily": {"schedule": {"crontab": "0 4 * * *"}, "task": "examples.echo"}}, timezone="UTC")
     day = (datetime.now(UTC) - timedelta(days=3)).replace(hour=0, minute=0, second=0, microsecond=0)
@@ -85,6 +119,8 @@ def test_the_past_is_filled_once(beats: Beats, beat: Say, app: Celery) -> None:
     assert [datetime.fromisoformat(one) for one in times] == [day + timedelta(days=n, hours=4) for n in range(3)]
     assert "more than 2 times" in beat("backfill", "daily", *span, "--limit", "2", status=1)
     ids = beat("backfill", "daily", *span).split()
+    for flags in ((), ("--dry-run",)):
+        assert beat("backfill", "daily", *span, *flags).count("is not sent again") == 3, "they are still queued"
     messages = beats.messages()
     assert [one.headers["id"] for one in messages] == ids
     assert [one.headers["scheduled_at"] for one in messages] == times
@@ -93,14 +129,14 @@ def test_the_past_is_filled_once(beats: Beats, beat: Say, app: Celery) -> None:
     said = beat("backfill", "daily", *span)
     again = said.split()[:3]
     assert again[::2] == ids[::2] and again[1] != ids[1], "the failed day has a new ID"
-    assert f"{times[0]} is not sent again" in said
+    assert f"{times[0]} is not sent again" in said and f"{times[2]} is repeated" in said
     assert [one.headers["id"] for one in beats.messages()] == again[1:]
     runs = json.loads(beat("runs", "daily", "--json"))
     assert [(run["id"], run["state"]) for run in runs] == [
         (ids[2], "not known"), (again[1], "not known"), (ids[1], "FAILURE"), (ids[0], "SUCCESS")]
     assert "is in the future" in beat("backfill", "daily", "--from", "2100-01-01", "--to", "2100-01-05", status=1)
     said = beat("backfill", "daily", "--from", day.isoformat(), "--to", "2100-01-01", "--dry-run")
-    assert said.count("T04:00") in (3, 4) and "--to is in the future" in said
+    assert said.count("T04:00:00+00:00\n") in (2, 3) and "--to is in the future" in said
 
 
 def test_the_last_twenty_runs_are_told(beats: Beats, beat: Say) -> None:

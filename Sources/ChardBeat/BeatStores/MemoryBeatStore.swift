@@ -5,6 +5,7 @@ import Synchronization
 final class MemoryBeatStore: BeatStore {
     private let state = Mutex(BeatMemory())
     private let current = Mutex<[String: String]>([:])
+    private let grids = Mutex<[String: [IntervalGrid]]>([:])
 
     /// Remembers this and nothing else.
     func adopt(_ memory: BeatMemory) { state.withLock { $0 = memory } }
@@ -36,7 +37,6 @@ final class MemoryBeatStore: BeatStore {
         state.withLock {
             $0.last[entry] = nil
             $0.pending[entry] = nil
-            $0.begun[entry] = nil
         }
     }
 
@@ -55,6 +55,10 @@ final class MemoryBeatStore: BeatStore {
             return true
         }
     }
+
+    func allGrids(of entry: String) -> [IntervalGrid] { grids.withLock { $0[entry] ?? [] } }
+
+    func add(_ grid: IntervalGrid, of entry: String) { grids.withLock { $0[entry, default: []].append(grid) } }
 
     func memory() -> BeatMemory { state.withLock { $0 } }
 }

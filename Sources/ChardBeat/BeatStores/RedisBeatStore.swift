@@ -7,7 +7,8 @@ import ChardRedis
 /// last run and its fingerprint; `begun` those of the last run that really was one, or nothing for an entry that never ran;
 /// `pending` by entry those of a run that may not have been sent; `paused` by entry until when and why; `runs:NAME` the times of
 /// its last runs, the newest first; `current` by entry its `CurrentRun`; `imported` a mark that changes with each imported last
-/// run; `entries` what `LiveEntries` keeps. Each script compares
+/// run; `imported-runs` by entry the last run of the old scheduler; `grids:NAME` its `IntervalGrid`s; `backfilled:ID` that a
+/// backfill has sent that task; `entries` what `LiveEntries` keeps. Each script compares
 /// the leader and writes in one step. What it knows it also remembers itself, for a Redis that forgets.
 struct RedisBeatStore: BeatStore {
     let client: RedisClient
@@ -19,6 +20,9 @@ struct RedisBeatStore: BeatStore {
     private let currentKey: String
     private let importedKey: String
     private let runsPrefix: String
+    private let importedRunsKey: String
+    private let gridsPrefix: String
+    private let backfilledPrefix: String
     let live: LiveEntries
     private let own = MemoryBeatStore()
 
@@ -33,6 +37,9 @@ struct RedisBeatStore: BeatStore {
         currentKey = prefix + "current"
         importedKey = prefix + "imported"
         runsPrefix = prefix + "runs:"
+        importedRunsKey = prefix + "imported-runs"
+        gridsPrefix = prefix + "grids:"
+        backfilledPrefix = prefix + "backfilled:"
         live = LiveEntries(client: client, prefix: prefix)
     }
 
@@ -77,7 +84,6 @@ struct RedisBeatStore: BeatStore {
         if redis.call('GET', KEYS[1]) ~= ARGV[1] then return -1 end
         redis.call('HDEL', KEYS[2], ARGV[2])
         redis.call('HDEL', KEYS[3], ARGV[2])
-        redis.call('HDEL', KEYS[4], ARGV[2])
         return 1
         """
     )
@@ -162,13 +168,8 @@ struct RedisBeatStore: BeatStore {
         return Dictionary(reply.pairs.compactMap { name, text in BeatPause(text: text).map { (name, $0) } }) { $1 }
     }
 
-    /// - Parameter pause: Nil: it goes on.
-    /// - Returns: Whether it was paused before.
-    @discardableResult
-    func set(_ pause: BeatPause?, of entry: String) async throws -> Bool {
-        let command = pause.map { RedisCommand("HSET", key: pausedKey, entry, $0.text) }
-        let reply = try await client.send(command ?? RedisCommand("HDEL", key: pausedKey, entry))
-        return pause == nil ? reply.integer == 1 : reply.integer == 0
+    func set(_ pause: BeatPause, of entry: String) async throws {
+        _ = try await client.send(RedisCommand("HSET", key: pausedKey, entry, pause.text))
     }
 
     func liveEntries() async throws -> [String: String] { try await live.texts() }
@@ -182,6 +183,41 @@ struct RedisBeatStore: BeatStore {
             keys: [lastKey, begunKey, importedKey],
             arguments: [entry.name, Self.text(time), entry.fingerprint]
         )
+    }
+
+    func noteImportedRun(_ time: Timestamp, of entry: String) async throws {
+        _ = try await client.send(RedisCommand("HSET", key: importedRunsKey, entry, Self.text(time)))
+    }
+
+    /// The last runs that other schedulers sent before their entries were imported.
+    func importedRuns() async throws -> [String: Timestamp] {
+        let reply = try await client.send(RedisCommand("HGETALL", key: importedRunsKey))
+        return Dictionary(reply.pairs.compactMap { name, text in Self.time(text).map { (name, $0) } }) { $1 }
+    }
+
+    func allGrids(of entry: String) async throws -> [IntervalGrid] {
+        let reply = try await client.send(RedisCommand("LRANGE", key: gridsPrefix + entry, "0", "-1"))
+        return (reply.array ?? []).compactMap { $0.text.flatMap(IntervalGrid.init(text:)) }
+    }
+
+    func add(_ grid: IntervalGrid, of entry: String) async throws {
+        _ = try await client.send(RedisCommand("RPUSH", key: gridsPrefix + entry, grid.text))
+    }
+
+    /// Remembers for 30 days that a backfill sends this task.
+    ///
+    /// - Returns: false if one has done so before.
+    func claimBackfill(_ id: String) async throws -> Bool {
+        let command = RedisCommand("SET", key: backfilledPrefix + id, "1", "NX", "EX", "\(30 * 86_400)")
+        return try await client.send(command).text != nil
+    }
+
+    func releaseBackfill(_ id: String) async throws {
+        _ = try await client.send(RedisCommand("DEL", key: backfilledPrefix + id))
+    }
+
+    func isBackfilled(_ id: String) async throws -> Bool {
+        try await client.send(RedisCommand("GET", key: backfilledPrefix + id)).text != nil
     }
 
     func currentRun(of entry: String) async throws -> String? {
@@ -213,10 +249,11 @@ struct RedisBeatStore: BeatStore {
 
     /// Forgets what is known of the runs of an entry that is no more.
     func forgetRuns(of entry: String) async throws {
-        let commands = [lastKey, pendingKey, begunKey, pausedKey, currentKey].map {
+        let commands = [lastKey, pendingKey, begunKey, pausedKey, currentKey, importedRunsKey].map {
             RedisCommand("HDEL", key: $0, entry)
         }
-        _ = try await client.pipeline(commands + [RedisCommand("DEL", key: runsPrefix + entry)])
+        let lists = [runsPrefix, gridsPrefix].map { RedisCommand("DEL", key: $0 + entry) }
+        _ = try await client.pipeline(commands + lists)
     }
 
     func memory() async throws -> BeatMemory { try await memory(timeout: nil) }

@@ -17,6 +17,7 @@ package struct ImportPlan: Sendable {
     fileprivate var name: String
     /// The entry that applies afterwards.
     fileprivate var entry: BeatEntry
+    fileprivate var hasRun: Bool
 }
 
 extension BeatControl {
@@ -32,7 +33,8 @@ extension BeatControl {
             definition: definition,
             notes: schedule.notes,
             name: name,
-            entry: imported
+            entry: imported,
+            hasRun: schedule.hasRun
         )
         if let existing = try await entries().first(where: { $0.name == name }) {
             let (old, new) = (existing.definition(in: settings.zone), imported.definition(in: settings.zone))
@@ -69,5 +71,6 @@ extension BeatControl {
         } else {
             try await store(plan.definition, plan.name, lastRun: plan.lastRun)
         }
+        if plan.hasRun, let last = plan.lastRun { try await store.noteImportedRun(last, of: plan.name) }
     }
 }

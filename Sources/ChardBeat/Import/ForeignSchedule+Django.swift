@@ -75,6 +75,7 @@ extension ForeignSchedule {
         map["end_time"] = end.map { .string($0.iso) }
         if let end, end <= BeatControl.now { notes.append("it expired at \(end) and will not run") }
         lastRun = try time(task, "last_run_at")
+        hasRun = lastRun != nil
         if let start, start > lastRun ?? start.advanced(by: .seconds(-1)) {
             map["start_time"] = .string(start.iso)
             lastRun = lastRun ?? start.advanced(by: .microseconds(-1))

@@ -77,6 +77,7 @@ extension ForeignSchedule {
             }
         }
         lastRun = source.lastRun.flatMap(Self.redBeatTime)?.time
+        hasRun = lastRun != nil
         if lastRun == nil, map["enabled"] == nil {
             notes.append("it has no last run; RedBeat would send it at once, but Chard waits until it is next due")
         }

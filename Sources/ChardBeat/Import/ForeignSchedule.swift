@@ -10,6 +10,8 @@ package struct ForeignSchedule: Sendable {
     package var definition: Result<CeleryMap, Problem> = .success([:])
     /// The time from which the old scheduler counted: usually the last run.
     package var lastRun: Timestamp?
+    /// Whether `lastRun` is the time of a real run.
+    package var hasRun = false
     /// Every way in which the entry differs from the original.
     package var notes: [String] = []
 

@@ -4,8 +4,10 @@ import ChardIO
 /// What a backfill does with one scheduled time.
 public enum BackfillProgress: Sendable, Hashable {
     case sent(Timestamp, id: String)
-    /// Not sent, because a run for that time has succeeded or is in progress.
+    /// Not sent, because a run for that time has succeeded or may be in progress.
     case skipped(Timestamp, id: String)
+    /// A run for that time was sent before, but has no result and no longer exists. It is sent again.
+    case lost(Timestamp, id: String)
     /// The next run waits for this one, because the entry does not allow overlaps.
     case waiting(BeatBlocker)
 }
@@ -33,8 +35,8 @@ extension BeatControl {
         let entry = try await entry(name)
         try Self.checkPast(from)
         var (times, last) = ([Timestamp](), from.advanced(by: .microseconds(-1)))
-        let (anchor, end) = (try await anchor(of: entry, before: from), min(to, Self.now))
-        while let next = entry.next(after: last, anchor: anchor), next < end {
+        let (grids, end) = (try await grids(of: entry, start: from), min(to, Self.now))
+        while let next = entry.pastTime(after: last, on: grids), next < end {
             guard times.count < limit else {
                 throw CeleryError.notRunning(
                     "\(name) is due more than \(limit) times in that period; use a shorter period or raise the limit"
@@ -46,14 +48,12 @@ extension BeatControl {
         return times
     }
 
-    /// A run before the period, on the grid of the real runs. Without any, an interval starts with the period.
-    private func anchor(of entry: BeatEntry, before start: Timestamp) async throws -> Timestamp {
-        guard case .interval(let interval) = entry.schedule else { return start }
-        let run = try await store.memory().last[entry.name]?.time ?? start
-        guard run >= start else { return run }
-        let every = max(1000, interval.every.nanoseconds / 1000)
-        let steps = (run.microsecondsSince1970 - start.microsecondsSince1970) / every + 1
-        return Timestamp(microsecondsSince1970: run.microsecondsSince1970 - steps * every)
+    /// Without stored grids, an interval follows its last run, or else starts with the period.
+    private func grids(of entry: BeatEntry, start: Timestamp) async throws -> [IntervalGrid] {
+        let grids = try await store.grids(of: entry)
+        guard grids.isEmpty else { return grids }
+        let last = try await store.memory().last[entry.name]?.time ?? entry.startTime ?? start
+        return IntervalGrid(entry, last: last, since: start).map { [$0] } ?? []
     }
 
     /// Sends a periodic task for past times, except those for which a run has succeeded or is in progress. The task
@@ -64,40 +64,71 @@ extension BeatControl {
     /// - Parameters:
     ///   - name: The entry's name.
     ///   - times: From `times(of:from:to:limit:)`.
+    ///   - dryRun: Reports the same progress, but sends nothing and does not wait.
     ///   - progress: Called for each time, and before each wait.
     /// - Returns: The task IDs, in the order of the times.
     /// - Throws: As `trigger`. A second call sends the remaining runs.
     public func backfill(
         _ name: String,
         at times: [Timestamp],
+        dryRun: Bool = false,
         progress: (BackfillProgress) -> Void = { _ in }
     ) async throws -> [String] {
         var entry = try await entry(name)
         if let last = times.max() { try Self.checkPast(last) }
         // `expires` drops a run that is late, and these are late on purpose.
         entry.options.expires = nil
+        if !dryRun, let first = times.min(), try await store.grids(of: entry).isEmpty {
+            try await store.noteGrid(of: entry, last: first, now: first)
+        }
+        // Before anything is sent, because a queue with messages hides whether a run is still in it.
+        var known: [Attempt] = []
+        for time in times { known.append(try await attempt(of: entry, at: time, lost: [])) }
+        let unconfirmed = known.filter { $0.state == .unconfirmed }.map(\.id)
+        let lost = try await overlaps.finder.lost(among: unconfirmed, of: entry, in: sender.run("", of: entry).queue)
+
         var ids: [String] = []
-        for time in times {
-            var attempt = try await attempt(of: entry, at: time)
-            if attempt.isNeeded, entry.overlap != .allow {
-                attempt = try await takeTurn(of: entry, at: time) { progress(.waiting($0)) }
+        for (time, first) in zip(times, known) {
+            var attempt = first.state == .present ? first : try await attempt(of: entry, at: time, lost: lost)
+            if attempt.state.isNeeded, entry.overlap != .allow, !dryRun {
+                attempt = try await takeTurn(of: entry, at: time, lost: lost) { progress(.waiting($0)) }
             }
             ids.append(attempt.id)
-            guard attempt.isNeeded else {
-                progress(.skipped(time, id: attempt.id))
-                continue
-            }
-            _ = try await sendAdmitted(entry, at: time, id: attempt.id, isAgain: true, isBackfill: true)
-            try await store.note(time, id: attempt.id, of: name)
-            progress(.sent(time, id: attempt.id))
+            if attempt.state == .lost { progress(.lost(time, id: attempt.id)) }
+            var isSent = attempt.state.isNeeded
+            if isSent, !dryRun { isSent = try await send(attempt, of: entry, at: time) }
+            progress(isSent ? .sent(time, id: attempt.id) : .skipped(time, id: attempt.id))
         }
         return ids
     }
 
-    private typealias Attempt = (id: String, isNeeded: Bool)
+    /// - Returns: false if a concurrent backfill has sent the run.
+    private func send(_ attempt: Attempt, of entry: BeatEntry, at time: Timestamp) async throws -> Bool {
+        guard try await store.claimBackfill(attempt.id) || attempt.state == .lost else { return false }
+        do {
+            _ = try await sendAdmitted(entry, at: time, id: attempt.id, isAgain: true, isBackfill: true)
+        } catch {
+            try? await store.releaseBackfill(attempt.id)
+            throw error
+        }
+        try await store.note(time, id: attempt.id, of: entry.name)
+        return true
+    }
+
+    private enum AttemptState {
+        case new
+        /// It has succeeded or is in progress.
+        case present
+        /// It was sent and has no result. It is `lost` if a search has shown that it no longer exists.
+        case unconfirmed, lost
+
+        var isNeeded: Bool { self == .new || self == .lost }
+    }
+
+    private typealias Attempt = (id: String, state: AttemptState)
 
     /// The first attempt for that time that has not failed. Each has its own ID, because results and revocations stay.
-    private func attempt(of entry: BeatEntry, at time: Timestamp) async throws -> Attempt {
+    private func attempt(of entry: BeatEntry, at time: Timestamp, lost: Set<String>) async throws -> Attempt {
         var number = 0
         while true {
             let id = sender.id(of: entry.name, at: time, attempt: number)
@@ -105,16 +136,20 @@ extension BeatControl {
             guard let status = try await celery.results?.meta(of: id)?.status, status != .pending else {
                 if try await celery.isRevoked(id) == true { continue }
                 let place = try await celery.hiddenPlace(of: id)
-                return (id, place != .delayQueue && place != .process)
+                if place == .delayQueue || place == .process { return (id, .present) }
+                let isScheduled = try await store.runs(of: entry.name).contains { $0.time == time && $0.id == nil }
+                let isBackfilled = try await store.isBackfilled(id)
+                let wasSent = isBackfilled || isScheduled && number == 1
+                return (id, !wasSent ? .new : lost.contains(id) ? .lost : .unconfirmed)
             }
-            if status == .success { return (id, false) }
+            if status == .success { return (id, .present) }
             if status.isReady { continue }
             // A run whose worker died stays STARTED.
             var run = sender.run(id, of: entry)
             run.eta = nil
             repeat { run = try await overlaps.finder.check(run, of: entry) } while run.state == .missing
-            if run.state != .ended { return (id, false) }
-            if try await celery.results?.meta(of: id)?.status == .success { return (id, false) }
+            if run.state != .ended { return (id, .present) }
+            if try await celery.results?.meta(of: id)?.status == .success { return (id, .present) }
         }
     }
 
@@ -122,6 +157,7 @@ extension BeatControl {
     private func takeTurn(
         of entry: BeatEntry,
         at time: Timestamp,
+        lost: Set<String>,
         waiting: (BeatBlocker) -> Void
     ) async throws -> Attempt {
         var hasYielded = false
@@ -133,8 +169,8 @@ extension BeatControl {
                 hasYielded = true
                 try await Task.sleep(for: .milliseconds(1500))
             } else {
-                let attempt = try await attempt(of: entry, at: time)
-                guard attempt.isNeeded else { return attempt }
+                let attempt = try await attempt(of: entry, at: time, lost: lost)
+                guard attempt.state.isNeeded else { return attempt }
                 var run = sender.run(attempt.id, of: entry)
                 run.isBackfill = true
                 if try await overlaps.admit(run, of: entry) == nil { return attempt }

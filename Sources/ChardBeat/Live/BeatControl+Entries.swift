@@ -59,6 +59,7 @@ extension BeatControl {
                 "\(name) is defined in queues.yaml and can't be deleted here; pause it, or set {enabled: false}"
             )
         }
+        try await skipRunsIfDisabled(name)
         try await store.live.set(nil, of: name, change: Self.change())
         if !isInFile { try await store.forgetRuns(of: name) }
         return isInFile
@@ -87,10 +88,18 @@ extension BeatControl {
         let (entry, live, isNew) = try await prepare(map, name)
         // Of another one that had the name.
         if isNew { try await store.forgetRuns(of: name) }
+        try await skipRunsIfDisabled(name)
         // First, or a running beat would count the entry from now.
         if let lastRun { try await store.importLastRun(lastRun, of: entry) }
         try await store.live.set(live.text, of: name, change: Self.change())
         return entry
+    }
+
+    /// Precedes every change that may enable an entry, since no scheduler may have seen that it was disabled.
+    private func skipRunsIfDisabled(_ name: String) async throws {
+        guard try await entries().contains(where: { $0.name == name && !$0.isEnabled }), try await !isPaused(name)
+        else { return }
+        try await skipMissedRuns(of: name)
     }
 
     /// Validates a definition, without storing it.

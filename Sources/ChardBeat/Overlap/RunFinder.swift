@@ -64,6 +64,27 @@ struct RunFinder: Sendable {
         return found
     }
 
+    /// Those of an entry's sent runs that certainly no longer exist. It searches for all at once, and sends no markers.
+    func lost(among ids: [String], of entry: BeatEntry, in queue: String) async throws -> Set<String> {
+        var lost = Set(ids)
+        // One search can miss a message that is on its way from one place to the next.
+        for _ in 0..<2 where !lost.isEmpty {
+            let occupancy = try await celery.occupancy(of: queue) ?? (messages: 0, consumers: 0)
+            if occupancy.messages > 0 { return [] }
+            let replies = await ask("query_task", ["ids": .array(lost.map { .string($0) })])
+            lost = lost.filter { id in !replies.values.contains { $0[id] != nil } }
+            guard !lost.isEmpty, occupancy.consumers > 0 else { continue }
+            if await consumers(of: queue, among: Set(replies.keys)) < occupancy.consumers { return [] }
+            for reply in await ask("scheduled").values {
+                lost.subtract(reply.arrayValue?.compactMap { $0["request"]?["id"]?.stringValue } ?? [])
+            }
+        }
+        for id in lost where try await celery.hiddenPlace(of: id) == .holdingQueue {
+            if try await mayBeParked(CurrentRun(id: id, queue: queue, sent: 0), entry) { lost.remove(id) }
+        }
+        return lost
+    }
+
     /// Only its result shows the end of a process, and that may have expired while no beat was running.
     private func mayHaveMissedResult(of run: CurrentRun) -> Bool {
         guard let lifetime = celery.configuration.resultBackend.expires?.secondsValue else { return false }

@@ -33,10 +33,21 @@ struct BeatRunsCommand: AsyncParsableCommand {
 /// A moment on the command line.
 struct TimeArgument: ExpressibleByArgument {
     let time: Timestamp
+    private let hasZone: Bool
 
     init?(argument: String) {
         guard let time = Timestamp(iso: argument) else { return nil }
         self.time = time
+        hasZone = argument.drop { !"Tt ".contains($0) }.contains { "Zz+-".contains($0) }
+    }
+
+    /// The moment that it would be if a time without an offset were in that zone.
+    func time(in zone: TimeZone) -> Timestamp {
+        guard !hasZone else { return time }
+        func shifted(byOffsetAt moment: Timestamp) -> Timestamp {
+            time.advanced(by: .seconds(-zone.secondsFromGMT(for: Date(timeIntervalSince1970: moment.secondsSince1970))))
+        }
+        return shifted(byOffsetAt: shifted(byOffsetAt: time))
     }
 }
 
@@ -63,7 +74,7 @@ struct BeatBackfillCommand: AsyncParsableCommand {
     @Option(help: "Fail if the period has more runs than this.")
     var limit = BeatControl.mostRuns
 
-    @Flag(help: "Show the times without sending any tasks.")
+    @Flag(help: "Show the times that would be sent, without sending any tasks.")
     var dryRun = false
 
     func validate() throws {
@@ -78,20 +89,43 @@ struct BeatBackfillCommand: AsyncParsableCommand {
             let times = try await control.times(of: entry.name, from: from.time, to: end, limit: limit)
             if end > now { StandardError.write("--to is in the future; only past runs are included") }
             if times.isEmpty { StandardError.write("\(entry.name) was not due in that period") }
-            guard !dryRun else {
-                for time in times { print(time) }
-                return
+            if let known = try await control.entries().first(where: { $0.name == entry.name }) {
+                await noteZone(of: known, times, control, now: now)
+                if known.options.ignoreResult == true {
+                    StandardError.write(
+                        "\(entry.name) has ignore_result, so times that the scheduler has already run are sent again"
+                    )
+                }
             }
-            _ = try await control.backfill(entry.name, at: times, progress: Self.show)
+            _ = try await control.backfill(entry.name, at: times, dryRun: dryRun, progress: show)
         }
     }
 
-    private static func show(_ progress: BackfillProgress) {
+    /// Warns if the period would have other runs in the entry's time zone.
+    private func noteZone(of known: BeatEntry, _ times: [Timestamp], _ control: BeatControl, now: Timestamp) async {
+        let (start, end) = (from.time(in: known.zone), to?.time(in: known.zone))
+        guard start != from.time || end != to?.time,
+            let local = try? await control.times(of: known.name, from: start, to: end ?? now, limit: limit),
+            local != times
+        else { return }
+        let period =
+            "--from \(BeatListing.text(start, in: known.zone))"
+            + (end.map { " --to \(BeatListing.text($0, in: known.zone))" } ?? "")
+        StandardError.write(
+            "times without an offset are UTC; in \(known.zone.identifier) the period has other runs. For those, use \(period)"
+        )
+    }
+
+    private func show(_ progress: BackfillProgress) {
         switch progress {
-        case .sent(_, let id): print(id)
+        case .sent(let time, let id): print(dryRun ? "\(time)" : id)
         case .skipped(let time, let id):
-            print(id)
-            StandardError.write("\(time) is not sent again: its run has succeeded or is in progress")
+            if !dryRun { print(id) }
+            StandardError.write("\(time) is not sent again: its run has succeeded or may be in progress")
+        case .lost(let time, _):
+            StandardError.write(
+                "\(time) is repeated: its earlier run was lost, or its result has expired or was not stored"
+            )
         case .waiting(let blocker): StandardError.write("waiting: \(blocker)")
         }
         // The command may wait for hours.

@@ -1,0 +1,87 @@
+import CeleryProtocol
+import ChardIO
+import Foundation
+
+/// The times on which an interval entry ran from some moment on.
+///
+/// An interval starts anew when its entry is first seen, enabled or changed. Each start adds a grid and leaves the earlier
+/// ones alone, so past times, and the task IDs that follow from them, stay the same.
+package struct IntervalGrid: Sendable, Hashable {
+    /// It applies after this moment. An entry's first grid also applies before it.
+    var since: Timestamp
+    /// A time on the grid.
+    var anchor: Timestamp
+    /// The description of the schedule to which it belongs.
+    var schedule: String
+
+    var text: String { "\(since.microsecondsSince1970) \(anchor.microsecondsSince1970) \(schedule)" }
+}
+
+extension IntervalGrid {
+    init?(text: String) {
+        let parts = text.split(separator: " ", maxSplits: 2)
+        guard parts.count == 3, let since = Int64(parts[0]), let anchor = Int64(parts[1]) else { return nil }
+        self.since = Timestamp(microsecondsSince1970: since)
+        self.anchor = Timestamp(microsecondsSince1970: anchor)
+        schedule = String(parts[2])
+    }
+
+    /// The grid of an entry that counts from `last`; nil if it has no interval.
+    init?(_ entry: BeatEntry, last: Timestamp, since: Timestamp) {
+        let last = max(last, entry.startTime ?? last)
+        guard case .interval = entry.schedule, let next = entry.schedule.next(after: last, anchor: last, in: entry.zone)
+        else { return nil }
+        self.init(since: since, anchor: next, schedule: "\(entry.schedule)")
+    }
+
+    /// The first time after `moment`, which may be before the anchor.
+    func next(after moment: Timestamp, of entry: BeatEntry) -> Timestamp? {
+        guard case .interval(let interval) = entry.schedule else { return nil }
+        let day: Int64 = 86_400_000_000
+        let every = max(1000, interval.every.nanoseconds / 1000)
+        let unit = interval.isRelative ? [day, 3_600_000_000, 60_000_000].first { $0 <= every } ?? 1 : 1
+        let step = every - every % unit
+        var steps = (moment.microsecondsSince1970 - anchor.microsecondsSince1970) / step - 1
+        while true {
+            let exact = Timestamp(microsecondsSince1970: anchor.microsecondsSince1970 + steps * step)
+            var time = exact
+            // Relative days follow the calendar. The second pass corrects a time next to a change of the clock.
+            for _ in 0..<(unit == day ? 2 : 0) {
+                let shift = entry.zone.offset(at: anchor.wholeSeconds) - entry.zone.offset(at: time.wholeSeconds)
+                time = exact.advanced(by: .seconds(shift))
+            }
+            if time > moment { return time }
+            steps += 1
+        }
+    }
+}
+
+extension BeatEntry {
+    /// The first time after `moment` at which the entry was due.
+    ///
+    /// - Parameter grids: Those of its interval, the oldest first. Other schedules have none.
+    func pastTime(after moment: Timestamp, on grids: [IntervalGrid]) -> Timestamp? {
+        let start = max(moment, startTime?.advanced(by: .microseconds(-1)) ?? moment)
+        for (index, grid) in grids.enumerated() {
+            guard let time = grid.next(after: index == 0 ? start : max(start, grid.since), of: self) else { break }
+            if index + 1 < grids.count, time > grids[index + 1].since { continue }
+            return endTime.map { time < $0 } == false ? nil : time
+        }
+        return next(after: moment, anchor: moment)
+    }
+}
+
+extension BeatStore {
+    /// The grids of the entry's current interval, the oldest first.
+    func grids(of entry: BeatEntry) async throws -> [IntervalGrid] {
+        try await allGrids(of: entry.name).filter { $0.schedule == "\(entry.schedule)" }
+    }
+
+    /// Records that an interval counts from `last`, unless that continues its latest grid.
+    func noteGrid(of entry: BeatEntry, last: Timestamp, now: Timestamp) async throws {
+        guard let grid = IntervalGrid(entry, last: last, since: now) else { return }
+        let before = grid.anchor.advanced(by: .microseconds(-1))
+        guard try await grids(of: entry).last?.next(after: before, of: entry) != grid.anchor else { return }
+        try await add(grid, of: entry.name)
+    }
+}
