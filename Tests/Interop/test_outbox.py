@@ -99,10 +99,12 @@ def test_enqueue_rejects_tasks_that_could_never_be_sent(outbox):
         ({"headers": [1]}, "headers must"), ({"headers": {"CC": "a"}}, "CC and BCC"),
         ({"headers": {"BCC": [1]}}, "CC and BCC"), ({"headers": {"a": [{"k" * 256: 1}]}}, "name of a header"),
         ({"headers": {"a": nested(33)}}, "nested more than"), ({"headers": {"a": "x" * 140_000}}, "larger than"),
+        ({"headers": {"a": [1] * 30_000}}, "in AMQP"), ({"headers": {"a": [{"b": [0.5] * 15_000}]}}, "in AMQP"),
     ):
         with pytest.raises(psycopg.DataError, match=message):
             outbox.enqueue(**options)
     assert outbox.waiting() == 0
+    outbox.enqueue(headers={"a": [1] * 25_000})
 
 
 def test_enqueue_takes_ordinary_input(outbox, bare, queue):

@@ -20,6 +20,22 @@ extension OutboxSchema {
           END
         $function$;
 
+        -- The size of headers as an AMQP table, where every value has a type and most have a length.
+        CREATE OR REPLACE FUNCTION chard.amqp_size(headers json) RETURNS numeric LANGUAGE sql AS $function$
+          SELECT sum(CASE jsonb_typeof(one)
+            WHEN 'null' THEN 1
+            WHEN 'boolean' THEN 2
+            -- jsonb turns 1e3 into an integer, but it is sent as a float.
+            WHEN 'number' THEN CASE
+              WHEN one::text ~ '^-?[0-9]{1,9}$' AND (SELECT headers::text !~ '[0-9][eE][-+]?[0-9]+\s*[],}]') THEN 5
+              ELSE 9
+            END
+            WHEN 'string' THEN 5 + octet_length(one #>> '{}')
+            WHEN 'array' THEN 5
+            ELSE 5 + (SELECT coalesce(sum(1 + octet_length(key)), 0) FROM jsonb_object_keys(one) key)
+          END) FROM jsonb_path_query(headers::jsonb, 'strict $.**') one
+        $function$;
+
         CREATE OR REPLACE FUNCTION chard.enqueue(
           task text, kwargs json DEFAULT '{}', args json DEFAULT '[]', options json DEFAULT '{}'
         ) RETURNS uuid LANGUAGE plpgsql AS $function$
@@ -85,6 +101,10 @@ extension OutboxSchema {
           ELSIF problem IS NULL AND headers::text <> '{}' THEN
             problem := CASE
               WHEN chard.is_nested(headers, 33) THEN 'the headers are nested more than 32 levels deep'
+              -- No JSON grows more than fivefold, so small headers need no count.
+              WHEN CASE WHEN octet_length(task) + 5 * octet_length(headers::text) > 128000
+                THEN octet_length(task) + chard.amqp_size(headers) > 128000 END
+                THEN 'the task name and the headers are larger than 128,000 bytes in AMQP; pass large values as arguments'
               WHEN EXISTS (
                 SELECT FROM jsonb_path_query(headers::jsonb, 'strict $.** ? (@.type() == "object")') one,
                   jsonb_object_keys(one) key WHERE octet_length(key) > 255
