@@ -200,7 +200,7 @@ def test_workers_that_run_tasks_without_telling_are_a_finding(place, make_app):
     found = eventually(lambda: findings(monitor, "without sending task events"), 60, 0.2, what="the finding")[0]
     assert name in found["text"] and found["link"] == "/workers/" + urllib.parse.quote(name)
     def switch():
-        return re.search(r'value="(\w+)" role="switch" aria-checked="(\w+)"[^>]*>Task events: <b>([^<]+)', monitor.get(f"/workers/{name}").text).groups()
+        return re.search(r'value="(\w+)" role="switch" aria-checked="(\w+)"[^>]*> ?Task events: <b>([^<]+)', monitor.get(f"/workers/{name}").text).groups()
     assert switch() == ("yes", "false", "off")
     monitor.act("worker-events", f"/workers/{name}", worker=name, enable="yes")
     assert switch() == ("no", "true", "on")
