@@ -177,7 +177,16 @@ function updateHeld(parent, next) {
   for (const child of parent.children) {
     const row = wanted.get(keyOf(child));
     if (row) morph(child, row);
+    else markGone(child);
   }
+}
+
+/** A held card that no longer exists shows its `data-if-gone` note, and its buttons stop working. */
+function markGone(card) {
+  const note = card.querySelector("[data-if-gone]");
+  if (!note) return;
+  note.hidden = false;
+  for (const button of card.querySelectorAll("button")) button.disabled = true;
 }
 
 function morph(old, next) {

@@ -17,6 +17,8 @@ package struct Monitor: Sendable {
     let holds: HoldWatch
     /// Everything that shows user data passes it through this.
     let redaction: Redaction
+    /// The values of recent tasks' redacted arguments.
+    let secrets = TaskSecrets()
     /// Whose word for a client's address is believed.
     let proxies: TrustedProxies
     /// What Consul knows, and who leads.

@@ -106,6 +106,7 @@ package struct MonitorServer: Service {
             history: monitor.history,
             fleet: monitor.fleet,
             taps: monitor.taps,
+            secrets: monitor.secrets,
             changes: monitor.changes,
             settings: monitor.settings,
             logger: logger

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import CeleryWorker
 import OrderedCollections
 import Testing
 

@@ -18,6 +18,7 @@ def test_retry_shows_what_it_sends_and_sends_it(house, browser):
     browser.click("#retry > summary")
     preview = browser.text("#retry form")
     assert f"examples.echo will be sent with a new ID to {QUEUE}" in preview and "it's" in preview
+    assert "Check these arguments" in preview
     new = submit(browser, "#retry button", "was retried as").rstrip(".").split()[-1]
     assert new != task_id and house.result(new).get(timeout=20) == {"it's": ["a", 1, None, True, 2.5]}
 
@@ -34,7 +35,21 @@ def test_secrets_are_not_shown_nor_sent_again(house, browser):
     task_id = house.seen(house.send("echo", {"password": "hunter2"}), "SUCCESS")
     browser.open(f"{house.url}/tasks/{task_id}")
     assert "hunter2" not in browser.text("body")
-    browser.wait_text(".note", "redacted")
+    assert "result_extended" in browser.wait_text(".note", "redacted")
+
+
+def test_a_secret_is_removed_from_the_exception(house, browser):
+    sent = house.app.send_task("examples.fail_with", kwargs={"value": {"password": "hunter3"}, "message": "no hunter3"})
+    browser.open(f"{house.url}/tasks/{house.seen(sent.id, 'FAILURE')}")
+    browser.wait_text("main", "no ***")
+    for path in (f"/tasks/{sent.id}", "/failures", "/"):
+        assert "hunter3" not in house.monitor.get(path).text
+
+
+def test_masked_arguments_are_not_retried(house, browser):
+    sent = house.app.send_task("examples.fail", ["real"], argsrepr="('other',)")
+    browser.open(f"{house.url}/tasks/{house.seen(sent.id, 'FAILURE')}")
+    browser.wait_text("main", "its sender masked the arguments")
 
 
 def test_stopping_tasks(house, browser):

@@ -72,6 +72,23 @@ def select(browser: Thing, step: str) -> str:
     return browser.text("#selection")
 
 
+def test_a_cancelled_approval_loses_its_buttons(house: Thing, browser: Thing, command: Thing) -> None:
+    command.publish({"process": "ask", "version": "1.0.0", "steps": {"yes": {"approval": {"role": "manager"}}}})
+    first, second = (command("start", "ask", "{}") for _ in range(2))
+    browser.open(f"{house.url}/approvals")
+    for process in (first, second):
+        browser.wait_text("main", process[:8])
+    card = f".approval:has([value='{first}'])"
+    browser.fill(f"{card} textarea", "not yet")
+    command("cancel", first)
+    browser.wait_text(f"{card} [data-if-gone]:not([hidden])", "no longer pending")
+    assert browser.evaluate("document.querySelectorAll('.approval button:disabled').length") == 2
+    # A click can come before the page is updated.
+    browser.evaluate("document.querySelectorAll('.approval button').forEach(button => button.disabled = false)")
+    submit(browser, f"{card} [value=approve]", "is not waiting for a decision")
+    command("cancel", second)
+
+
 def test_a_process_is_approved_there(house: Thing, browser: Thing, command: Thing) -> None:
     command.publish({**ORDER, "input": {"amount": "int", "card_token": "string", "notes": "any"}})
     notes = {f"line {n}": "a long input" for n in range(60)}
@@ -97,7 +114,7 @@ def test_a_process_is_approved_there(house: Thing, browser: Thing, command: Thin
         shown = browser.pairs(".approval dl > div")
         assert (shown["amount"], shown["card_token"]) == ("40", "***")
     browser.fill("textarea[name=comment]", "a <good> customer")
-    submit(browser, "button[aria-label='Approve approve of order']", "approve is approved")
+    submit(browser, "button[aria-label='Approve approve of order']", "Your approval was recorded")
     browser.look()
     browser.open(f"{house.url}/processes/{process}")
     browser.wait_text("h1", "completed")
@@ -221,7 +238,7 @@ def test_branches_loops_and_two_successes(house: Thing, browser: Thing, command:
     browser.open(house.url + path)
     assert browser.evaluate("!!document.querySelector('[aria-label=\"Keep both successes of charge\"]')")
     submit(browser, "button[aria-label='Compensate one success of charge']", "Compensating the extra success")
-    submit(browser, "button[aria-label='Approve yes of twice']", "yes is approved")
+    submit(browser, "button[aria-label='Approve yes of twice']", "Your approval was recorded")
     browser.wait_text("h1", "completed")
     assert "yes" in select(browser, "decision").split()
     attempts = json.loads(command("show", name, "--json"))["steps"]["charge"]["attempts"]

@@ -32,7 +32,7 @@ struct Authenticator: Sendable {
 
     func identity(_ request: Request) async -> Result {
         guard settings.isConfigured else {
-            return .known(Identity(name: "anybody", role: .operator_, method: .loopback), session: nil, until: nil)
+            return .known(Identity(name: "anonymous", role: .operator_, method: .loopback), session: nil, until: nil)
         }
         if let header = request.headers[.authorization] {
             let parts = header.split(separator: " ", maxSplits: 1)

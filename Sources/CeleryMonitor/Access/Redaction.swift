@@ -12,6 +12,8 @@ struct Redaction: Sendable {
     static let mark = "***"
 
     private let patterns: [NamePattern]
+    /// Removed wherever they appear, also without a name.
+    private var values = SecretValues()
 
     /// - Parameter patterns: Names, `*` for any characters. None: nothing is taken out.
     init(_ patterns: [String]) { self.patterns = patterns.map(NamePattern.init) }
@@ -25,8 +27,37 @@ struct Redaction: Sendable {
     func text(_ text: String) -> String {
         guard !patterns.isEmpty else { return text }
         var scanner = RedactionScanner(Array(text.utf8), self)
-        return scanner.run()
+        return values.removed(from: scanner.run())
     }
+
+    /// The text without secrets, and the secrets. nil: it has none.
+    func split(_ text: String) -> (shown: String, secrets: SecretValues)? {
+        guard !patterns.isEmpty else { return nil }
+        let bytes = Array(text.utf8)
+        var scanner = RedactionScanner(bytes, self)
+        let shown = scanner.run()
+        return scanner.removed.isEmpty ? nil : (shown, SecretValues(printed: scanner.removed.map { bytes[$0] }))
+    }
+
+    /// Also removes these values.
+    func hiding(_ secrets: SecretValues?) -> Redaction {
+        var copy = self
+        if let secrets { copy.values.add(secrets) }
+        return copy
+    }
+
+    /// Also removes the values of the secrets among these arguments.
+    func hidingSecrets(args: CeleryValue, kwargs: CeleryValue) -> Redaction {
+        hiding(split(PythonRepr.full(.array([args, kwargs])))?.secrets)
+    }
+
+    /// Whether the task has redacted arguments whose values are unknown here, for example after a restart.
+    func lacksSecrets(of task: TaskRecord) -> Bool {
+        isEnabled && !hidesValues && [task.args, task.kwargs].contains { $0?.contains(Self.mark) == true }
+    }
+
+    var isEnabled: Bool { !patterns.isEmpty }
+    private var hidesValues: Bool { !values.isEmpty }
 
     func text(_ text: String?) -> String? { text.map { self.text($0) } }
 
@@ -40,6 +71,7 @@ struct Redaction: Sendable {
         guard depth < Self.maxDepth else { return .string(Self.mark) }
         switch value {
         case .string(let text): return .string(self.text(text))
+        case .int(let number) where hidesValues: return text("\(number)") == "\(number)" ? value : .string(Self.mark)
         case .bytes(let bytes):
             let text = String(decoding: bytes, as: UTF8.self)
             let shown = self.text(text)

@@ -6,6 +6,8 @@ struct RedactionScanner {
     private var here = 0
     /// All before it is in `output`.
     private var copied = 0
+    /// Where the removed values were.
+    private(set) var removed: [Range<Int>] = []
     private lazy var isTraceback = Self.hasFrame(bytes)
 
     init(_ bytes: [UInt8], _ redaction: Redaction) {
@@ -115,6 +117,7 @@ struct RedactionScanner {
             let around = separator.quote.map { Array(bytes[$0]) } ?? []
             output += around + Array(Redaction.mark.utf8) + around
         }
+        removed.append(start..<here)
         copied = here
     }
 
@@ -224,6 +227,7 @@ struct RedactionScanner {
         guard let colon, let at, colon + 1 < at else { return }
         copy(to: colon + 1)
         output += Array(Redaction.mark.utf8)
+        removed.append(colon + 1..<at)
         copied = at
     }
 

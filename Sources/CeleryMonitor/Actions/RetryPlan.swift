@@ -59,7 +59,9 @@ struct TaskRetries: Sendable {
         }
         if await isUnderWay(earlier.last, of: task) { return .refused(RetryPlan.underWay) }
         do {
-            return .copy(try TaskRepetition(task, stored: stored), warning: isLost ? RetryPlan.lost : nil)
+            let isMasked = try await monitor.history.hasMaskedArguments(task.id)
+            let repetition = try TaskRepetition(task, stored: stored, isMasked: isMasked)
+            return .copy(repetition, warning: isLost ? RetryPlan.lost : nil)
         } catch {
             return .refused(ActionRunner.text(error))
         }

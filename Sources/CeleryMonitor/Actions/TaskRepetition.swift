@@ -10,13 +10,16 @@ struct TaskRepetition: Sendable {
     var queue: String?
     var args: [CeleryValue]
     var kwargs: CeleryMap
+    /// Events have only the sender's display text of the arguments, which may differ from the real ones.
+    var isFromEvent = false
     /// Where the arguments were found, in words.
-    var origin: String
+    var origin: String { isFromEvent ? "its event" : "the stored result" }
 
     /// Arguments come from the stored result where it has them (`result_extended`), else from the event's text.
     ///
+    /// - Parameter isMasked: Whether its worker reported that the event does not have the real arguments.
     /// - Throws: `PageError.badRequest` with why it can't be sent again.
-    init(_ task: TaskRecord, stored: ResultMeta?) throws(PageError) {
+    init(_ task: TaskRecord, stored: ResultMeta?, isMasked: Bool = false) throws(PageError) {
         guard let name = task.name ?? stored?.extended?.name else {
             throw .badRequest("Cannot retry the task: no event contains its name.")
         }
@@ -26,29 +29,34 @@ struct TaskRepetition: Sendable {
             case .map(let kwargs) = extended.kwargs
         {
             (self.args, self.kwargs) = (args, kwargs)
-            origin = "the stored result"
             try expectWhole()
             return
         }
         guard let args = task.args, let kwargs = task.kwargs else {
-            throw .badRequest(
-                "Cannot retry the task: its arguments are not in any event or in the stored result."
-            )
+            throw Self.refusal("its arguments are not in any event or in the stored result")
         }
+        guard !isMasked else { throw Self.refusal("its sender masked the arguments with argsrepr or kwargsrepr") }
         for text in [args, kwargs] where text.contains(Redaction.mark) {
-            throw .badRequest("Cannot retry the task: some of its arguments are redacted.")
+            throw Self.refusal("some of its arguments are redacted (monitor.redact)")
         }
         do throws(PythonReprReader.Refusal) {
             self.args = try PythonReprReader.arguments(args)
             self.kwargs = try PythonReprReader.keywords(kwargs)
         } catch {
-            throw .badRequest(
-                "Cannot retry the task with the arguments in its event: \(error.reason). Set "
-                    + "result_backend.extended on the workers to store the full arguments with each result."
-            )
+            throw Self.refusal("its arguments cannot be read from its event, because \(error.reason)")
         }
-        origin = "its event"
+        if let text = Placeholder.first(in: .array(self.args + [.map(self.kwargs)])) {
+            throw Self.refusal("the argument \"\(Format.short(text, 40))\" looks like a placeholder for a hidden value")
+        }
+        isFromEvent = true
         try expectWhole()
+    }
+
+    private static func refusal(_ reason: String) -> PageError {
+        .badRequest(
+            "Cannot retry the task: \(reason). Send it again from your application. To retry such tasks here in "
+                + "future, turn on result_extended (result_backend.extended) on the workers."
+        )
     }
 
     /// U+FFFD stands where a text had a zero character or half an emoji, which history and parser can't keep.

@@ -14,7 +14,7 @@ struct UntoldTask: Sendable {
     ///   - held: What workers say of it: `{id: [state, info]}`.
     ///   - meta: What the result store has of it.
     init?(_ id: String, held: [String: Inspector.Held], meta: ResultMeta?, _ monitor: Monitor, now: Double) async {
-        let redaction = monitor.redaction
+        let redaction = monitor.redaction(for: meta)
         if let (worker, held) = held.min(by: { ($0.value.state, $0.key) < ($1.value.state, $1.key) }) {
             (record, origin) = (TaskRecord(held: held, by: worker, id: id, redaction, now: now), worker)
             if held.state == "scheduled" {
@@ -68,7 +68,7 @@ extension TaskRecord {
         queue = info["delivery_info"]?["routing_key"]?.stringValue
     }
 
-    fileprivate init(stored meta: ResultMeta, id: String, _ redaction: Redaction, now: Double) {
+    init(stored meta: ResultMeta, id: String, _ redaction: Redaction, now: Double) {
         let done = meta.doneAt?.secondsSince1970
         self.init(id: id, timestamp: done ?? now)
         state = meta.status.rawValue

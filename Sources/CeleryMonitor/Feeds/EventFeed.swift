@@ -24,6 +24,8 @@ final class EventFeed: Sendable {
     private let history: History
     private let fleet: Fleet
     private let taps: [any EventTap]
+    private let secrets: TaskSecrets
+    private let redaction: Redaction
     private let changes: ChangeHub
     private let settings: MonitorSettings
     /// How long events wait in the broker while they are not read; seconds.
@@ -41,6 +43,7 @@ final class EventFeed: Sendable {
         history: History,
         fleet: Fleet,
         taps: [any EventTap] = [],
+        secrets: TaskSecrets,
         changes: ChangeHub,
         settings: MonitorSettings,
         logger: Logger
@@ -49,6 +52,8 @@ final class EventFeed: Sendable {
         self.history = history
         self.fleet = fleet
         self.taps = taps
+        self.secrets = secrets
+        redaction = settings.redaction
         self.changes = changes
         self.settings = settings
         self.logger = logger
@@ -88,11 +93,12 @@ final class EventFeed: Sendable {
         let now = WallClock.seconds
         await noteLateness(batch, now)
         fleet.hear(batch.events, now: now)
-        for tap in taps { tap.observe(batch.events) }
+        let events = secrets.removed(from: batch.events, by: redaction, maxText: settings.maxText)
+        for tap in taps { tap.observe(events) }
         if history.isWriter {
-            await write(batch.events, now)
+            await write(events, now)
         } else {
-            standby.withLock { $0.add(batch.events, now: now) }
+            standby.withLock { $0.add(events, now: now) }
         }
         changes.announce(.workers)
         changes.announce(.tasks)
@@ -122,7 +128,7 @@ final class EventFeed: Sendable {
         }
         while !Task.isCancelled {
             do {
-                fleet.count(try await history.add(events, now: now).counts)
+                fleet.count(try await history.add(events, now: now, redactsArguments: false).counts)
                 try await history.listened(until: now)
                 return
             } catch {

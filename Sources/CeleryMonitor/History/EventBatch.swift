@@ -12,6 +12,9 @@ struct EventBatch {
     private var accepted = History.Accepted()
     /// By how many tasks each state has grown.
     private var states: [String: Int] = [:]
+    /// Whether the events count in the charts and for their workers.
+    var isCounting = true
+    var redactedKeys = ["args", "kwargs", "result", "exception", "traceback"]
     /// A task of many attempts keeps the newest moments only.
     static let maxMoments = 200
 
@@ -54,7 +57,7 @@ struct EventBatch {
             let change = row.record.merge(event, maxText: maxText)
             guard !change.isRepeated else { continue }
             moments += change.moments
-            count(event, row.record, received: received, started: started)
+            if isCounting { count(event, row.record, received: received, started: started) }
         }
         guard row.record != before.record || !moments.isEmpty else { return }
         complete(&row.record)
@@ -72,7 +75,7 @@ struct EventBatch {
 
     private func redacted(_ event: TaskEventReading) -> TaskEventReading {
         var fields = event.fields
-        for key in ["args", "kwargs", "result", "exception", "traceback"] {
+        for key in redactedKeys {
             guard case .string(let text) = fields[key] else { continue }
             // Long texts are cut first, but not so short that a name were cut from its value.
             fields[key] = .string(redact(TaskEventReading.cut(text, to: maxText &* 4)))

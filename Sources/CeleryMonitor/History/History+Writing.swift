@@ -16,19 +16,28 @@ extension History {
     ///
     /// What was added before counts for nothing, so events may safely be told again.
     /// - Parameter now: When they came, seconds since 1970.
+    /// - Parameter redactsArguments: false if `TaskSecrets` has already redacted them.
     /// - Throws: `MonitorError` when they can't be written; then none of them is.
     @discardableResult
-    func add(_ events: [CeleryMap], now: Double = WallClock.seconds) async throws -> Accepted {
+    func add(
+        _ events: [CeleryMap],
+        now: Double = WallClock.seconds,
+        redactsArguments: Bool = true
+    ) async throws -> Accepted {
         let readings = events.compactMap { TaskEventReading($0, now: now) }
         let scaling = ScalingBatch(events, now: now)
         let lines = LineBatch(events, now: now, redact: redact)
-        guard !readings.isEmpty || !scaling.isEmpty || !lines.isEmpty else { return Accepted() }
+        let masks = MaskBatch(events, now: now)
+        guard !readings.isEmpty || !scaling.isEmpty || !lines.isEmpty || !masks.isEmpty else { return Accepted() }
         let (settings, redact, route) = (settings, redact, route)
         return try await write("adding \(Format.number(events.count, "event"))") { db in
             try scaling.write(to: db)
             try lines.write(to: db)
             var batch = EventBatch(db, maxText: settings.maxText, redact: redact, route: route, now: now)
-            return try batch.add(readings)
+            if !redactsArguments { batch.redactedKeys.removeAll(where: TaskSecrets.argumentKeys.contains) }
+            let accepted = try batch.add(readings)
+            try masks.write(to: db)
+            return accepted
         } ?? Accepted()
     }
 

@@ -98,7 +98,7 @@ struct TaskDetailPage: Page {
         guard let task = told ?? traces?.record else { throw missing(traces) }
         let moments = try await monitor.history.moments(id)
         let (meta, problem) = await stored(monitor)
-        let stored = StoredResult(task, meta, problem, monitor.redaction)
+        let stored = StoredResult(task, meta, problem, monitor.redaction(for: meta))
         let isStarted = task.started != nil || task.isEnded
         let plan = canOperate ? await monitor.retryPlan(for: task, stored: meta) : nil
         let retry = if let plan { await RetryForm(plan, task, meta, monitor) } else { RetryForm?.none }

@@ -11,6 +11,7 @@ struct RetryForm: Sendable {
         var queueChoices: [String] = []
         var previewValues: KeyValues?
         var previewOrigin: String
+        var isFromEvent: Bool
         /// The task may still be running.
         var lostWarning: String?
     }
@@ -38,6 +39,7 @@ struct RetryForm: Sendable {
                     kwargs: PythonRepr.keywords(keywords, maxLength: 2000)
                 ),
                 previewOrigin: repetition.origin,
+                isFromEvent: repetition.isFromEvent,
                 lostWarning: warning
             )
             if case .unknown(let guess, let choices) = queue {

@@ -36,6 +36,7 @@ extension EventSink {
 
     func failed(_ run: TaskRun, _ exception: ExceptionRecord, traceback: String) {
         add(run.message.id, .failed(exception: exception.pythonRepr, traceback: traceback))
+        reportIfMasked(run.message)
     }
 
     /// - Parameter exception: Why it is tried again; nil where the task did not say.
@@ -121,6 +122,7 @@ extension EventSink {
         case .undecodable, .contentDisallowed, .invalid, .rejected: return
         }
         add(sender.id, event, about: refusal.message.map { TaskEvent.Description($0, from: queue) })
+        if let message = refusal.message { reportIfMasked(message) }
     }
 }
 

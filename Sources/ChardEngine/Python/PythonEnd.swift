@@ -100,7 +100,9 @@ extension EventSink {
         case .succeeded: add(id, .succeeded(result: end.text, runtime: Double(run.elapsed(at: .now)) / 1e9))
         case .retried: add(id, .retried(exception: end.text, traceback: end.traceback))
         case .failed, .rejected, .undecodable, .exited, .unstored:
-            if end.answer != .requeue { add(id, .failed(exception: end.text, traceback: end.traceback)) }
+            guard end.answer != .requeue else { break }
+            add(id, .failed(exception: end.text, traceback: end.traceback))
+            reportIfMasked(run.message)
         case .revoked: ended(run, .revoked(reason: end.text))
         case .ignored: break
         case .notStarted: return

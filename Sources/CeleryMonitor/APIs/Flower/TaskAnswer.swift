@@ -24,7 +24,8 @@ enum TaskAnswer {
     ///
     /// - Parameter result: For a returned value. Errors are always redacted, because they can hold the worker's secrets.
     static func add(_ meta: ResultMeta, to answer: inout CeleryMap, _ monitor: Monitor, result: Redaction) {
-        let redaction = monitor.redaction
+        let redaction = monitor.redaction(for: meta)
+        let result = result.isEnabled ? redaction : result
         answer["result"] = meta.exception.map { .string(redaction.text($0.pythonRepr)) } ?? result.value(meta.result)
         if meta.status == .failure {
             answer["traceback"] = redaction.text(meta.traceback).map(CeleryValue.string) ?? .null

@@ -92,6 +92,8 @@ package struct DeadMessage: Sendable {
     /// As people may see it: what was said about it may repeat its arguments. Those are left as they are.
     func redacted(_ redaction: Redaction) -> DeadMessage {
         var shown = self
+        let redaction =
+            arguments.map { redaction.hidingSecrets(args: .array($0.args), kwargs: .map($0.kwargs)) } ?? redaction
         shown.error = redaction.text(error)
         shown.argumentsProblem = redaction.text(argumentsProblem)
         return shown

@@ -31,6 +31,14 @@ struct StoredResult: Sendable {
         }
         let state = meta.status.rawValue
         (storedState, storedClass) = (Format.short(state, 40), Format.stateClass(state))
+        if let text = Self.disagreement(task, state) {
+            notes.append(TaskDetailPage.Note(noteKind: "warning", noteText: text))
+        }
+        if redaction.lacksSecrets(of: task) {
+            storedText = "Not shown, because it may contain a redacted argument. Use chard result to view it."
+            isSame = state == task.state
+            return
+        }
         let shown = redaction.value(meta.result)
         storedText =
             meta.exception.map { _ in ExceptionRecord(shown)?.pythonRepr ?? "" }
@@ -41,9 +49,6 @@ struct StoredResult: Sendable {
         storedDone = meta.doneAt.map { Format.time($0.secondsSince1970).precise }
         storedGroup = meta.groupID.map { Format.short($0, 100) }
         isSame = state == task.state && storedText == (task.exception ?? task.result)
-        if let text = Self.disagreement(task, state) {
-            notes.append(TaskDetailPage.Note(noteKind: "warning", noteText: text))
-        }
     }
 
     /// States that both keep, when they are different ones.
@@ -54,11 +59,10 @@ struct StoredResult: Sendable {
             return "Events report \(task.state), but the result backend has \(stored). The task may have run twice, "
                 + "or its result was changed."
         }
-        if ended.contains(stored) {
-            return
-                "The result backend has \(stored), but no event reports that the task finished. "
-                    + "Events were lost or are delayed."
+        if stored == "REVOKED", task.state == "STARTED" {
+            return "It was revoked after it had started. It keeps running unless you terminate it."
         }
+        if ended.contains(stored) { return "The result backend has \(stored), but no event has reported that yet." }
         if ended.contains(task.state), stored != "ABORTED" {
             return "Events report \(task.state), but the result backend still has \(stored)."
         }

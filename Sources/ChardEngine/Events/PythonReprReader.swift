@@ -1,14 +1,14 @@
-import CeleryProtocol
-import OrderedCollections
+package import CeleryProtocol
+package import OrderedCollections
 
 /// Reads arguments from the text that events tell of them: what Celery's `saferepr` (`celery/utils/saferepr.py`) or
 /// Python's `repr` makes of tuples, lists, dictionaries and plain values.
 ///
 /// It never guesses: what was cut, what has no literal form, and what could be read in two ways is refused. `saferepr`
 /// escapes nothing but the single quote, so that a backslash may be one or the beginning of an escape.
-struct PythonReprReader {
-    struct Refusal: Error, Sendable, Hashable {
-        var reason: String
+package struct PythonReprReader {
+    package struct Refusal: Error, Sendable, Hashable {
+        package var reason: String
     }
 
     private let text: [Unicode.Scalar]
@@ -18,12 +18,12 @@ struct PythonReprReader {
     private static let deepest = 20
 
     /// A tuple or list of positional arguments.
-    static func arguments(_ text: String) throws(Refusal) -> [CeleryValue] {
+    package static func arguments(_ text: String) throws(Refusal) -> [CeleryValue] {
         guard case .array(let values) = try whole(text) else { throw Refusal(reason: "they are not a tuple") }
         return values
     }
 
-    static func keywords(_ text: String) throws(Refusal) -> CeleryMap {
+    package static func keywords(_ text: String) throws(Refusal) -> CeleryMap {
         guard case .map(let map) = try whole(text) else { throw Refusal(reason: "they are not a dictionary") }
         return map
     }
@@ -138,7 +138,7 @@ struct PythonReprReader {
             if !digits.isEmpty, digits.allSatisfy({ ("0"..."9").contains($0) }) { return .bigInt(text) }
             let isDecimal = digits.first.map { ("0"..."9").contains($0) } ?? false
             if isDecimal, !text.contains("x"), let number = Double(text), number.isFinite { return .double(number) }
-            throw Refusal(reason: "they contain a non-literal value: \(Format.short(text, 40))")
+            throw Refusal(reason: "they contain a non-literal value: \(text.prefix(40))")
         }
     }
 }

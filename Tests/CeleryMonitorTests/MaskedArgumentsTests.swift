@@ -1,0 +1,43 @@
+import CeleryProtocol
+import CeleryWorker
+import OrderedCollections
+import Testing
+
+@testable import CeleryMonitor
+
+/// A retry must not send display placeholders as arguments.
+@Suite struct MaskedArgumentsTests {
+    private func refusal(_ kwargs: String, isMasked: Bool = false) -> String? {
+        var task = TaskRecord(id: "a", timestamp: 1)
+        (task.name, task.args, task.kwargs) = ("n", "()", kwargs)
+        do { _ = try TaskRepetition(task, stored: nil, isMasked: isMasked) } catch { return ActionRunner.text(error) }
+        return nil
+    }
+
+    @Test func workersCompareTheTextWithTheBody() {
+        let real: ([CeleryValue], CeleryMap) = ([[1, 2.5]], ["a": "it's", "b": nil])
+        #expect(!MaskedArguments.differ(args: "[(1, 2.5)]", kwargs: #"{'b': None, 'a': 'it\'s'}"#, from: real))
+        #expect(MaskedArguments.differ(args: "([1, 2.5],)", kwargs: "{'a': 'other', 'b': None}", from: real))
+        #expect(MaskedArguments.differ(args: "([1, 2.5],)", kwargs: "{}", from: real))
+        #expect(!MaskedArguments.differ(args: "([...],)", kwargs: "{}", from: real), "the monitor cannot read it")
+    }
+
+    @Test func theHistoryKeepsTheWorkersReport() async throws {
+        let history = try Fixture.history()
+        let mark: CeleryMap = ["type": .string(MaskedArguments.eventType), "uuid": "a"]
+        try await history.add([Fixture.event("failed", "a"), mark, Fixture.event("failed", "b")], now: Fixture.now)
+        #expect(try await history.hasMaskedArguments("a"))
+        #expect(try await !history.hasMaskedArguments("b"))
+        #expect(refusal("{'card': '4111'}", isMasked: true)?.contains("kwargsrepr") == true)
+    }
+
+    @Test(arguments: ["'xxxx-4111'", "['<hidden>']", "'[Filtered]'", "'REDACTED'", "'••••'", "'***'", "'a...'", "b'a'"])
+    func refusalsNameTheRemedy(value: String) {
+        #expect(refusal("{'a': \(value)}")?.contains("result_extended") == true)
+    }
+
+    @Test(arguments: ["hidden", "<p>Hi</p>", "<id@example.org>", "a masked ball", "xxl", ""])
+    func ordinaryValuesAreRetried(value: String) {
+        #expect(refusal("{'a': '\(value)'}") == nil)
+    }
+}

@@ -1,0 +1,50 @@
+import CeleryProtocol
+import OrderedCollections
+import Testing
+
+@testable import CeleryMonitor
+
+/// The value of a redacted argument must not appear in the task's output.
+@Suite struct TaskSecretsTests {
+    private let usual = Redaction(MonitorSettings.usualSecrets)
+
+    @Test(arguments: [
+        ("{'password': 'SEKpass1'}", "login with SEKpass1!", "login with ***!"),
+        (#"{'password': 'it\'s me'}"#, #"E("it's me") it\'s me"#, #"E("***") ***"#),
+        (#"{'password': 'ab\cd'}"#, #"ab\cd E('ab\\cd')"#, "*** E('***')"),
+        ("{'credentials': {'user': 'admin', 'keys': ['k-123']}}", "user admin k-123", "user *** ***"),
+        ("{'card_number': 41114111}", "bad 41114111", "bad ***"),
+        ("{'h': {'Authorization': 'Bearer abcdef'}}", "bad abcdef", "bad ***"),
+        ("{'dsn': 'postgres://app:SEKdsn@db'}", "bad SEKdsn", "bad ***"),
+        ("{'password': 'password'}", "password=hunter2", "***=***"),
+        ("{'password': None, 'token': 'a', 'secret': ''}", "None a", "None a"),
+        ("{'token': 'abcdef\\", "abc", "abc"),
+    ])
+    func valuesAreRemovedFromTheTasksOutput(kwargs: String, said: String, shown: String) {
+        let secrets = TaskSecrets()
+        _ = secrets.removed(from: [["uuid": "a", "kwargs": .string(kwargs)]], by: usual, maxText: 1000)
+        for key in ["result", "exception", "traceback", "message"] {
+            let events: [CeleryMap] = [["uuid": "a", key: .string(said)], ["uuid": "b", key: .string(said)]]
+            let after = secrets.removed(from: events, by: usual, maxText: 1000)
+            #expect(after.map { $0[key]?.stringValue } == [shown, said])
+        }
+    }
+
+    @Test func memoryIsBoundedAndOnlyForTasksWithSecrets() {
+        let secrets = TaskSecrets(maxBytes: 4000)
+        let events: [CeleryMap] = (0..<100).map { ["uuid": .string("\($0)"), "kwargs": "{'token': 'abcd'}"] }
+        let plain: CeleryMap = ["uuid": "plain", "kwargs": "{'n': 'abcd'}"]
+        let after = secrets.removed(from: events + [plain], by: usual, maxText: 1000)
+        #expect(after.first?["kwargs"] == "{'token': '***'}" && after.last == plain)
+        #expect(secrets["0"] == nil && secrets["99"] != nil && secrets["plain"] == nil)
+    }
+
+    @Test func aStoredResultIsWithheldIfTheValuesAreForgotten() {
+        var task = TaskRecord(id: "a", timestamp: 1)
+        task.kwargs = "{'password': '***'}"
+        let meta = ResultMeta(taskID: "a", status: .success, result: "with SEKpass1")
+        #expect(StoredResult(task, meta, nil, usual).storedText?.hasPrefix("Not shown") == true)
+        let known = usual.hidingSecrets(args: [], kwargs: ["password": "SEKpass1"])
+        #expect(StoredResult(task, meta, nil, known).storedText == "'with ***'")
+    }
+}
