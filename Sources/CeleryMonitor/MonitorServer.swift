@@ -114,6 +114,7 @@ package struct MonitorServer: Service {
         let lookup = MonitorPart(name: "proxies") { await monitor.proxies.run() }
         return [
             MonitorPart(name: "events") { await feed.run() },
+            MonitorPart(name: "unfinished tasks") { try await TaskReconciler(monitor: monitor).run() },
             MonitorPart(name: "alerts") { await monitor.alerts.run(monitor) },
             MonitorPart(name: "broker") { await monitor.broker.run() },
             MonitorPart(name: "holds") { await monitor.holds.run() },

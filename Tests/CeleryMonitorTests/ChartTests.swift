@@ -17,11 +17,10 @@ struct ChartTests {
         #expect(window.from == from && window.to == to && window.step == range.step)
     }
 
-    @Test func timeBeforeTheFirstValueIsNotDrawn() {
-        let values: [Double?] = Array(repeating: nil, count: 53) + [1, nil, 3, 4, 5, 6, 7]
-        let series = ChartModel.Series(name: "a", color: "series-1", values: values)
-        let chart = ChartModel("A", kind: .line, times: (0..<60).map(Double.init), series: [series])
-        #expect(chart.chartJSON.contains("[1,null,3,4,5,6,7]") && chart.chartJSON.contains("[53,54,55,56,57,58,59]"))
+    @Test func chartsSideBySideKeepTheSameTimes() {
+        let series = ChartModel.Series(name: "a", color: "series-1", values: Array(repeating: nil, count: 7) + [1])
+        let chart = ChartModel("A", kind: .line, times: (0..<8).map(Double.init), series: [series])
+        #expect(chart.chartJSON.contains("[0,1,2,3,4,5,6,7]"))
     }
 
     @Test func ratesUseTheTimeThatEachBucketCovers() {

@@ -86,6 +86,36 @@ struct DependencyTests {
         #expect(verdict.effects.count == 2 && verdict.findings.count == 1)
     }
 
+    @Test func olderProblemsAreNotEffects() {
+        let situation = FindingsTests.situation {
+            $0.alwaysFailing = [.init(name: "boom", failures: 37, first: Self.now - 200)]
+            $0.broker.queues.append(FindingsTests.queue("orders.dead") { $0.ready = 1 })
+            ($0.deadBefore, $0.deadGrown) = (["orders.dead": 0], ["orders.dead": Self.now - 200])
+        }
+        let verdict = Self.verdict([Self.redis(Self.denied, Self.denied)], FindingRules.findings(situation))
+        #expect(verdict.effects.isEmpty && verdict.findings.count == 2)
+        #expect(verdict.findings.contains { $0.advice.hasPrefix("37 runs failed in the last 5 min") })
+    }
+
+    @Test func aBrokerOutageBlamesNoWorker() {
+        let explains: Set = [WorkerLostRule.name, Finding.noWorkers]
+        let outage = Finding(severity: .critical, text: "Down", advice: "", since: Self.now, explains: explains)
+        let verdict = Self.verdict([], [outage], [Self.alert(WorkerLostRule.name, "w@a")])
+        #expect(verdict.verdictTitle == "Down" && verdict.effects.isEmpty && verdict.findings.isEmpty)
+    }
+
+    @Test(arguments: [1, 0]) func aSilentSoloWorkerIsBusyWhileItIsConnected(consumers: Int) {
+        let situation = FindingsTests.situation {
+            $0.workers = [FindingsTests.worker("w@a") { ($0.isAlive, $0.lastHeard) = (false, Self.now - 11) }]
+            $0.reports["w@a"]?.stats = ["pool": ["implementation": "celery.concurrency.solo:TaskPool"]]
+            $0.broker.queues[0].consumers = consumers
+        }
+        #expect(FindingRules.lostWorkers(situation).map(\.severity) == [consumers == 1 ? .note : .warning])
+        var inputs = AlertInputs(now: Self.now)
+        (inputs.workers, inputs.reports, inputs.broker) = (situation.workers, situation.reports, situation.broker)
+        #expect(WorkerLostRule.readings(inputs, WorkerLostRule.defaults)?.count == 1 - consumers)
+    }
+
     @Test func aPauseExplainsOnlyItsOwnQueue() {
         var broker = BrokerPicture()
         broker.queues = [FindingsTests.queue("pay") { $0.ready = 368 }]

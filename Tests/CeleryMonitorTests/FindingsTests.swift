@@ -154,12 +154,6 @@ import Testing
             text: "2 messages from queue orders were dead-lettered in the last ten minutes."
         ),
         Case(
-            name: "a result is stored and no event told of it",
-            change: { $0.endedSilently = [.init(id: "x", state: "STARTED", stored: "SUCCESS")] },
-            severity: .note,
-            text: "Task x is SUCCESS in the result backend, but STARTED in its events."
-        ),
-        Case(
             name: "the broker does not answer",
             change: { $0.broker.problem = "The broker does not answer: refused." },
             severity: .critical,
@@ -232,7 +226,7 @@ import Testing
 
     @Test func theGravestComesFirst() {
         let situation = Self.situation { situation in
-            situation.endedSilently = [.init(id: "x", state: "STARTED", stored: "SUCCESS")]
+            situation.gaps = [ListeningGap(from: Self.now - 9, to: Self.now, reason: "stopped")]
             situation.workers[0].drift = 30
             situation.broker.queues[0].consumers = 0
         }

@@ -37,6 +37,16 @@ import Testing
         #expect(try await spans([("started", 1), ("started", 5)]) == ["stopped 1-5", "running 5-20"])
     }
 
+    @Test func twoFinalEventsEndOneAttempt() async throws {
+        #expect(try await spans([("started", 1), ("failed", 2), ("rejected", 3)]) == ["failed 1-2"])
+        #expect(try await spans([("started", 1), ("rejected", 2), ("failed", 3)]) == ["failed 1-2"])
+        #expect(try await spans([("revoked", 1), ("received", 2), ("revoked", 3)]) == ["stopped 1-1"])
+    }
+
+    @Test func theLastTickLeavesRoomForTheEnd() {
+        #expect(TimeScale([RunSpan(.running, 0, 152)])?.ticks == [60])
+    }
+
     @Test func aLateSenderAddsNoAttempt() async throws {
         #expect(try await spans([("started", 1), ("succeeded", 2), ("sent", 3)]) == ["succeeded 1-2"])
     }

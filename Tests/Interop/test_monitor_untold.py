@@ -58,9 +58,10 @@ def test_a_chord_is_one_workflow(house: House) -> None:
     bad = chord(members("add", "fail", "add"), house.signature("echo")).apply_async()
     house.all_seen([task.id for task in bad.parent.results], "SUCCESS", "FAILURE")
     text = state(house.monitor, bad.id, "examples.echo", 'data-state="FAILURE"', "ChordError", "no stock", ">member<")
+    assert "never ran" in text and "Attempt 1" not in text and "matches the events" not in text
     root = re.search(r'href="(/workflows/[^"?]+)', text)[1]
     page = house.monitor.eventually(root, lambda answer: answer.text.count("examples.add, succeeded") >= 2).text
-    assert 'aria-label="examples.echo, failed"' in page and 'aria-label="examples.fail, failed"' in page
+    assert 'aria-label="examples.echo, not run"' in page and 'aria-label="examples.fail, failed"' in page
     listed = house.monitor.get("/workflows?state=failed").text
     assert listed.count('data-label="Kind">chord of 3<') == 1 and root in listed
     assert root in house.monitor.get("/workflows?q=no+stock").text
@@ -73,7 +74,29 @@ def test_a_chord_on_python_workers_is_a_chord(house: House) -> None:
     result = chord(members, house.signature("echo").set(queue="python")).apply_async()
     assert result.get(timeout=WAIT) == [0, 2, 4, 6, 8]
     listed = house.monitor.eventually("/workflows", lambda answer: ">chord of 5<" in answer.text, WAIT, "the chord")
-    assert "chain of 2" not in listed.text
+    assert ">chain of 2<" not in listed.text
     for task in (result.parent.results[0], result):
         state(house.monitor, task.id, f'href="/workflows/{result.parent.id}?step={task.id}"')
     assert "chord of 5" in house.monitor.get(f"/workflows/{result.parent.id}").text
+
+
+def test_tasks_without_a_final_event_do_not_stay_unfinished(house: House) -> None:
+    def listed(task_id, phase):
+        house.monitor.eventually(f"/tasks?state={phase}", lambda answer: task_id in answer.text, WAIT, phase)
+    # An idle worker's heartbeat would already show that it does not run the ignored task.
+    running = house.seen(house.send("sleep", 60), "STARTED")
+    ignored, scheduled = house.send("ignore"), house.send("add", 1, 2, countdown=900)
+    listed(scheduled, "scheduled")
+    house.app.control.revoke(scheduled)
+    listed(scheduled, "revoked")
+    listed(ignored, "lost")
+    listed(running, "running")
+    house.app.control.revoke(running, terminate=True)
+
+
+def test_the_rest_of_a_failed_chain_has_not_run(house: House) -> None:
+    last = (house.signature("echo", 1) | house.signature("fail") | house.signature("echo")).apply_async()
+    house.seen(last.parent.id, "FAILURE")
+    page = state(house.monitor, last.id, "not run", "never to have run", last.parent.id)
+    assert "Attempt 1" not in page and "matches the events" not in page
+    assert "chain of 2 or more" in house.monitor.get(f"/workflows/{last.parent.id}").text

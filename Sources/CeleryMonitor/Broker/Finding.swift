@@ -19,6 +19,8 @@ struct Finding: Sendable, Hashable {
     var messages = 0
     /// When it began, if that is known; seconds since 1970.
     var since: Double?
+    /// A time at which it already existed, if its beginning is unknown.
+    var seen: Double?
     /// For a root cause: the alert rules whose symptoms it explains.
     var explains: Set<String> = []
     /// If not empty, it explains only symptoms of these queues.

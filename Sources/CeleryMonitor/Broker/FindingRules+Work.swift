@@ -7,33 +7,47 @@ extension FindingRules {
         let tasks = situation.alwaysFailing
         guard let first = tasks.first else { return [] }
         let failures = Format.number(tasks.reduce(0) { $0 + $1.failures }, "run")
+        let period = Format.duration(tasks.map(\.period).max() ?? first.period)
         return [
             Finding(
                 severity: .warning,
                 text: tasks.count == 1
                     ? "Task \(first.name) fails every time." : "Tasks \(list(tasks.map(\.name))) fail every time.",
-                advice: "The last \(failures) failed. The Failures page groups them by exception.",
+                advice: "\(failures) failed in the last \(period). The Failures page groups them by exception.",
                 link: FailuresPage.path,
-                alert: AlertKey(rule: ErrorRateRule.name, subject: "")
+                alert: AlertKey(rule: ErrorRateRule.name, subject: ""),
+                seen: tasks.compactMap(\.first).min()
             )
         ]
     }
 
+    private static let soloHint = "If it uses the solo pool, it may only be busy with a long task."
+
     /// After a minute the alert takes over, unless the worker is frozen and so still holds tasks.
     static func lostWorkers(_ situation: Situation) -> [Finding] {
-        situation.workers.filter { $0.isLost(at: situation.now) }.compactMap { worker in
-            let held = (situation.reports[worker.name]?.queueNames ?? []).filter { name in
-                let online = situation.workers.filter(\.isAlive).count { other in
-                    situation.reports[other.name]?.queueNames?.contains(name) ?? true
-                }
-                return situation.broker.queue(name)?.consumers ?? 0 > online
+        let silent = SilentWorkers(workers: situation.workers, reports: situation.reports, broker: situation.broker)
+        let busy = silent.busy
+        return situation.workers.filter { $0.isLost(at: situation.now) }.compactMap { worker in
+            if busy.contains(worker.name) {
+                return Finding(
+                    severity: .note,
+                    text: "\(worker.name) is probably busy with a long task.",
+                    advice: "Its solo pool sends no heartbeats or events while a task runs, so that task may be "
+                        + "shown as queued or lost. The worker is still connected to the broker.",
+                    link: "/workers/\(Format.path(worker.name))",
+                    since: worker.lastHeard
+                )
             }
+            let held = silent.queues(stillConsumedBy: worker)
+            let mayBeSolo =
+                worker.software?.hasPrefix("py-celery") == true
+                && WorkerStats(situation.reports[worker.name]).pool == nil
             guard !held.isEmpty || situation.now - worker.lastHeard < 60 else { return nil }
             return Finding(
                 severity: .warning,
                 text: "\(worker.name) has stopped sending heartbeats.",
                 advice: held.isEmpty
-                    ? "Check that its process and machine are running."
+                    ? "Check that its process and machine are running." + (mayBeSolo ? " \(soloHint)" : "")
                     : "The broker still counts it as a consumer of \(list(held)), so it is probably frozen. "
                         + "Restart it to redeliver the tasks that it holds.",
                 link: "/workers/\(Format.path(worker.name))",

@@ -15,7 +15,7 @@ enum FindingRules {
             broker(situation) + nodes(situation) + consumers(situation) + copies(situation) + unacknowledged(situation)
             + pausedQueues(situation) + deadLetters(situation) + control(situation) + silentWorkers(situation)
             + lostWorkers(situation) + failingTasks(situation) + events(situation)
-            + services(situation) + clocks(situation) + endedSilently(situation) + gaps(situation)
+            + services(situation) + clocks(situation) + gaps(situation)
         return all.enumerated().sorted { ($1.element.severity, $0.offset) < ($0.element.severity, $1.offset) }
             .map(\.element)
     }
@@ -190,7 +190,8 @@ enum FindingRules {
                 advice: "See the Dead letters page for the reasons.",
                 link: "/dead-letters/\(Format.path(queue.name))",
                 alert: AlertKey(rule: DeadLettersRule.name, subject: queue.name),
-                messages: grown
+                messages: grown,
+                seen: situation.deadGrown[queue.name]
             )
         }
     }
@@ -278,22 +279,6 @@ enum FindingRules {
                 text: "The history has a gap of \(Format.duration(length)) in the last hour: \(last.reason).",
                 advice: "Counts and charts omit that period. Results and queues are not affected.",
                 link: "/"
-            )
-        ]
-    }
-
-    static func endedSilently(_ situation: Situation) -> [Finding] {
-        guard let first = situation.endedSilently.first else { return [] }
-        let tasks = situation.endedSilently
-        return [
-            Finding(
-                severity: .note,
-                text: tasks.count == 1
-                    ? "Task \(first.id) is \(first.stored) in the result backend, but \(first.state) in its events."
-                    : "\(tasks.count) tasks are finished in the result backend, but not in their events.",
-                advice: "Events were lost while the monitor or the broker was unavailable. "
-                    + "The result backend is correct.",
-                link: "/tasks/\(Format.path(first.id))"
             )
         ]
     }

@@ -9,13 +9,13 @@ final class FindingsKeeper: Sendable {
         var before: [String: Situation.Progress] = [:]
         var beforeTime = 0.0
         var deadBefore: [String: Int] = [:]
+        var deadGrown: [String: Double] = [:]
         var deadTime = 0.0
     }
 
     /// Findings of this age are found out anew; none older than the second is shown.
     private static let (age, oldest) = (Duration.seconds(4), Duration.seconds(10))
     private let found = Remembered<[Finding]>()
-    private let ended = Remembered<[Situation.Disagreement]>()
     private let state = Mutex(State())
 
     func findings(_ monitor: Monitor) async -> [Finding] {
@@ -37,11 +37,9 @@ final class FindingsKeeper: Sendable {
         situation.refusal = monitor.inspector.refusal
         situation.paused = monitor.broker.paused.all
         situation.deadBefore = await deadLettersBefore(monitor, situation.now)
+        situation.deadGrown = state.withLock { $0.deadGrown }
         situation.before = progressBefore(situation)
         situation.gaps = (try? await monitor.history.gaps(from: situation.now - 3600, to: situation.now)) ?? []
-        // This needs Redis, so it never delays the findings.
-        ended.refresh(age: .seconds(60)) { [now = situation.now] in await Self.endedSilently(monitor, now) }
-        situation.endedSilently = ended.last ?? []
         situation.alwaysFailing = await alwaysFailing(monitor, situation.now)
         return situation
     }
@@ -65,28 +63,20 @@ final class FindingsKeeper: Sendable {
         let known = state.withLock { now - $0.deadTime < 15 ? $0.deadBefore : nil }
         if let known { return known }
         var before: [String: Int] = [:]
+        var grown: [String: Double] = [:]
         for queue in monitor.broker.picture.queues where queue.isDeadLetters {
             let samples = try? await monitor.history.depths(from: now - 600, to: now, step: 30, queue: queue.name)
-            if let first = samples?.first { before[queue.name] = first.ready }
+            guard let first = samples?.first else { continue }
+            before[queue.name] = first.ready
+            // The end of the sample's 30 seconds.
+            grown[queue.name] = samples?.first { $0.ready > first.ready }.map { $0.time + 30 }
         }
-        state.withLock { [before] state in
+        state.withLock { [before, grown] state in
+            state.deadGrown = grown
             state.deadBefore = before
             state.deadTime = now
         }
         return before
-    }
-
-    /// Asks the result store about a few tasks that are said to run and have told nothing for a minute.
-    private static func endedSilently(_ monitor: Monitor, _ now: Double) async -> [Situation.Disagreement] {
-        var filter = TaskFilter(states: ["STARTED", "RECEIVED"])
-        filter.order = .timestamp
-        let page = try? await monitor.history.tasks(filter, after: nil, limit: 50)
-        var found: [Situation.Disagreement] = []
-        for task in page?.tasks ?? [] where now - task.timestamp > 60 && found.count < 10 {
-            guard let meta = try? await monitor.storedResult(task.id), meta.status.isReady else { continue }
-            found.append(.init(id: task.id, state: task.state, stored: meta.status.rawValue))
-        }
-        return found
     }
 
     /// Looks at several periods, because a frequent task may have just begun to fail, and a rare one fails rarely.
@@ -96,7 +86,10 @@ final class FindingsKeeper: Sendable {
         for period in [300.0, 60, 20] where candidates?.isEmpty != true {
             let totals = try? await monitor.history.totals(only: candidates, from: now - period, to: now + 10, step: 10)
             let failing = (totals ?? []).filter { $0.bucket.failed >= FindingRules.fewestFailures }
-            found += failing.filter { $0.bucket.succeeded == 0 }.map { .init(name: $0.name, failures: $0.bucket.failed) }
+            let always = failing.filter { $0.bucket.succeeded == 0 }
+            let first =
+                always.isEmpty ? nil : try? await monitor.history.firstFailure(of: always.map(\.name), from: now - period)
+            found += always.map { .init(name: $0.name, failures: $0.bucket.failed, period: period, first: first) }
             candidates = failing.filter { $0.bucket.succeeded > 0 }.map(\.name)
         }
         return found.sorted { $0.failures > $1.failures }

@@ -14,14 +14,14 @@ struct Situation: Sendable {
     var paused: [String: PausedQueue] = [:]
     /// Messages in queues of dead letters about ten minutes ago.
     var deadBefore: [String: Int] = [:]
+    /// When each of them first had more than that.
+    var deadGrown: [String: Double] = [:]
     /// Why the broker lets the monitor ask no worker; nil: it does.
     var refusal: String?
     /// What heartbeats and events counted about half a minute ago, by worker.
     var before: [String: Progress] = [:]
     /// When nobody listened to events in the last hour.
     var gaps: [ListeningGap] = []
-    /// Tasks that have an end in the result store, and none in the events.
-    var endedSilently: [Disagreement] = []
 
     /// The most failures first.
     var alwaysFailing: [FailingTask] = []
@@ -29,18 +29,15 @@ struct Situation: Sendable {
     struct FailingTask: Sendable, Hashable {
         var name: String
         var failures: Int
+        /// The seconds in which they were counted, and the time of the first.
+        var period = 300.0
+        var first: Double?
     }
 
     /// How much a worker did, by its own word and by its events.
     struct Progress: Sendable, Hashable {
         var processed: Int
         var events: Int
-    }
-
-    struct Disagreement: Sendable, Hashable {
-        var id: String
-        var state: String
-        var stored: String
     }
 }
 

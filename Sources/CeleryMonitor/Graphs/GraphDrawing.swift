@@ -46,7 +46,7 @@ struct GraphDrawing {
         let y = middle.y - Self.nodeHeight / 2 + GraphLayout.margin
         let name = Self.shortName(node.name) + (node.count > 1 ? " ×\(Format.count(node.count))" : "")
         let label = Self.escape("\(node.name), \(words(node))")
-        let style = node.task.map { Format.stateClass($0.state) } ?? Self.gravest(node.states)
+        let style = node.task.map { Format.stateClass($0.drawnState) } ?? Self.gravest(node.states)
         let content = """
             <rect class="node-box" x="\(Self.text(x))" y="\(Self.text(y))" width="190" height="46" rx="7"/>\
             \(bar(node, x, y))<text x="\(Self.text(x + 14))" y="\(Self.text(y + 19))">\(Self.escape(name))</text>\

@@ -90,7 +90,7 @@ struct WorkflowGraph: Sendable {
             key: key,
             name: members.first?.name ?? "unknown task",
             task: members.count == 1 ? members.first : nil,
-            states: members.reduce(into: [:]) { $0[$1.state, default: 0] += 1 },
+            states: members.reduce(into: [:]) { $0[$1.drawnState, default: 0] += 1 },
             count: members.count,
             group: group
         )

@@ -12,6 +12,9 @@ struct TaskEventReading {
     let hostname: String?
     var fields: CeleryMap
 
+    /// A field of events that the monitor derives from the result backend.
+    static let storedMark = "chard_stored"
+
     var type: String { "task-\(subject)" }
     var isSent: Bool { subject == "sent" }
 

@@ -145,7 +145,8 @@ extension TaskRecord {
 extension TaskEventReading {
     /// What a timeline says beside the event's name.
     var detail: String? {
-        switch subject {
+        if fields[Self.storedMark] != nil { return "according to the result backend" }
+        return switch subject {
         case "retried": text("exception", to: 500)
         case "revoked":
             if fields["terminated"]?.boolValue == true {

@@ -54,6 +54,8 @@ struct TaskRecord: Sendable, Hashable {
     var timestamp: Double
     /// It was waiting or running at a worker that is gone or does not run it any more: nobody will tell how it ended.
     var isOrphaned = false
+    /// Its FAILURE is that of an earlier task of its workflow. Never set for tasks in the history.
+    var neverRan = false
 
     /// The id by which its workflow is found.
     var workflowID: String { workflow ?? rootID ?? id }

@@ -121,8 +121,10 @@ struct AutoscalerPage: Page {
 
     private func charts(_ monitor: Monitor, _ now: Double) async throws -> [ChartModel] {
         let (from, to) = range.bounds(now: now)
-        let times = stride(from: from, to: to, by: range.step).map { $0 }
         let samples = try await monitor.history.replicas(from: from, to: to, step: range.step)
+        // Both charts begin with the first sample.
+        let first = min(samples.map(\.time).min() ?? from, to - Double(ChartModel.minPoints) * range.step)
+        let times = stride(from: from, to: to, by: range.step).filter { $0 + range.step > first }
         return [
             .highest(
                 "Replicas",

@@ -74,7 +74,9 @@ struct OverviewPage: Page {
         let failures = try await monitor.history.newestFailures(of: range, most: Self.mostFailures, now: now)
         let workers = monitor.fleet.workers
         let slow = try await monitor.history.slowWorkers(lately: now)
-        let troubled = workers.filter { !$0.isAlive || slow[$0.name] != nil || $0.drift.magnitude > 5 }
+        let (busy, isDeaf) = (monitor.busySoloWorkers, monitor.cannotHearWorkers)
+        let troubled = workers.filter { !isDeaf && !busy.contains($0.name) }
+            .filter { !$0.isAlive || slow[$0.name] != nil || $0.drift.magnitude > 5 }
             .sorted { one, other in
                 if one.isAlive != other.isAlive { return !one.isAlive }
                 return slow[one.name]?.factor ?? 0 > slow[other.name]?.factor ?? 0
@@ -128,7 +130,7 @@ struct OverviewPage: Page {
         let all = buckets.reduce(failed) { $0 + $1.succeeded }
         let share = all == 0 ? 0 : Double(failed) / Double(all)
         let newest = buckets.last { $0.runtime != nil }
-        let alive = workers.count(where: \.isAlive)
+        let alive = workers.count(where: \.isAlive) + monitor.busySoloWorkers.count
         let picture = monitor.broker.picture
         let queues = picture.queues.filter { !QueueNaming.isInternal($0.name) }
         let ready = queues.reduce(0) { $0 + $1.ready }
@@ -162,14 +164,16 @@ struct OverviewPage: Page {
                             ?? "\(Format.count(ready)) ready",
                 path: "/queues"
             ),
-            Figure(
-                "Workers online",
-                Format.count(alive),
-                under: "of \(Format.count(workers.count)), "
-                    + "\(Format.number(workers.filter(\.isAlive).compactMap(\.active).reduce(0, +), "task")) running",
-                kind: alive == 0 ? "critical" : alive < workers.count ? "warning" : "",
-                path: "/workers"
-            ),
+            monitor.cannotHearWorkers
+                ? Figure("Workers online", "–", under: "unknown", path: "/workers")
+                : Figure(
+                    "Workers online",
+                    Format.count(alive),
+                    under: "of \(Format.count(workers.count)), "
+                        + "\(Format.number(workers.filter(\.isAlive).compactMap(\.active).reduce(0, +), "task")) running",
+                    kind: alive == 0 ? "critical" : alive < workers.count ? "warning" : "",
+                    path: "/workers"
+                ),
         ]
     }
 

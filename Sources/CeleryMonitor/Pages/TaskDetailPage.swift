@@ -95,18 +95,23 @@ struct TaskDetailPage: Page {
         if let task = told, await monitor.discoverGroups(from: [task]) { told = try await monitor.history.task(id) }
         // One that no event has told of may be known elsewhere.
         let traces = told == nil ? await TaskTraces(of: id, monitor) : nil
-        guard let task = told ?? traces?.record else { throw missing(traces) }
-        let moments = try await monitor.history.moments(id)
+        guard var task = told ?? traces?.record else { throw missing(traces) }
         let (meta, problem) = await stored(monitor)
-        let stored = StoredResult(task, meta, problem, monitor.redaction(for: meta))
+        if told != nil, (try? await TaskReconciler(monitor: monitor).settle(task, with: meta)) == true {
+            task = try await monitor.history.task(id) ?? task
+        }
+        let moments = try await monitor.history.moments(id)
+        var stored = StoredResult(task, meta, problem, monitor.redaction(for: meta))
+        let skipped = told == nil ? try await Self.whyNeverRun(task, monitor) : nil
+        if skipped != nil { (task.neverRan, task.failed, stored.isSame) = (true, nil, false) }
         let isStarted = task.started != nil || task.isEnded
         let plan = canOperate ? await monitor.retryPlan(for: task, stored: meta) : nil
         let retry = if let plan { await RetryForm(plan, task, meta, monitor) } else { RetryForm?.none }
         return Model(
             run: try await run(Self.whole(task, meta, monitor.redaction), moments, monitor, now),
             namesakesPath: task.name.map { "/tasks?name=\(Format.query($0))" },
-            notes: Self.untold(traces) + stored.notes + Self.notes(task, monitor, now),
-            failure: Self.failure(task),
+            notes: (skipped.map { [$0] } ?? Self.untold(traces)) + stored.notes + Self.notes(task, monitor, now),
+            failure: task.neverRan ? nil : Self.failure(task),
             moments: MomentLine.all(task, moments),
             facts: Self.facts(task, monitor.queue(of: task), stored, isTold: told != nil, now),
             trace: task.traceID.map { id in
@@ -218,6 +223,20 @@ struct TaskDetailPage: Page {
         return WhereaboutsModel(await CeleryMonitor.whereabouts(of: id, monitor))
     }
 
+    /// For a task without events: Celery stores FAILURE for the tasks that follow a failed one.
+    private static func whyNeverRun(_ task: TaskRecord, _ monitor: Monitor) async throws -> Note? {
+        if task.hasChordError {
+            return Note(noteKind: "", noteText: "This task never ran, because a member of its chord failed.")
+        }
+        return try await monitor.history.origin(ofFailure: task).map { origin in
+            Note(
+                noteKind: "",
+                noteText: "This task appears never to have run. It has no events, and its stored error is that of "
+                    + "\(origin.name ?? "task") \(origin.id). A failed task passes its error to the rest of its chain."
+            )
+        }
+    }
+
     private static func untold(_ traces: TaskTraces?) -> [Note] {
         guard let origin = traces?.origin else { return [] }
         return [Note(noteKind: "", noteText: "No events were received for this task. The details are from \(origin).")]
@@ -239,8 +258,8 @@ struct TaskDetailPage: Page {
                 Note(
                     noteKind: "warning",
                     noteText:
-                        "\(task.worker ?? "Its worker") is offline or no longer has this task, so no final event "
-                        + "will arrive. The message was requeued, or the result is already stored."
+                        "\(task.worker ?? "Its worker") is offline or no longer has this task, and reported no "
+                        + "outcome. The task raised Ignore, its message was requeued, or its final event was missed."
                 )
             ]
         }
@@ -315,7 +334,7 @@ struct TaskDetailPage: Page {
                 ("Run time", Format.duration(task.runtime)),
                 ("Clock", task.clock == 0 ? nil : Format.count(task.clock)),
                 ("Last event", isTold ? Format.time(task.timestamp, now: now).full : nil),
-                ("Result backend", stored.isSame ? "matches the events" : nil),
+                ("Result backend", isTold && stored.isSame ? "matches the events" : nil),
             ]
         )
     }

@@ -85,8 +85,10 @@ struct WorkersPage: Page {
             ).map { ($0.name, $0.bucket) }
         )
         let slow = try await monitor.history.slowWorkers(lately: now)
+        let running = try await monitor.history.runningWork(now: now)
+        let (busy, isDeaf) = (monitor.busySoloWorkers, monitor.cannotHearWorkers)
         return Model(
-            figures: figures(all),
+            figures: isDeaf ? [Figure("Online", "–", under: "unknown")] + figures(all).dropFirst(2) : figures(all),
             filterText: text,
             chips: chips(all),
             columns: columns,
@@ -94,7 +96,13 @@ struct WorkersPage: Page {
                 var line = WorkerLine(worker, known[worker.name], now: now)
                 let total = totals[worker.name]
                 line.tell(total?.runtime, slow[worker.name])
-                if worker.isAlive { line.tell(work: total?.work ?? 0, in: 3600) }
+                let work = (total?.work ?? 0) + (running[worker.name]?.seconds ?? 0)
+                if worker.isAlive { line.tell(work: work, in: 3600) }
+                if isDeaf, !worker.isOffline {
+                    (line.state, line.stateClass) = ("unknown", "off")
+                } else if busy.contains(worker.name) {
+                    (line.state, line.stateClass) = ("probably busy", "off")
+                }
                 return line
             },
             summary: Format.number(found.count, "worker"),

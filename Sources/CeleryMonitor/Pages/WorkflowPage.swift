@@ -68,7 +68,10 @@ struct WorkflowPage: Page {
             run: run,
             tasksPath: "/tasks?root=\(Format.query(first.workflowID))",
             processPath: summary.processPath,
-            notes: outline.isCut ? ["Showing only the first \(Format.count(WorkflowOutline.maxTasks)) tasks."] : []
+            notes: outline.isCut
+                ? ["Showing only the first \(Format.count(WorkflowOutline.maxTasks)) tasks."]
+                : row.kind == "chain" && row.states["FAILURE"] != nil && summary.processPath == nil
+                    ? ["Any tasks after the failed one were never sent, so they are not shown."] : []
         )
     }
 
@@ -86,7 +89,10 @@ struct WorkflowPage: Page {
         for task in tasks where bodies.count < Self.maxLookups {
             guard let id = task.chordID, bodies[id] == nil, !known.contains(id) else { continue }
             var body = TaskRecord(id: id, name: task.chordTask, state: "PENDING", timestamp: now)
-            if let meta = try? await monitor.storedResult(id) { body.state = meta.status.rawValue }
+            if let meta = try? await monitor.storedResult(id) {
+                body.state = meta.status.rawValue
+                body.neverRan = TaskRecord(stored: meta, id: id, monitor.redaction, now: now).hasChordError
+            }
             body.workflow = task.workflowID
             bodies[id] = body
         }
@@ -129,7 +135,7 @@ struct WorkflowPage: Page {
         let start = steps.compactMap(\.start).min()
         let isOver = tasks.allSatisfy { $0.isEnded || $0.isOrphaned }
         let end = isOver ? tasks.compactMap(\.ended).max() : now
-        let failed = tasks.count { $0.state == "FAILURE" }
+        let failed = tasks.count { $0.state == "FAILURE" && !$0.neverRan }
         return [
             RunFact("Started", time: start),
             RunFact(

@@ -2,6 +2,7 @@ import ProcessEngine
 
 extension Monitor {
     func state(of task: TaskRecord, now: Double) -> RunState {
+        if task.neverRan { return RunState("not run", "off", .finished) }
         let phase = phase(of: task, now: now)
         // A chord's body is known from its members before it is sent.
         if phase == .queued, task.state == "PENDING", task.sent == nil, task.queue == nil {
@@ -22,6 +23,12 @@ extension Monitor {
 extension TaskRecord {
     /// The tasks whose ID is that of a durable process.
     static let processTasks = ["chard.process.start", "chard.process.run", "chard.process.end"]
+
+    /// The error that is stored for a chord's body when one of its members has failed.
+    var hasChordError: Bool { state == "FAILURE" && exception?.hasPrefix("ChordError") == true }
+
+    /// The state whose colour it has in a graph.
+    var drawnState: String { neverRan ? "PENDING" : state }
 
     var standsForProcess: Bool { name.map(Self.processTasks.contains) ?? false }
 

@@ -20,14 +20,23 @@ struct TaskAttempt: Sendable {
     static func all(_ task: TaskRecord, _ moments: [TaskMoment]) -> [TaskAttempt] {
         var attempts: [TaskAttempt] = []
         var open: TaskAttempt?
+        var isReceivedAgain = false
         func close(_ outcome: Outcome, at time: Double, _ text: String? = nil) {
             guard var attempt = open else { return }
             (attempt.outcome, attempt.ended, attempt.text) = (outcome, time, text == "None" ? nil : text)
             attempts.append(attempt)
-            open = nil
+            (open, isReceivedAgain) = (nil, false)
         }
         for moment in moments.sorted(by: { ($0.time, order($0)) < ($1.time, order($1)) }) {
             let outcome = Outcome(rawValue: String(moment.type.dropFirst("task-".count)))
+            if moment.type == "task-received" { isReceivedAgain = true }
+            // One run can end with two events, such as task-failed and task-rejected for `Reject`.
+            if let outcome, open == nil, let last = attempts.last?.outcome, last != .retried,
+                !isReceivedAgain || last == .revoked && outcome == .revoked
+            {
+                if outcome != .rejected { attempts[attempts.count - 1].outcome = outcome }
+                continue
+            }
             if moment.type == "task-started", open?.started != nil { close(.lost, at: moment.time) }
             // A sender can report after the worker, so only a worker's events begin a later attempt.
             let begins = moment.type == "task-started" || outcome != nil || attempts.isEmpty

@@ -42,8 +42,8 @@ struct TimeScale: Sendable {
         let clock: [Double] = [15, 30, 60, 120, 300, 600, 1200, 1800, 3600, 7200, 10_800, 21_600, 43_200]
         let days = [1, 2, 5, 10].map { $0 * 86_400 * pow(10, max(0, log10(least / 86_400).rounded(.down))) }
         guard let step = (least <= 10 ? decimal : clock + days).first(where: { $0 >= least }) else { return [] }
-        // The last fifth is for the label of the end.
-        return Array(stride(from: step, to: (end - start) * 0.8, by: step))
+        // The last third is for the label of the end.
+        return Array(stride(from: step, to: (end - start) * 0.67, by: step))
     }
 
     private static func folds(_ spans: [RunSpan], _ start: Double, _ end: Double) -> [ClosedRange<Double>] {

@@ -41,7 +41,8 @@ extension WorkflowRow {
     /// Its kind and size, as in `chord of 5`.
     var shape: String {
         switch kind {
-        case "chain": "chain of \(Format.count(tasks))"
+        // No event mentions the tasks after a failed one.
+        case "chain": "chain of \(Format.count(tasks))\(states["FAILURE"] == nil ? "" : " or more")"
         case "calls": "task tree"
         default: width.map { "\(kind) of \(Format.count($0))" } ?? kind
         }

@@ -14,15 +14,17 @@ enum ErrorRateRule: AlertRule {
         let ended = recent.succeeded + recent.failed
         guard ended > 0 else { return [] }
         // One kind of task that fails is a cause; the others' share is what one sees of it.
-        let cause = recent.worst.map { ", \(Format.count(recent.worstFailed)) of them \($0)" } ?? ""
+        let cause = recent.worst.map {
+            recent.worstFailed >= recent.failed ? ", all in task \($0)" : ", most often in task \($0)"
+        } ?? ""
         let percent = Double(recent.failed) / Double(ended) * 100
         return [
             AlertReading(
                 subject: "",
                 value: percent,
                 level: AlertReading.above(settings.threshold, percent),
-                text: "\(unit.text(percent)) of tasks failed: \(Format.count(recent.failed)) of "
-                    + "\(Format.count(ended))\(cause)",
+                text: "\(unit.text(percent)) of tasks failed (\(Format.count(recent.failed)) of "
+                    + "\(Format.count(ended)))\(cause)",
                 advice: "see the Failures page, which groups failed tasks by exception"
             )
         ]

@@ -10,9 +10,10 @@ enum WorkerLostRule: AlertRule {
     static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         // Then silence says nothing.
         guard inputs.isListening else { return nil }
+        let busy = SilentWorkers(workers: inputs.workers, reports: inputs.reports, broker: inputs.broker).busy
         return inputs.workers.compactMap { worker in
             let silence = max(0, inputs.now - worker.lastHeard)
-            guard !worker.isAlive, !worker.isOffline, silence < memory else { return nil }
+            guard !worker.isAlive, !worker.isOffline, silence < memory, !busy.contains(worker.name) else { return nil }
             return AlertReading(
                 subject: worker.name,
                 value: silence,

@@ -5,9 +5,10 @@ extension Dependency {
             guard monitor.fleet.isListening else { return .unknown("The monitor is not receiving events.") }
             let (workers, now) = (monitor.fleet.workers, Format.now)
             let alive = workers.count(where: \.isAlive)
-            guard alive > 0 else { return .failing("none online") }
-            let lost = workers.count { $0.isLost(at: now) }
-            let online = "\(Format.count(alive)) online"
+            let busy = monitor.busySoloWorkers
+            guard alive + busy.count > 0 else { return .failing("none online") }
+            let lost = workers.count { $0.isLost(at: now) && !busy.contains($0.name) }
+            let online = "\(Format.count(alive)) online" + (busy.isEmpty ? "" : ", \(Format.count(busy.count)) busy")
             return lost == 0 ? .ok(online) : .degraded("\(online), \(Format.count(lost)) lost")
         }
         (dependency.link, dependency.needs, dependency.isLocal) = (Section.workers.path, [.broker], true)

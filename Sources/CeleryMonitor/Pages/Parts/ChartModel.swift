@@ -20,7 +20,7 @@ struct ChartModel: Sendable {
         var cells: [String]
     }
 
-    /// A chart starts at its first value, but keeps this many points so that a few bars do not fill it.
+    /// A chart has at least this many points, so that a few bars do not fill it.
     static let minPoints = 6
     /// More lines than this cannot be told apart by colour.
     private static let lineColors = ["series-1", "series-3", "series-6", "series-5", "series-4"]
@@ -61,12 +61,9 @@ struct ChartModel: Sendable {
     ) {
         chartTitle = title
         chartNote = note
-        let first = series.compactMap { $0.values.firstIndex { $0 != nil } }.min() ?? 0
-        let skipped = max(0, min(first, times.count - Self.minPoints))
-        let times = Array(times.dropFirst(skipped))
         let series = series.map { one in
             var one = one
-            one.values = one.values.dropFirst(skipped).map { $0.flatMap { $0.isFinite ? Self.rounded($0) : nil } }
+            one.values = one.values.map { $0.flatMap { $0.isFinite ? Self.rounded($0) : nil } }
             return one
         }
         let drawing = Drawing(

@@ -8,6 +8,8 @@ struct Troubles: Sendable {
         var link: String?
         /// Seconds since 1970; nil: it has just begun, or nobody can say.
         var since: Double?
+        /// The earliest time at which it is known to have existed.
+        var onset: Double?
         var alert: AlertKey?
         var messages = 0
         /// As in `Finding`.
@@ -36,6 +38,7 @@ struct Troubles: Sendable {
             for alert in alerts where Self.isSame(finding, alert) {
                 trouble.severity = max(trouble.severity, alert.severity)
                 trouble.since = finding.since ?? alert.since
+                trouble.onset = min(trouble.onset ?? alert.since, alert.since)
                 trouble.alert = alert.key
                 untold.removeAll { $0 == alert }
             }
@@ -63,7 +66,13 @@ struct Troubles: Sendable {
         for trouble in sorted {
             let cause = all.firstIndex { cause in
                 guard let alert = trouble.alert, cause.explains.contains(alert.rule) else { return false }
-                return cause.queues.isEmpty || cause.queues.contains(alert.subject)
+                return !trouble.predates(cause) && (cause.queues.isEmpty || cause.queues.contains(alert.subject))
+            }
+            // Heartbeats pass through the broker, so during its outage their absence says nothing about workers.
+            if let cause, all[cause].severity == .critical, all[cause].explains.contains(Finding.noWorkers),
+                [WorkerLostRule.name, Finding.noWorkers].contains(trouble.alert?.rule)
+            {
+                continue
             }
             if let cause { all[cause].effects.append(trouble) } else { all.append(trouble) }
         }
@@ -138,6 +147,13 @@ struct Troubles: Sendable {
 }
 
 extension Troubles.Trouble {
+    /// Whether it began too early to be an effect. Checks need up to half a minute to confirm a cause.
+    fileprivate func predates(_ cause: Self) -> Bool {
+        // A standstill is reported only after it has lasted for a while.
+        guard let onset, let began = cause.onset, cause.alert?.rule != NoProgressRule.name else { return false }
+        return onset < began - 30
+    }
+
     /// 0 for a root cause, 1 for the standstill that stands in for an unknown one, 2 for the rest.
     fileprivate var rank: Int {
         if alert?.rule == NoProgressRule.name { return 1 }
@@ -151,6 +167,7 @@ extension Troubles.Trouble {
             advice: finding.advice,
             link: finding.link,
             since: finding.since,
+            onset: finding.since ?? finding.seen,
             alert: finding.alert,
             messages: finding.messages,
             explains: finding.explains,
@@ -167,6 +184,7 @@ extension Troubles.Trouble {
             advice: alert.advice,
             link: Troubles.page(of: alert.rule),
             since: alert.since,
+            onset: alert.since,
             alert: alert.key
         )
         // The subject of these is an ID, which means nothing to a reader.

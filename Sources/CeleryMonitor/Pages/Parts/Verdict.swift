@@ -53,7 +53,7 @@ struct Verdict: Sendable {
     /// - Parameter elsewhere: The problems of further brokers.
     init(_ monitor: Monitor, findings: [Finding], elsewhere: [Troubles.Trouble] = [], now: Double) {
         let workers = monitor.fleet.workers
-        let alive = workers.count(where: \.isAlive)
+        let alive = workers.count(where: \.isAlive) + monitor.busySoloWorkers.count
         let absence = monitor.fleet.deafness.map(Self.unheard) ?? (alive == 0 ? Self.noWorkers(workers) : nil)
         self.init(
             Troubles(

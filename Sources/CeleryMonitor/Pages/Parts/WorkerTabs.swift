@@ -11,12 +11,12 @@ struct WorkerOverview: Sendable {
 
     init(_ monitor: Monitor, _ worker: WorkerStatus, _ range: TimeRange) async throws {
         let now = Format.now
-        let (from, to) = range.bounds(now: now)
+        let window = await ChartWindow(range, monitor.history, now: now)
         let filter = SeriesFilter(worker: worker.name)
-        let buckets = try await monitor.history.series(from: from, to: to, step: range.step, filter)
+        let buckets = try await monitor.history.series(from: window.from, to: window.to, step: window.step, filter)
         ranges = range.choices()
         charts = [
-            .throughput(buckets, step: range.step, range, since: try await monitor.history.listenedSince()),
+            .throughput(buckets, step: window.step, range, since: try await monitor.history.listenedSince()),
             .latency(buckets, range),
         ]
         changes = try await Changes(monitor, range, of: worker.name, now: now)

@@ -1,0 +1,84 @@
+import CeleryProtocol
+import CeleryWorker
+import OrderedCollections
+
+/// Corrects tasks whose end no event has reported, from the result backend and from their workers.
+///
+/// Events are missed while the monitor is down. None is sent for `Ignore`, or for a revoked task before its ETA.
+struct TaskReconciler: Sendable {
+    /// How long a final event may take to arrive; seconds.
+    static let grace = 5.0
+    /// Tasks of each state that one round checks. The next round continues with older ones.
+    private static let batch = 100
+
+    let monitor: Monitor
+
+    func run() async throws {
+        var places: [String: History.SweepPlace] = [:]
+        while true {
+            try await Task.sleep(for: .seconds(3))
+            guard monitor.history.isWriter, monitor.fleet.isListening else { continue }
+            for state in ["STARTED", "RECEIVED", "RETRY", "PENDING"] {
+                do {
+                    let page = try await monitor.history.sweep(state, after: places[state], limit: Self.batch)
+                    places[state] = page.next
+                    try await check(page.tasks.filter { Format.now - $0.timestamp > Self.grace })
+                } catch {
+                    monitor.logger.debug("cannot check unfinished tasks: \(error)")
+                }
+            }
+        }
+    }
+
+    /// - Returns: Whether the history has changed.
+    func settle(_ task: TaskRecord, with meta: ResultMeta?) async throws -> Bool {
+        guard let meta, meta.status.isReady, !task.isEnded else { return false }
+        let now = Format.now
+        let redaction = monitor.redaction(for: meta)
+        var stored = TaskRecord(stored: meta, id: task.id, redaction, now: now)
+        if redaction.lacksSecrets(of: task) {
+            (stored.result, stored.traceback) = (stored.result.map { _ in Redaction.mark }, nil)
+            stored.exception = stored.exception.map { "\($0.prefix { $0 != "(" })('\(Redaction.mark)')" }
+        }
+        guard try await monitor.history.settle(task, as: stored, now: now) else { return false }
+        monitor.changes.announce(.tasks)
+        return true
+    }
+
+    private func check(_ tasks: [TaskRecord]) async throws {
+        let hasBackend = monitor.celery.configuration.resultBackend.url != nil
+        var running: [TaskRecord] = []
+        for task in tasks {
+            let meta =
+                hasBackend && !monitor.dependencies.isDown(.redis) ? try? await monitor.storedResult(task.id) : nil
+            if try await settle(task, with: meta) { continue }
+            let isFinishing = meta.map { ["SUCCESS", "FAILURE"].contains($0.status.rawValue) } ?? false
+            if task.state == "STARTED", !task.isOrphaned, !isFinishing { running.append(task) }
+        }
+        if !running.isEmpty, monitor.inspector.refusal == nil { try await askWorkers(about: running) }
+    }
+
+    /// Only workers whose heartbeats count fewer running tasks than the history are asked.
+    private func askWorkers(about tasks: [TaskRecord]) async throws {
+        let expected = try await monitor.history.runningWork(now: Format.now)
+        let names = Set(tasks.compactMap(\.worker)).filter { name in
+            guard let worker = monitor.fleet.worker(name), worker.isAlive, let active = worker.active else {
+                return false
+            }
+            return active < (expected[name]?.tasks ?? 0)
+        }
+        guard !names.isEmpty else { return }
+        let answers = try await monitor.celery.inspect(names.sorted(), timeout: Inspector.patience).active()
+        var gone: [TaskRecord] = []
+        for (name, answer) in answers {
+            guard let list = answer.arrayValue else { continue }
+            let active = Set(list.compactMap { $0["id"]?.stringValue })
+            gone += tasks.filter { $0.worker == name && !active.contains($0.id) }
+        }
+        guard !gone.isEmpty else { return }
+        // One that has just finished gets time for its event.
+        try await Task.sleep(for: .seconds(2))
+        try await monitor.history.loseSight(of: gone)
+        monitor.changes.announce(.tasks)
+    }
+}

@@ -1,0 +1,40 @@
+import GRDB
+
+/// Which failure came first, and which one caused another.
+extension History {
+    /// The time of the first failure of any of these tasks since `from`.
+    func firstFailure(of names: [String], from: Double) async throws -> Double? {
+        let names = Array(names.prefix(100))
+        return try await database.read { db in
+            try Double.fetchOne(
+                db,
+                sql: """
+                    SELECT timestamp FROM tasks INDEXED BY tasks_state_timestamp
+                    WHERE state = 'FAILURE' AND timestamp >= ? AND name IN (\(databaseQuestionMarks(count: names.count)))
+                    ORDER BY timestamp LIMIT 1
+                    """,
+                arguments: [from] + StatementArguments(names)
+            )
+        }
+    }
+
+    /// The task whose failure was copied to this one, which only the result backend knows.
+    ///
+    /// A worker stores a task's error for the rest of its chain too, just before it reports the failure.
+    func origin(ofFailure task: TaskRecord) async throws -> TaskRecord? {
+        guard task.state == "FAILURE", task.worker == nil, let time = task.failed else { return nil }
+        return try await database.read { db in
+            try String.fetchAll(
+                db,
+                sql: """
+                    SELECT id FROM tasks INDEXED BY tasks_state_timestamp
+                    WHERE state = 'FAILURE' AND timestamp BETWEEN ? AND ? ORDER BY abs(timestamp - ?) LIMIT 50
+                    """,
+                arguments: [time - 1, time + 2, time]
+            ).compactMap { try EventBatch.row($0, db)?.record }.first { other in
+                other.id != task.id && other.exception != nil
+                    && (other.exception == task.exception || task.traceback != nil && other.traceback == task.traceback)
+            }
+        }
+    }
+}

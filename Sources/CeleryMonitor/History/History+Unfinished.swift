@@ -1,0 +1,98 @@
+import CeleryProtocol
+import GRDB
+import OrderedCollections
+
+/// Tasks without a final event.
+extension History {
+    struct SweepPlace: Sendable {
+        var arrived: Double
+        var number: Int64
+    }
+
+    /// The tasks in a state, the newest first. `next` is nil at the end.
+    func sweep(
+        _ state: String,
+        after place: SweepPlace?,
+        limit: Int
+    ) async throws -> (tasks: [TaskRecord], next: SweepPlace?) {
+        try await database.read { db in
+            let rows = try Row.fetchAll(
+                db,
+                sql: """
+                    SELECT id, arrived, number FROM tasks INDEXED BY tasks_state_arrived
+                    WHERE state = ? AND (arrived, number) < (?, ?) ORDER BY arrived DESC, number DESC LIMIT ?
+                    """,
+                arguments: [state, place?.arrived ?? 1e300, place?.number ?? 0, limit]
+            )
+            let next = rows.count < limit ? nil : rows.last.map { SweepPlace(arrived: $0[1], number: $0[2]) }
+            return (try rows.compactMap { try EventBatch.row($0[0], db)?.record }, next)
+        }
+    }
+
+    /// By worker: how many tasks are running, and for how many seconds of the last hour they have run in all.
+    func runningWork(now: Double) async throws -> [String: (tasks: Int, seconds: Double)] {
+        try await database.read { db in
+            try Row.fetchAll(
+                db,
+                sql: """
+                    SELECT worker, count(*), total(max(0, min(3600, ? - started)))
+                    FROM tasks INDEXED BY tasks_state_arrived
+                    WHERE state = 'STARTED' AND orphaned = 0 AND worker IS NOT NULL GROUP BY worker
+                    """,
+                arguments: [now]
+            ).reduce(into: [:]) { $0[$1[0] as String] = ($1[1] as Int, $1[2] as Double) }
+        }
+    }
+
+    /// Gives a task the outcome that the result backend has, unless an event has changed the task since it was read.
+    ///
+    /// - Returns: Whether it did.
+    func settle(_ task: TaskRecord, as stored: TaskRecord, now: Double) async throws -> Bool {
+        guard let event = task.finalEvent(from: stored, now: now) else { return false }
+        let (settings, redact, route) = (settings, redact, route)
+        return try await write("correcting a task") { db in
+            guard try EventBatch.row(task.id, db)?.record == task, let reading = TaskEventReading(event, now: now)
+            else { return false }
+            var batch = EventBatch(db, maxText: settings.maxText, redact: redact, route: route, now: now)
+            // The real event may still arrive, and would be counted again.
+            batch.isCounting = false
+            _ = try batch.add([reading])
+            return true
+        } ?? false
+    }
+
+    /// Marks tasks that their workers no longer run, unless an event has come since they were read.
+    func loseSight(of tasks: [TaskRecord]) async throws {
+        _ = try await write("marking tasks") { db in
+            for task in tasks {
+                try db.execute(
+                    sql: "UPDATE tasks SET orphaned = 1 WHERE id = ? AND state = 'STARTED' AND timestamp = ?",
+                    arguments: [task.id, task.timestamp]
+                )
+            }
+        }
+    }
+}
+
+extension TaskRecord {
+    /// The event that is missing, or nil if the stored result does not prove that the task has ended.
+    fileprivate func finalEvent(from stored: TaskRecord, now: Double) -> CeleryMap? {
+        let subjects = ["SUCCESS": "succeeded", "FAILURE": "failed", "REVOKED": "revoked"]
+        guard !isEnded, let subject = subjects[stored.state] else { return nil }
+        if stored.state == "REVOKED" {
+            // Revoking stores REVOKED at once, but does not stop a task that is running.
+            guard state != "STARTED" || isOrphaned else { return nil }
+        } else {
+            // An older result is from an earlier run with this ID.
+            let began = [started, received].compactMap { $0 }.max() ?? sent ?? 0
+            guard stored.timestamp >= began - 1, now - stored.timestamp > TaskReconciler.grace else { return nil }
+        }
+        var event: CeleryMap = [
+            "type": .string("task-\(subject)"), "uuid": .string(id),
+            "timestamp": .double(max(stored.timestamp, timestamp)), TaskEventReading.storedMark: true,
+        ]
+        let texts = ["result": stored.result, "exception": stored.exception, "traceback": stored.traceback]
+        for (key, text) in texts where stored.state != "REVOKED" { event[key] = text.map { .string($0) } }
+        return event
+    }
+}

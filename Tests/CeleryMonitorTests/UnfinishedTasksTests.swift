@@ -1,0 +1,48 @@
+import CeleryProtocol
+import OrderedCollections
+import Testing
+
+@testable import CeleryMonitor
+
+struct UnfinishedTasksTests {
+    private let now = Fixture.now
+
+    @Test(arguments: [
+        ("started", "SUCCESS", 6.0, "SUCCESS"), ("started", "FAILURE", 6, "FAILURE"),
+        ("received", "REVOKED", 59, "REVOKED"), ("retried", "REVOKED", -9, "REVOKED"),
+        // Still running, the result of an earlier run, and an event that may be on its way.
+        ("started", "REVOKED", 6, "STARTED"), ("started", "FAILURE", -9, "STARTED"),
+        ("started", "SUCCESS", 59, "STARTED"),
+    ])
+    func theResultBackendCorrectsTheState(event: String, stored: String, done: Double, state: String) async throws {
+        let history = try Fixture.history()
+        try await history.add([Fixture.event(event, "t")], now: now)
+        let task = try #require(try await history.task("t"))
+        let result = TaskRecord(id: "t", name: nil, state: stored, timestamp: now + done)
+        _ = try await history.settle(task, as: result, now: now + 60)
+        #expect(try await history.task("t")?.state == state)
+        #expect(try await history.task("t")?.worker == "celery@one")
+    }
+
+    @Test func aSweepReachesEveryTask() async throws {
+        let history = try Fixture.history()
+        try await history.add(["a", "b", "c"].map { Fixture.event("started", $0) }, now: now)
+        let first = try await history.sweep("STARTED", after: nil, limit: 2)
+        let second = try await history.sweep("STARTED", after: first.next, limit: 2)
+        #expect((first.tasks + second.tasks).map(\.id) == ["c", "b", "a"] && second.next == nil)
+        try await history.loseSight(of: second.tasks)
+        let work = try await history.runningWork(now: now + 10)["celery@one"]
+        #expect(work?.tasks == 2 && work?.seconds == 20)
+    }
+
+    @Test func aCopiedErrorLeadsToTheTaskThatFailed() async throws {
+        let history = try Fixture.history()
+        try await history.add([Fixture.event("failed", "a", ["name": "boom", "exception": "E()"])], now: now)
+        var next = TaskRecord(id: "b", name: nil, state: "FAILURE", timestamp: now)
+        (next.failed, next.exception) = (now, "E()")
+        #expect(try await history.origin(ofFailure: next)?.id == "a")
+        next.failed = now + 60
+        #expect(try await history.origin(ofFailure: next) == nil)
+        #expect(try await history.firstFailure(of: ["boom"], from: 0) == now)
+    }
+}
