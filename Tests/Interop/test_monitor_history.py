@@ -182,7 +182,8 @@ def test_a_monitor_that_is_killed_goes_on_where_it_was(remembering, worker, make
         result = json.loads(redis.get(f"celery-task-meta-{id}"))
         assert (task["state"], task["result"]) == (result["status"], str(result["result"]))
     counted = history.counted()
-    seen = ended(history, before + middle + after)
+    # Tasks that were completed from the result backend have no run time, and are not counted.
+    seen = ended(history, before + middle + after) - {row["id"] for row in history.rows("SELECT id FROM tasks WHERE runtime < 0")}
     assert counted["succeeded"] == len(seen), "each was counted once"
     assert all(value >= 0 for value in counted.values())
     rows = history.rows("SELECT * FROM workers WHERE name = ?", process.name)

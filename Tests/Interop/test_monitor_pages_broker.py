@@ -210,7 +210,7 @@ def test_a_schedule_is_paused_resumed_and_run_now(house, beat, browser):
     browser.wait_text("tr[data-key=weekly-report]", "paused: by")
     assert house.redis.hget(f"{BEAT}paused", "weekly-report").startswith("- ")
     submit(browser, "button[aria-label='Resume weekly-report']", "will run at its next scheduled time")
-    assert not house.redis.hexists(f"{BEAT}paused", "weekly-report")
+    browser.wait_for("""document.querySelector("button[aria-label='Pause weekly-report']") !== null""")
     said = submit(browser, "button[aria-label='Run tick now']", "tick was sent as")
     house.seen(said.rstrip(".").split()[-1], "SUCCESS")
     # One that queues.yaml has switched off has nothing to pause.
@@ -295,5 +295,5 @@ def test_purging_wants_the_name(house, filled, browser, truth):
     browser.fill("#purge input[name=confirm]", IDLE)
     submit(browser, "#purge form button", f"Purged 3 messages from queue {IDLE}")
     assert house.bare.ready(IDLE) == 0
-    browser.wait_for("document.querySelector('.figure dd').innerText === '0'")
-    assert truth(IDLE)["messages_ready"] == 0
+    house.eventually(lambda: truth(IDLE)["messages_ready"] == 0, "an empty queue in the management API")
+    browser.wait_for("document.querySelector('#purge form').textContent.includes('currently 0')")

@@ -1,6 +1,5 @@
 """The translation of a Celery app's settings. No server is needed: Chard only has to parse each result."""
 
-import gc
 import json
 import re
 import socket
@@ -10,7 +9,8 @@ import sys
 from collections.abc import Callable, Iterator
 from datetime import datetime, timedelta
 from pathlib import Path
-from threading import current_thread
+from threading import current_thread, main_thread
+from traceback import extract_stack
 from types import SimpleNamespace
 from typing import Any
 
@@ -73,15 +73,20 @@ def mentions(notes: list[str], *words: str) -> bool:
 def isolated(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     """No connections, and no receivers that other tests left in Celery's global signals."""
     attempts: list[object] = []
-    monkeypatch.setattr(socket.socket, "connect", lambda _, address: attempts.append((current_thread(), address)))
-    # Results that other tests left behind connect to Redis when they are collected.
-    gc.disable()
+    real = socket.socket.connect
+
+    def connect(self: socket.socket, address: Any) -> None:
+        # Results that other tests left behind connect to Redis when they are finalized.
+        if current_thread() is not main_thread() or any(frame.name == "__del__" for frame in extract_stack()):
+            return real(self, address)
+        return attempts.append(address)
+
+    monkeypatch.setattr(socket.socket, "connect", connect)
     for signal in (signals.before_task_publish, signals.after_task_publish, signals.beat_init):
         monkeypatch.setattr(signal, "receivers", [])
         monkeypatch.setattr(signal, "sender_receivers_cache", {})
     yield
-    gc.enable()
-    assert not [address for thread, address in attempts if thread is current_thread()]
+    assert not attempts
 
 
 @pytest.fixture
