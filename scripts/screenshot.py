@@ -3,7 +3,7 @@
     scripts/install tests; eval "$(scripts/services dev up)"
     .run/flower-venv/bin/python scripts/screenshot.py
 
-It takes 16 minutes, to fill the 15-minute charts. This file is also the workers' Celery app.
+It takes five minutes. This file is also the workers' Celery app.
 """
 
 import argparse
@@ -111,7 +111,7 @@ def photograph(url: str, output: Path) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--chard", type=Path, default=os.environ.get("CHARD", ROOT / ".build" / "debug" / "chard"))
-    parser.add_argument("--minutes", type=float, default=16)
+    parser.add_argument("--minutes", type=float, default=5)
     parser.add_argument("--output", type=Path, default=ROOT / "docs" / "monitor.png")
     options = parser.parse_args()
     with contextlib.ExitStack() as stack:

@@ -56,17 +56,23 @@ package struct StuckDelays: Sendable {
 
 extension StuckDelays {
     /// For `chard check`. While messages are in transit it reads twice more, as RabbitMQ counts them every 5 s.
+    ///
+    /// - Parameter targets: The configured queues. Tasks for other queues may be another application's.
     package static func findings(
         _ first: [RabbitMQManagement.Queue],
+        targets: [String],
         management: RabbitMQManagement,
         virtualHost: String
     ) async throws -> [SettingsCheck.Finding] {
         let pause = 5.5
         var delays = StuckDelays()
-        delays.observe(first, now: 0)
+        let gates = Set(targets.map { DelayGate(target: $0).name })
+        delays.observe(first.filter { !$0.name.hasPrefix(DelayGate.prefix) || gates.contains($0.name) }, now: 0)
+        let suspects = Set(delays.queues.keys)
         for time in [pause, 2 * pause] where delays.hasSuspects {
             try await Task.sleep(for: .seconds(pause))
-            delays.observe(try await management.queues(virtualHost: virtualHost), now: time)
+            let reading = try await management.queues(virtualHost: virtualHost)
+            delays.observe(reading.filter { suspects.contains($0.name) }, now: time)
         }
         return delays.stuck(for: 2 * pause, now: 2 * pause).map {
             SettingsCheck.Finding(.problem, "delays", "\($0.text); \($0.advice)")

@@ -78,7 +78,8 @@ def test_it_outlives_beats_and_a_redis_that_forgets(beats: Beats, beat: Say, red
 
 
 def test_a_backfill_keeps_its_times_and_asks_for_results(beats: Beats, beat: Say) -> None:
-    beats.configure({"iv": {"schedule": "1d", "ignore_result": True}, "tick": {"schedule": "300ms", "queue": beats.queue},
+    beats.configure({"iv": {"schedule": "1d", "ignore_result": True},
+                     "tick": {"schedule": "300ms", "queue": beats.queue},
                      "berlin": {"schedule": {"crontab": "0 0 * * *"}, "timezone": "Europe/Berlin"}})
     span = ("--from", "2020-01-01", "--to", "2020-01-03")
     said = beat("backfill", "iv", *span)
@@ -87,7 +88,8 @@ def test_a_backfill_keeps_its_times_and_asks_for_results(beats: Beats, beat: Say
     beats.start().wait_for_log("Sending due task tick")
     assert beat("backfill", "iv", *span).split()[:2] == said.split()[:2]
     assert "use --from 2020-01-01T00:00:00+01:00 --to" in beat("backfill", "berlin", *span, "--dry-run")
-    assert "are UTC" not in beat("backfill", "berlin", "--from", "2020-01-01T00:00Z", "--to", "2020-01-03T00:00Z", "--dry-run")
+    zoned = "--from", "2020-01-01T00:00Z", "--to", "2020-01-03T00:00Z"
+    assert "are UTC" not in beat("backfill", "berlin", *zoned, "--dry-run")
 
 
 def test_paused_and_disabled_time_is_not_caught_up_after_an_outage(beats: Beats, beat: Say, tmp_path: Path) -> None:

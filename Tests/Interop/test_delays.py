@@ -82,7 +82,8 @@ def test_asked_for_it_is_there_for_classic_queues(worker, queue, vhost, make_app
 
 
 @pytest.mark.parametrize("kind", ["classic", "quorum"])
-def test_tasks_for_a_deleted_queue_hold_up_no_others(worker, new_queue, vhost, make_app, chard, new_monitor, kind):
+def test_tasks_for_a_deleted_queue_hold_up_no_others(worker, new_queue, vhost, make_app, chard, new_monitor,
+                                                     tmp_path, kind):
     """More of them than RabbitMQ keeps in hand when it can't deliver; they come when their queue is there again."""
     good, gone = new_queue("good"), new_queue("gone")
     settings = {good: catalogue.queue(["examples.*"], type=kind), gone: catalogue.queue(type=kind)}
@@ -98,7 +99,8 @@ def test_tasks_for_a_deleted_queue_hold_up_no_others(worker, new_queue, vhost, m
     assert bare.ready(good) == 0
     if kind == "classic":
         monitor, stuck = new_monitor(broker=vhost), f"40 delayed tasks are due but stuck in chard.delay.to.{gone}"
-        eventually(lambda: stuck in chard("check", broker=vhost, status=None)[0], WAIT, what="the finding of chard check")
+        check = "check", "--config", catalogue.write(tmp_path / "both.yaml", settings)
+        eventually(lambda: stuck in chard(*check, broker=vhost, status=None)[0], WAIT, what="the finding of chard check")
         eventually(lambda: stuck in monitor.get("/").text, WAIT, 1, what="the finding on the Overview")
     worker(settings, broker=vhost)
     assert [app.AsyncResult(task_id).get(timeout=WAIT) for task_id in late] == [2] * 40

@@ -58,7 +58,9 @@ struct DecideProcess: ProcessDeed {
             ? .approve(step: step, by: who, comment: comment) : .reject(step: step, by: who, comment: comment)
     }
 
-    func answer(_ status: ProcessState.Status) -> String { "Your \(isApproved ? "approval" : "rejection") was recorded." }
+    func answer(_ status: ProcessState.Status) -> String {
+        "Your \(isApproved ? "approval" : "rejection") was recorded."
+    }
 }
 
 /// Cancels a process and compensates its finished steps.

@@ -51,7 +51,9 @@ struct Shortcuts: Sendable {
     /// The process with this ID, or those whose key begins with it. None while the database is unavailable.
     private func processes(_ text: String) async -> [ProcessSummary] {
         guard monitor.processes != nil else { return [] }
-        let found: [ProcessSummary]? = try? await Impatience.$current.withValue(Impatience(limit: monitor.settings.pageTimeout)) {
+        let found: [ProcessSummary]? = try? await Impatience.$current.withValue(
+            Impatience(limit: monitor.settings.pageTimeout)
+        ) {
             try await monitor.asking { engine in
                 if let process = try await engine.summary(of: text) { return [process] }
                 // A short number is more likely an argument of a task.

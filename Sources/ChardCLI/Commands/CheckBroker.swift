@@ -82,7 +82,12 @@ enum CheckBroker {
         }
         let nodes = try await management.nodes()
         let found = try await TopologyState(management: management, virtualHost: url.virtualHost)
-        let stuck = try await StuckDelays.findings(found.queues, management: management, virtualHost: url.virtualHost)
+        let stuck = try await StuckDelays.findings(
+            found.queues,
+            targets: plan.queues.map(\.name),
+            management: management,
+            virtualHost: url.virtualHost
+        )
         return SettingsCheck.nodes(nodes) + SettingsCheck.declarations(configuration.catalogue.queues, found: found)
             + SettingsCheck.replication(configuration.catalogue.queues, found: found, nodes: nodes)
             + SettingsCheck.delays(version: version, nodes: nodes) + stuck
