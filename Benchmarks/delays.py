@@ -43,12 +43,14 @@ def main() -> None:
     parser.add_argument("--count", type=int, default=10_000)
     parser.add_argument("--span", type=float, default=50, help="seconds over which the tasks are sent")
     parser.add_argument("--longest", type=float, default=40, help="the longest countdown, in seconds")
+    parser.add_argument("--prefetch", type=int, help="of the queue; tasks use it for their last two seconds")
     options = parser.parse_args()
+    prefetch = f", prefetch: {options.prefetch}" if options.prefetch else ""
     queue = f"delays-{uuid.uuid4().hex[:8]}"
     app = Celery(broker=os.environ["CELERY_BROKER_URL"], backend=os.environ["CELERY_RESULT_BACKEND"])
     app.conf.update(task_default_queue=queue, task_queue_max_priority=9)
     with tempfile.TemporaryDirectory() as folder:
-        Path(folder, "queues.yaml").write_text(f"queues: {{{queue}: {{max_priority: 9}}}}\n")
+        Path(folder, "queues.yaml").write_text(f"queues: {{{queue}: {{max_priority: 9{prefetch}}}}}\n")
         with subprocess.Popen([WORKER, "-l", "warning"], cwd=folder) as worker:
             try:
                 app.send_task("examples.add", (1, 2)).get(timeout=60)
