@@ -71,6 +71,10 @@ let package = Package(
                 .product(name: "Tracing", package: "swift-distributed-tracing"),
             ]
         ),
+        .target(
+            name: "ChardState",
+            dependencies: ["ChardCompression", "ChardIO", "ChardRedis", .product(name: "Logging", package: "swift-log")]
+        ),
         .target(name: "ChardDocker", dependencies: ["ChardHTTP", "ChardIO"]),
         .target(name: "ChardMail", dependencies: ["CChardCurl", "ChardHTTP", "ChardIO"]),
         .target(name: "ChardNIOTLS", dependencies: ["ChardIO", .product(name: "NIOCore", package: "swift-nio")]),
@@ -114,7 +118,7 @@ let package = Package(
         .target(
             name: "ChardClient",
             dependencies: [
-                "ChardAMQP", "ChardCompression", "ChardConfig", "ChardHTTP", "ChardIO", "ChardRedis",
+                "ChardAMQP", "ChardCompression", "ChardConfig", "ChardHTTP", "ChardIO", "ChardRedis", "ChardState",
                 .product(name: "DequeModule", package: "swift-collections"),
                 .product(name: "Tracing", package: "swift-distributed-tracing"),
             ]
@@ -123,6 +127,7 @@ let package = Package(
             name: "ChardEngine",
             dependencies: [
                 "ChardAMQP", "ChardChildProcesses", "ChardClient", "ChardCompression", "ChardHTTP", "ChardIO", "ChardRedis",
+                "ChardState",
                 .product(name: "DequeModule", package: "swift-collections"),
                 .product(name: "Tracing", package: "swift-distributed-tracing"),
             ]
@@ -175,11 +180,34 @@ let package = Package(
             ]
         ),
         .target(
+            name: "ChardWeb",
+            dependencies: [
+                "CChardRhonabwy", "ChardConfig", "ChardHTTP", "ChardIO", "ChardNIOTLS",
+                .product(name: "HTTPTypes", package: "swift-http-types"),
+                .product(name: "Hummingbird", package: "hummingbird"),
+                .product(name: "Logging", package: "swift-log"),
+                .product(name: "NIOCore", package: "swift-nio"),
+            ]
+        ),
+        .target(
+            name: "ChardGateway",
+            dependencies: [
+                "CeleryWorker", "ChardAMQP", "ChardDurableProcesses", "ChardHTTP", "ChardIO", "ChardRedis", "ChardState",
+                "ChardWeb", "ProcessEngine",
+                .product(name: "HTTPTypes", package: "swift-http-types"),
+                .product(name: "Hummingbird", package: "hummingbird"),
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOHTTP1", package: "swift-nio"),
+                .product(name: "NIOPosix", package: "swift-nio"),
+                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+            ]
+        ),
+        .target(
             name: "CeleryMonitor",
             dependencies: [
-                "CChardRhonabwy", "CeleryProtocol", "CeleryWorker", "ChardAMQP", "ChardCompression",
-                "ChardDurableProcesses", "ChardHTTP", "ChardIO", "ChardMail", "ChardNIOTLS", "ChardPostgres",
-                "ChardRedis", "ProcessEngine",
+                "CeleryProtocol", "CeleryWorker", "ChardAMQP", "ChardCompression", "ChardDurableProcesses", "ChardHTTP",
+                "ChardIO", "ChardMail", "ChardNIOTLS", "ChardPostgres", "ChardRedis", "ChardState", "ChardWeb",
+                "ProcessEngine",
                 .product(name: "GRDB", package: "GRDB.swift"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
@@ -207,8 +235,8 @@ let package = Package(
             name: "ChardCLI",
             dependencies: [
                 "CeleryMonitor", "CeleryWorker", "ChardAIClients", "ChardAMQP", "ChardChildProcesses", "ChardCommit",
-                "ChardDurableProcesses", "ChardHTTP", "ChardIO", "ChardInference", "ChardPostgres", "ChardRedis",
-                "ChardSharding", "ChardTenantStore", "Cluster", "ProcessEngine",
+                "ChardDurableProcesses", "ChardGateway", "ChardHTTP", "ChardIO", "ChardInference", "ChardPostgres",
+                "ChardRedis", "ChardSharding", "ChardState", "ChardTenantStore", "ChardWeb", "Cluster", "ProcessEngine",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
                 .product(name: "UnixSignals", package: "swift-service-lifecycle"),
@@ -228,7 +256,7 @@ let package = Package(
             name: "store-bench",
             dependencies: [
                 "CeleryWorker", "ChardAIClients", "ChardChildProcesses", "ChardHTTP", "ChardInference", "ChardPostgres",
-                "ChardRedis", "ChardSharding", "ChardTenantStore",
+                "ChardRedis", "ChardSharding", "ChardState", "ChardTenantStore",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "Logging", package: "swift-log"),
             ],
@@ -263,12 +291,13 @@ let package = Package(
         .testTarget(name: "ProcessEngineIntegrationTests", dependencies: ["ChardPostgres", "ProcessEngine"]),
         .testTarget(
             name: "TenantStoreTests",
-            dependencies: ["ChardAIClients", "ChardPostgres", "ChardRedis", "ChardSharding", "ChardTenantStore"]
+            dependencies: ["ChardAIClients", "ChardPostgres", "ChardRedis", "ChardSharding", "ChardState", "ChardTenantStore"]
         ),
         .testTarget(
             name: "TenantStoreIntegrationTests",
             dependencies: [
-                "ChardAIClients", "ChardPostgres", "ChardRedis", "ChardSharding", "ChardTenantStore", "ChardTestPorts",
+                "ChardAIClients", "ChardPostgres", "ChardRedis", "ChardSharding", "ChardState", "ChardTenantStore",
+                "ChardTestPorts",
                 .product(name: "Logging", package: "swift-log"),
             ]
         ),
@@ -300,11 +329,12 @@ let package = Package(
                 .product(name: "Logging", package: "swift-log"),
             ]
         ),
+        .testTarget(name: "GatewayTests", dependencies: ["ChardGateway", "ChardMemory", "ChardWeb"]),
         .testTarget(
             name: "CeleryMonitorTests",
             dependencies: [
                 "CeleryMonitor", "CeleryProtocol", "CeleryWorker", "ChardAMQP", "ChardCompression", "ChardHTTP",
-                "ChardIO", "ChardRedis",
+                "ChardIO", "ChardRedis", "ChardWeb",
                 .product(name: "GRDB", package: "GRDB.swift"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "Logging", package: "swift-log"),

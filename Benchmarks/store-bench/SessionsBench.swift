@@ -1,6 +1,7 @@
 import ArgumentParser
 import ChardChildProcesses
 import ChardRedis
+import ChardState
 import ChardTenantStore
 import Logging
 

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardState
 import ChardTenantStore
 
 extension HealthCheck {

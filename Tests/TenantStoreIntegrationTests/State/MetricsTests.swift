@@ -3,7 +3,7 @@ import Foundation
 import Synchronization
 import Testing
 
-@testable import ChardTenantStore
+@testable import ChardState
 
 @Suite(.timeLimit(.minutes(5)))
 struct MetricsTests {

@@ -1,7 +1,7 @@
 import ChardRedis
 import Testing
 
-@testable import ChardTenantStore
+@testable import ChardState
 
 @Suite(.enabled(if: !StateUnderTest.isMissing, StateUnderTest.reason), .timeLimit(.minutes(5)))
 struct ModelCacheTests {

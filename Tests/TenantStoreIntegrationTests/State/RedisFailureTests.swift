@@ -3,7 +3,7 @@ import Foundation
 import Synchronization
 import Testing
 
-@testable import ChardTenantStore
+@testable import ChardState
 
 /// A server that is killed under writers and comes back with what it had confirmed.
 @Suite(.enabled(if: RedisServerProcess.isInstalled, RedisServerProcess.reason), .timeLimit(.minutes(5)))

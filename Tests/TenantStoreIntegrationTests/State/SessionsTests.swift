@@ -2,7 +2,7 @@ import ChardRedis
 import Foundation
 import Testing
 
-@testable import ChardTenantStore
+@testable import ChardState
 
 @Suite(.enabled(if: !StateUnderTest.isMissing, StateUnderTest.reason), .timeLimit(.minutes(5)))
 struct SessionsTests {

@@ -2,7 +2,7 @@ import ChardRedis
 import Foundation
 import Testing
 
-@testable import ChardTenantStore
+@testable import ChardState
 
 /// The shared state in a real Redis Cluster: every kind of key, on whichever node it belongs to.
 @Suite(.enabled(if: cluster != nil, "CHARD_TEST_REDIS_CLUSTER is not set"), .timeLimit(.minutes(5)))

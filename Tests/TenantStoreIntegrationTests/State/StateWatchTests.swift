@@ -1,6 +1,6 @@
 import Testing
 
-@testable import ChardTenantStore
+@testable import ChardState
 
 @Suite(.timeLimit(.minutes(5)))
 struct StateWatchTests {

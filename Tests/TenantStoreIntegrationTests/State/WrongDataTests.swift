@@ -1,7 +1,7 @@
 import ChardRedis
 import Testing
 
-@testable import ChardTenantStore
+@testable import ChardState
 
 /// Somebody else's data under our keys is named as such, and never overwritten.
 @Suite(.enabled(if: !StateUnderTest.isMissing, StateUnderTest.reason), .timeLimit(.minutes(5)))

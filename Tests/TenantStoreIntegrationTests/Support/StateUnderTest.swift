@@ -3,7 +3,7 @@ import Foundation
 import Logging
 import Testing
 
-@testable import ChardTenantStore
+@testable import ChardState
 
 /// The Redis that the test run was given.
 enum StateUnderTest {

@@ -1,7 +1,7 @@
 import ChardRedis
 import Testing
 
-@testable import ChardTenantStore
+@testable import ChardState
 
 struct MetricReadingTests {
     private func reading(_ fields: [(String, String)]) throws -> MetricReading {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import ChardTenantStore
+@testable import ChardState
 
 struct StateChangeTests {
     @Test func anAnnouncementIsRead() {
