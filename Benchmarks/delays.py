@@ -43,7 +43,7 @@ def main() -> None:
     parser.add_argument("--count", type=int, default=10_000)
     parser.add_argument("--span", type=float, default=50, help="seconds over which the tasks are sent")
     parser.add_argument("--longest", type=float, default=40, help="the longest countdown, in seconds")
-    parser.add_argument("--prefetch", type=int, help="of the queue; tasks use it for their last two seconds")
+    parser.add_argument("--prefetch", type=int, help="of the queue")
     options = parser.parse_args()
     prefetch = f", prefetch: {options.prefetch}" if options.prefetch else ""
     queue = f"delays-{uuid.uuid4().hex[:8]}"

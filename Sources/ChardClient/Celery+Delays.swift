@@ -8,7 +8,7 @@ import Synchronization
 /// For each power of two of seconds there is an exchange and a queue `chard.delay.level.<n>` whose messages expire after 2ⁿ
 /// seconds, and for each queue that they go to a gate `chard.delay.to.<queue>` (``DelayQueue``, ``DelayGate``). A worker that
 /// gets one before its time sends it on to a smaller power, so that a wait takes as many hops as it has bits, and the last
-/// two seconds are held in memory. Rate limits, under which many messages wait for a moment, also use fractions of a second:
+/// two seconds are held in memory. If many messages wait for a moment, as under a rate limit, they use fractions of a second:
 /// `chard.delay.level.500ms` and so on to 31 ms.
 extension Celery {
     /// Waits up to this long are held by the worker.

@@ -1,7 +1,7 @@
 """Tasks for later wait in the broker: Celery's native delayed delivery, and Chard's own detours, many and often."""
 import os
 import time
-from datetime import datetime, timezone
+from datetime import datetime, timedelta, timezone
 
 import pika
 import pytest
@@ -107,7 +107,7 @@ def test_tasks_for_a_deleted_queue_hold_up_no_others(worker, new_queue, vhost, m
     bare.close()
 
 
-def test_what_expires_while_the_broker_starts_arrives(worker, queue, services, vhost, make_app, alone):
+def test_what_expires_while_the_broker_starts_arrives(worker, queue, services, vhost, make_app, alone, tell):
     """Queues start one after the other, and each sends on at once what has expired."""
     process, bare = worker(queue, broker=vhost), Bare(vhost)
     # A retry declares the level of eight seconds and the gate.
@@ -123,9 +123,28 @@ def test_what_expires_while_the_broker_starts_arrives(worker, queue, services, v
     services("stop", "rabbit")
     time.sleep(max(0, due - time.monotonic()))                          # their time comes while nobody is there
     services("start", "rabbit")
+    returned = datetime.now(timezone.utc)
     worker(queue, broker=vhost)
     app = make_app(queue, broker=vhost)
     assert [app.AsyncResult(task_id).get(timeout=WAIT) for task_id in [first, *ids]] == [2] + [5] * 100
+    last = max(app.AsyncResult(task_id).date_done for task_id in ids)
+    tell(f"the last delayed task ran {(last - returned).total_seconds():.1f} s after the broker's return")
+
+
+def test_tasks_that_are_due_soon_leave_room_in_the_prefetch(worker, queue, vhost, make_app):
+    """If they were all held by the worker, the task behind them could not arrive before the first of them has run."""
+    worker(queue, broker=vhost, prefetch=4, concurrency=2)
+    app, bare = make_app(queue, broker=vhost), Bare(vhost)
+    assert app.send_task("examples.add", (1, 2)).get(timeout=WAIT) == 3
+    def send_until_the_broker_holds_some():
+        sent.extend((app.send_task("examples.add", (1, 2), eta=eta), eta)
+                    for eta in [datetime.now(timezone.utc) + timedelta(seconds=1.9)] * 10)
+        return bare.ready(f"chard.delay.to.{queue}") is not None
+    sent = []
+    eventually(send_until_the_broker_holds_some, WAIT, every=0.5, what="a task in the delay queues")
+    bare.close()
+    for result, eta in sent:
+        assert result.get(timeout=WAIT) == 3 and result.date_done >= eta
 
 
 def test_a_high_priority_delays_no_other_task(worker, queue, vhost, make_app):

@@ -38,7 +38,8 @@ package final class Postponement: WorkerPart {
     func postpone(_ delivery: Delivery, _ message: TaskMessage, until eta: Timestamp) async {
         let wait = Duration.microseconds(eta.microsecondsSince1970 - clock.wallTime)
         let number = held.hold(message, eta: eta)
-        if wait <= Celery.holdLimit {
+        let isSoon = wait <= Celery.holdLimit
+        if isSoon, mayHold(in: delivery.lane) {
             hold(delivery, for: wait) { [held] in held.remove(number) }
             return
         }
@@ -48,11 +49,18 @@ package final class Postponement: WorkerPart {
             events.received(message, from: delivery.lane.queue.name)
             headers[TaskMessage.toldHeader] = true
         }
-        let isMoved = await putOff(delivery, message, adding: headers, for: wait)
+        let isMoved = await putOff(delivery, message, adding: headers, for: wait, isFine: isSoon)
         held.remove(number)
         if isMoved {
-            held.putOff(message.id, eta: eta, info: TaskInfo(site: site).kept(message), for: Celery.hop(of: wait))
+            let hop = isSoon ? wait : Celery.hop(of: wait)
+            held.putOff(message.id, eta: eta, info: TaskInfo(site: site).kept(message), for: hop)
         }
+    }
+
+    /// A held message takes a place of the prefetch. If held messages took all places, tasks that are due could not arrive.
+    private func mayHold(in lane: Lane) -> Bool {
+        let prefetch = Int(lane.prefetch)
+        return prefetch == 0 || heldCount.load(ordering: .relaxed) < prefetch / 2
     }
 
     /// Lets a message wait in the broker. It needs no slot while it is on its way there.
