@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardWeb
 import Logging
 import ProcessEngine
 

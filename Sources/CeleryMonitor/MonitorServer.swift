@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardWeb
 import Hummingbird
 import Logging
 import ProcessEngine
@@ -46,6 +47,11 @@ package struct MonitorServer: Service {
         let changes = ChangeHub()
         var settings = settings
         settings.history = settings.history ?? HistoryPlace.current.path(of: celery.configuration.broker.urls.first)
+        if let environment = celery.configuration.environment.name, settings.alerts.broker == nil {
+            // Monitors of several environments may share a machine, their settings and their alert channels.
+            settings.history = settings.history.map { MonitorSettings.history($0, for: environment) }
+            settings.alerts.broker = environment
+        }
         let redaction = settings.redaction
         let inspector = Inspector(celery: celery, changes: changes, redaction: redaction)
         let history = try History(
@@ -83,7 +89,7 @@ package struct MonitorServer: Service {
                 changes: changes
             ),
             redaction: redaction,
-            proxies: TrustedProxies(settings.access.proxies, logger: logger),
+            proxies: TrustedProxies(settings.access.proxies, setting: "monitor.access.proxies", logger: logger),
             services: try ServicesWatch(celery: celery, settings: settings, changes: changes),
             inspector: inspector,
             alerts: AlertWatch(settings.alerts, changes: changes, logger: logger),

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardWeb
 
 /// How the monitor runs (`monitor:` in queues.yaml).
 package struct MonitorSettings: SettingsSection {

@@ -1,3 +1,4 @@
+import ChardWeb
 import Foundation
 import HTTPTypes
 import Hummingbird

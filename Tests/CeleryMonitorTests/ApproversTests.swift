@@ -1,3 +1,4 @@
+import ChardWeb
 import Testing
 
 @testable import CeleryMonitor

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardWeb
 import Foundation
 import OrderedCollections
 import Testing

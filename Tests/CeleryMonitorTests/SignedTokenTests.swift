@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import CeleryMonitor
+@testable import ChardWeb
 
 /// Tokens and keys made by another implementation (joserfc), for each kind of key.
 @Suite struct SignedTokenTests {

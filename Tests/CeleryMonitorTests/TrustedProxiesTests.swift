@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardIO
+import ChardWeb
 import Logging
 import Testing
 
@@ -13,7 +14,7 @@ import Testing
     }
 
     private func proxies(_ list: String) throws -> TrustedProxies {
-        TrustedProxies(try settings(list), logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() })
+        TrustedProxies(try settings(list), setting: "proxies", logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() })
     }
 
     @Test func nobodyIsBelievedByDefault() throws {

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardWeb
 import HTTPTypes
 import Hummingbird
 import NIOCore

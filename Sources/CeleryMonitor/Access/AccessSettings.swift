@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardWeb
 
 /// Who may come in (`monitor.access` in queues.yaml).
 struct AccessSettings: Sendable {
@@ -73,7 +74,7 @@ struct AccessSettings: Sendable {
         requestRate = reader.number(keys.requestRate, in: 1...1e6) ?? requestRate
         loginRate = reader.number(keys.loginRate, in: 1...1e6) ?? loginRate
         maxStreams = reader.integer(keys.maxStreams, in: 4...100_000) ?? maxStreams
-        proxies = ProxySettings(reading: reader)
+        proxies = ProxySettings(reading: reader, key: keys.proxies)
         publicURL = reader.text(keys.publicURL).map { $0.text.hasSuffix("/") ? String($0.text.dropLast()) : $0.text }
         switch (reader.text(keys.certificate)?.text, reader.text(keys.privateKey)?.text) {
         case (let certificate?, let key?): tls = (certificate, key)
@@ -122,36 +123,14 @@ struct AccessSettings: Sendable {
 
 /// Bearer tokens that are JSON Web Tokens.
 struct JWTSettings: Sendable {
-    var secrets: [String] = []
-    var keysURL: String?
-    var issuer: String
-    var audience: Set<String>
+    var trust: JWTTrust
     var roles: RoleRule
 
     /// Nil: there is no such section, or it can't be used.
     init?(reading reader: SettingsReader) {
-        let keys = ConfigKeys.JWT.self
         roles = RoleRule(reading: reader)
-        secrets = reader.values(keys.secrets)?.map(\.text) ?? []
-        keysURL = reader.text(keys.keysURL)?.text
-        let (issuer, audience) = (reader.text(keys.issuer)?.text, reader.values(keys.audience)?.map(\.text) ?? [])
-        guard !secrets.isEmpty || keysURL != nil else {
-            if !reader.names.isEmpty { reader.problem("is missing; set either jwks_url or secrets", keys.keysURL) }
-            return nil
-        }
-        if secrets.contains(where: { $0.utf8.count < 32 }) {
-            reader.problem("must have at least 32 characters each", keys.secrets)
-        }
-        if let keysURL, !OwnPath.isSecure(keysURL) { reader.problem("must begin with https://", keys.keysURL) }
-        guard let issuer, !audience.isEmpty else {
-            reader.problem(
-                "is missing; without it, tokens issued for other services would be accepted",
-                issuer == nil ? keys.issuer : keys.audience
-            )
-            return nil
-        }
-        self.issuer = issuer
-        self.audience = Set(audience)
+        guard let trust = JWTTrust(reading: reader) else { return nil }
+        self.trust = trust
     }
 }
 
@@ -185,7 +164,7 @@ struct OIDCSettings: Sendable {
             reader.problem("is missing", issuer == nil ? keys.issuer : keys.clientID)
             return nil
         }
-        if !OwnPath.isSecure(issuer) { reader.problem("must begin with https://", keys.issuer) }
+        if !HostName.isSecure(url: issuer) { reader.problem("must begin with https://", keys.issuer) }
         if emails.isEmpty, domains.isEmpty, groups.isEmpty {
             reader.problem("is missing; set emails, domains or groups to limit who can log in", keys.emails)
         }

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardWeb
 
 /// Who may decide where processes wait for somebody of a role (`monitor.access.approvers` in queues.yaml).
 struct Approvers: Sendable, Hashable {

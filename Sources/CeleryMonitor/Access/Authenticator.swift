@@ -1,4 +1,5 @@
 import ChardIO
+import ChardWeb
 import Foundation
 import HTTPTypes
 import Hummingbird
@@ -15,9 +16,7 @@ struct Authenticator: Sendable {
         self.settings = settings
         self.sessions = sessions
         passwords = PasswordCheck(settings.users)
-        tokens = settings.jwt.map { jwt in
-            TokenVerifier(secrets: jwt.secrets, keys: jwt.keysURL.map { KeySet(url: $0, logger: logger) })
-        }
+        tokens = settings.jwt?.trust.verifier(logger: logger)
     }
 
     enum Result: Sendable {
@@ -90,7 +89,8 @@ struct Authenticator: Sendable {
         do {
             let claims = try await tokens.claims(token)
             let name = jwt.roles.name(claims)
-            if let problem = claims.problem(issuer: jwt.issuer, audience: jwt.audience, now: WallClock.seconds) {
+            let trust = jwt.trust
+            if let problem = claims.problem(issuer: trust.issuer, audience: trust.audience, now: WallClock.seconds) {
                 return .refused(name, "invalid token: \(problem)")
             }
             guard let role = jwt.roles.role(claims) else {

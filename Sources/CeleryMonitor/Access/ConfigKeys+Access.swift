@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardWeb
 
 extension ConfigKeys {
     /// `monitor.access`.
@@ -128,11 +129,7 @@ extension ConfigKeys {
     }
 
     enum JWT {
-        static let secrets = ConfigKey("secrets", "Secrets for HS256, HS384 and HS512, each at least 32 characters.")
-        static let keysURL = ConfigKey("jwks_url", "The https:// URL of the public keys (JWKS).")
-        static let issuer = ConfigKey("issuer", "The required value of the iss claim.")
-        static let audience = ConfigKey("audience", "The accepted audiences. The aud claim must contain one of them.")
-        static let all = [secrets, keysURL, issuer, audience] + RoleKeys.all
+        static let all = JWTTrustKeys.all + RoleKeys.all
     }
 
     enum OIDC {

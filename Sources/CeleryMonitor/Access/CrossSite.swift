@@ -1,3 +1,4 @@
+import ChardWeb
 import HTTPTypes
 import Hummingbird
 

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardWeb
 import Foundation
 import Logging
 

@@ -1,4 +1,5 @@
 import ChardIO
+import ChardWeb
 import Foundation
 import HTTPTypes
 import Hummingbird
@@ -155,11 +156,7 @@ struct Gatekeeper: RouterMiddleware {
 
     /// Of whoever asks; behind a proxy that is believed, the last address that it did not add itself.
     private func address(_ request: Request, _ context: WebContext) -> String {
-        let peer = context.remoteAddress?.ipAddress ?? ""
-        guard monitor.proxies.contains(peer), let forwarded = request.headers[.xForwardedFor] else { return peer }
-        let chain = forwarded.split(separator: ",").map { $0.trimmingCharacters(in: .whitespaces) }
-        let last = chain.last { !monitor.proxies.contains($0) }
-        return last.flatMap { HostName.isAddress($0) ? $0 : nil } ?? peer
+        monitor.proxies.client(peer: context.remoteAddress?.ipAddress ?? "", forwardedFor: request.headers[.xForwardedFor])
     }
 }
 

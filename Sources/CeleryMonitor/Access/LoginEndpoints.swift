@@ -1,4 +1,5 @@
 import ChardIO
+import ChardWeb
 import Foundation
 import HTTPTypes
 import Hummingbird

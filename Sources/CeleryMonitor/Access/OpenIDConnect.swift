@@ -1,5 +1,6 @@
 import ChardHTTP
 import ChardIO
+import ChardWeb
 import Foundation
 import Logging
 
@@ -180,14 +181,14 @@ actor OpenIDConnect {
                 throw MonitorError("the discovery document names a different issuer")
             }
             guard let authorization = found.text("authorization_endpoint"), let token = found.text("token_endpoint"),
-                let keys = found.text("jwks_uri"), [authorization, token, keys].allSatisfy(OwnPath.isSecure)
+                let keys = found.text("jwks_uri"), [authorization, token, keys].allSatisfy(HostName.isSecure)
             else { throw MonitorError("an endpoint is missing or does not use HTTPS") }
             let methods = found.texts("token_endpoint_auth_methods_supported")
             let made = Provider(
                 authorization: authorization,
                 token: token,
                 keys: KeySet(url: keys, logger: logger),
-                userInfo: found.text("userinfo_endpoint").flatMap { OwnPath.isSecure($0) ? $0 : nil },
+                userInfo: found.text("userinfo_endpoint").flatMap { HostName.isSecure(url: $0) ? $0 : nil },
                 postsSecret: methods.contains("client_secret_post") && !methods.contains("client_secret_basic"),
                 fetched: WallClock.seconds
             )

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardWeb
 import OrderedCollections
 
 /// Takes the values of secret arguments out of what is kept and shown, by the arguments' names (`monitor.redact`).

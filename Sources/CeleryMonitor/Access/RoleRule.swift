@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardWeb
 
 /// Who is what by the claims of a token: values are compared exactly, never as patterns, for a pattern that matches more
 /// than was meant has been Flower's hole (CVE-2022-30034).

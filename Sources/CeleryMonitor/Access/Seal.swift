@@ -1,4 +1,5 @@
 import ChardIO
+import ChardWeb
 import Foundation
 
 /// Signs what browsers keep for us (HMAC-SHA256), so that nobody else can have written it. It hides nothing.
@@ -38,16 +39,4 @@ struct Seal: Sendable {
 
     /// That nobody can guess: the system's generator is one for keys.
     static func randomKey() -> [UInt8] { (0..<32).map { _ in UInt8.random(in: 0...255) } }
-}
-
-/// Base 64 with the letters of URLs, without padding (RFC 4648 §5).
-enum Base64URL {
-    static func encode(_ data: Data) -> String {
-        data.base64EncodedString().replacing("+", with: "-").replacing("/", with: "_").replacing("=", with: "")
-    }
-
-    static func decode(_ text: some StringProtocol) -> Data? {
-        let plain = String(text).replacing("-", with: "+").replacing("_", with: "/")
-        return Data(base64Encoded: plain + String(repeating: "=", count: (4 - plain.utf8.count % 4) % 4))
-    }
 }

@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardIO
+import ChardWeb
 import Foundation
 import HTTPTypes
 import Hummingbird

@@ -1,4 +1,5 @@
 import ChardIO
+import ChardWeb
 import Foundation
 
 /// A password as the settings hold it: as it is, or as a hash (scrypt, RFC 7914).
@@ -67,30 +68,4 @@ enum StoredPassword: Sendable, Hashable {
 package enum MonitorPassword {
     /// What the settings hold instead of the password.
     package static func hash(_ password: String) throws -> String { try StoredPassword.hash(password) }
-}
-
-/// The SHA-256 of a token: enough to know it again, for tokens are long and random. Compared in constant time.
-struct TokenDigest: Sendable, Hashable {
-    private var bytes: [UInt8]
-
-    init(of text: String) { bytes = Digest.sha256(Array(text.utf8)) }
-
-    /// As in the settings: the token, or `sha256:` and its digest. Nil: too short, or no digest.
-    init?(setting text: String) {
-        guard text.hasPrefix("sha256:") else {
-            guard text.utf8.count >= 20 else { return nil }
-            self.init(of: text)
-            return
-        }
-        self.init(of: "")
-        let digits = Array(text.dropFirst("sha256:".count))
-        guard digits.count == 64 else { return nil }
-        let bytes = stride(from: 0, to: 64, by: 2).compactMap { UInt8(String(digits[$0...$0 + 1]), radix: 16) }
-        guard bytes.count == 32 else { return nil }
-        self.bytes = bytes
-    }
-
-    static func == (one: TokenDigest, other: TokenDigest) -> Bool {
-        Digest.areEqual(one.bytes, other.bytes)
-    }
 }

@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardHTTP
+import ChardWeb
 import Foundation
 
 /// Where access tokens for the mail server come from (`monitor.alerts.email.oauth:`): those of an application (RFC 6749
@@ -20,7 +21,7 @@ struct EmailOAuth: Sendable, Hashable {
             return value
         }
         guard let url = required[0], let id = required[1], let secret = required[2] else { return nil }
-        if !OwnPath.isSecure(url) { reader.problem("must start with https://", keys.tokenURL) }
+        if !HostName.isSecure(url: url) { reader.problem("must start with https://", keys.tokenURL) }
         (self.url, clientID, clientSecret) = (url, id, secret)
         scope = reader.text(keys.scope)?.text
         refreshToken = reader.text(keys.refreshToken)?.text

@@ -1,5 +1,6 @@
 import ChardAMQP
 import ChardIO
+import ChardWeb
 import Foundation
 
 /// Where the history lies when the settings do not say it: always in the same folder, whichever the monitor is started

@@ -1,9 +1,7 @@
-import Foundation
+import ChardWeb
 import Hummingbird
 import HummingbirdCore
 import Logging
-import NIOCore
-import NIOHTTPTypes
 
 /// How connections are taken: the address, TLS, and the bounds of what a client may take up.
 struct Listener: Sendable {
@@ -35,20 +33,7 @@ struct Listener: Sendable {
 
     /// Headers of 32 KiB; 15 seconds without a part of a request; 2,000 connections.
     func server() throws -> HTTPServerBuilder {
-        let http = HTTP1Channel.Configuration(
-            additionalChannelHandlers: [SlowReaders()],
-            idleTimeout: .seconds(15),
-            httpDecoderConfiguration: .init(
-                maxHeaderFieldSize: 16 << 10,
-                maxHeaderListSize: 32 << 10,
-                maxHeaderFieldCount: 100
-            )
-        )
-        guard let tls = settings.access.tls else { return .http1(configuration: http) }
-        let certificate = try Certificate(tls, logger: logger)
-        return HTTPServerBuilder { responder in
-            TLSChannel(certificate: certificate, http: HTTP1Channel(responder: responder, configuration: http))
-        }
+        try HTTPListener.server(tls: settings.access.tls, name: "monitor", logger: logger)
     }
 
     func configuration(logger: Logger) -> ApplicationConfiguration {
@@ -60,16 +45,6 @@ struct Listener: Sendable {
 
     /// One line for a person, when the address can't be had.
     static func problem(_ error: any Error, _ settings: MonitorSettings) -> any Error {
-        guard let error = error as? IOError else { return error }
-        let place = "\(settings.address):\(settings.port)"
-        switch error.errnoCode {
-        case EADDRINUSE:
-            return MonitorError(
-                "cannot listen on \(place): port \(settings.port) is in use; free it or choose another --port"
-            )
-        case EACCES: return MonitorError("cannot listen on \(place): permission denied; choose a --port above 1023")
-        case EADDRNOTAVAIL: return MonitorError("cannot listen on \(place): no such address on this machine")
-        default: return MonitorError("cannot listen on \(place): \(String(cString: strerror(error.errnoCode)))")
-        }
+        HTTPListener.problem(error, address: settings.address, port: settings.port)
     }
 }

@@ -1,5 +1,3 @@
-import Foundation
-
 /// Paths that we may send a browser to: our own and no others, so that no link or form of a stranger leads away.
 enum OwnPath {
     /// The path with the prefix in front, when it is one of ours; else the prefix's root.
@@ -23,11 +21,5 @@ enum OwnPath {
     /// - Parameter path: With or without a query.
     static func isBelow(_ prefix: String, _ path: String) -> Bool {
         path.hasPrefix(prefix) && ["/", "?", nil].contains(path.dropFirst(prefix.count).first)
-    }
-
-    /// Whether nobody on the way can read or change what is fetched there: https, or http at loopback.
-    static func isSecure(_ url: String) -> Bool {
-        guard let parts = URLComponents(string: url), let host = parts.host, !host.isEmpty else { return false }
-        return parts.scheme == "https" || parts.scheme == "http" && HostName.isLoopback(host)
     }
 }

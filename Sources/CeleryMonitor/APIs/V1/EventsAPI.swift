@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardWeb
 import HTTPTypes
 import NIOCore
 import OrderedCollections

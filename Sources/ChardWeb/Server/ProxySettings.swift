@@ -1,17 +1,16 @@
-import CeleryWorker
+import ChardConfig
 import ChardIO
 
 /// Who is believed when he says for whom he asks (`monitor.access.proxies`): nobody by default.
-struct ProxySettings: Sendable, Hashable {
+package struct ProxySettings: Sendable, Hashable {
     /// Single addresses among them.
-    var networks: [IPNetwork] = []
+    package var networks: [IPNetwork] = []
     /// They are looked up again now and then.
-    var hosts: [String] = []
+    package var hosts: [String] = []
 
-    init() {}
+    package init() {}
 
-    init(reading reader: SettingsReader) {
-        let key = ConfigKeys.Access.proxies
+    package init(reading reader: SettingsReader, key: ConfigKey) {
         for value in reader.values(key) ?? [] {
             let text = value.text
             if let network = IPNetwork(text), network.length > 0 {

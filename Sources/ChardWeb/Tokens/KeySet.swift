@@ -5,11 +5,11 @@ import Logging
 
 /// The public keys of somebody who signs tokens (JWKS, RFC 7517): fetched when first needed, again when they are an hour
 /// old, and when a token names a key that is not among them, but then at most every half minute.
-actor KeySet {
+package actor KeySet {
     private static let lifetime = 3600.0
     private static let pause = 30.0
     /// More keys than this are not tried for one token.
-    static let maxKeys = 100
+    package static let maxKeys = 100
 
     private let url: String
     private let logger: Logger
@@ -19,7 +19,7 @@ actor KeySet {
     private var tried = 0.0
     private var fetch: Task<[PublicKey], any Error>?
 
-    init(url: String, logger: Logger) {
+    package init(url: String, logger: Logger) {
         self.url = url
         self.logger = logger
     }
@@ -42,32 +42,32 @@ actor KeySet {
             keys = try await task.value
             fetched = now
         } catch {
-            logger.error("monitor: cannot fetch the token signing keys from \(url): \(error)")
+            logger.error("cannot fetch the token signing keys from \(url): \(error)")
         }
         fetch = nil
     }
 
     /// Keys of kinds that are not known are left out.
     private static func parse(_ object: [String: ClaimValue]) throws -> [PublicKey] {
-        guard case .array(let items) = object["keys"] else { throw MonitorError("the response has no \"keys\" list") }
+        guard case .array(let items) = object["keys"] else { throw WebError("the response has no \"keys\" list") }
         return items.prefix(maxKeys).compactMap(PublicKey.init)
     }
 }
 
 /// A JSON object from somebody's server.
-enum JSONFetch {
-    static func get(_ url: String) async throws -> [String: ClaimValue] {
+package enum JSONFetch {
+    package static func get(_ url: String) async throws -> [String: ClaimValue] {
         try await object(
             HTTPCall(method: "GET", url: url, headers: [], body: [], timeout: .seconds(5), maxBytes: 1 << 20)
         )
     }
 
-    static func object(_ call: HTTPCall) async throws -> [String: ClaimValue] {
+    package static func object(_ call: HTTPCall) async throws -> [String: ClaimValue] {
         var call = call
         call.headers += [("accept", "application/json"), ("user-agent", "chard")]
         let answer = try await call.send()
         guard answer.status == 200 else {
-            throw MonitorError("the server returned HTTP \(answer.status) \(answer.reason)")
+            throw WebError("the server returned HTTP \(answer.status) \(answer.reason)")
         }
         return try JSONDecoder().decode([String: ClaimValue].self, from: Data(answer.body))
     }

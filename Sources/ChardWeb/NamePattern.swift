@@ -1,16 +1,16 @@
 import ChardIO
 
 /// A pattern of names in which `*` stands for any characters; case, `-` and capitals inside (`apiKey`) do not matter.
-struct NamePattern: Sendable, Hashable {
+package struct NamePattern: Sendable, Hashable {
     private let pattern: [UInt8]
 
-    init(_ text: String) { pattern = Self.normal(text.utf8) }
+    package init(_ text: String) { pattern = Self.normal(text.utf8) }
 
     /// - Parameter name: In its normal form, see ``normal(_:)``.
-    func matches(_ name: [UInt8]) -> Bool { StarPattern.matches(name, pattern) }
+    package func matches(_ name: [UInt8]) -> Bool { StarPattern.matches(name, pattern) }
 
     /// Small letters; `_` for `-`, `.` and space, and before a capital that follows a small letter or a digit.
-    static func normal(_ bytes: some Sequence<UInt8>) -> [UInt8] {
+    package static func normal(_ bytes: some Sequence<UInt8>) -> [UInt8] {
         var result: [UInt8] = []
         var wasSmall = false
         for byte in bytes {

@@ -2,19 +2,24 @@ import CChardRhonabwy
 import Foundation
 
 /// Why a token or a login does not count, in words for whoever sent it.
-struct TokenProblem: Error, Sendable, Hashable, CustomStringConvertible {
-    let description: String
+package struct TokenProblem: Error, Sendable, Hashable, CustomStringConvertible {
+    package let description: String
 
-    init(_ description: String) { self.description = description }
+    package init(_ description: String) { self.description = description }
 }
 
 /// Checks who signed a JSON Web Token (RFC 7515, and the advice of RFC 8725: the kind of key decides which algorithms
 /// count, so a public key is never taken for a secret, and `none` is nothing).
-struct TokenVerifier: Sendable {
-    static let maxBytes = 16 << 10
+package struct TokenVerifier: Sendable {
+    package static let maxBytes = 16 << 10
 
-    let secrets: [String]
-    let keys: KeySet?
+    private let secrets: [String]
+    private let keys: KeySet?
+
+    package init(secrets: [String], keys: KeySet?) {
+        self.secrets = secrets
+        self.keys = keys
+    }
 
     private struct Header: Decodable {
         var alg: String
@@ -23,7 +28,7 @@ struct TokenVerifier: Sendable {
     }
 
     /// What the token says, when it is of somebody we know.
-    func claims(_ token: String) async throws -> Claims {
+    package func claims(_ token: String) async throws -> Claims {
         let parts = token.split(separator: ".", omittingEmptySubsequences: false)
         guard token.utf8.count <= Self.maxBytes, parts.count == 3, let data = Base64URL.decode(parts[0]),
             let header = try? JSONDecoder().decode(Header.self, from: data)
@@ -38,7 +43,7 @@ struct TokenVerifier: Sendable {
     }
 
     /// - Parameter key: As JSON (RFC 7517).
-    static func isSigned(_ token: String, by key: String) -> Bool { chard_jws_is_signed(token, key) == 1 }
+    package static func isSigned(_ token: String, by key: String) -> Bool { chard_jws_is_signed(token, key) == 1 }
 
     /// The keys that may have signed it, as JSON.
     private func candidates(_ header: Header) async throws -> [String] {

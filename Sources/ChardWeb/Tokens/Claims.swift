@@ -1,23 +1,23 @@
 /// What a JSON Web Token says. Who made it is checked by `TokenVerifier`, what it says by `problem`.
-struct Claims: Decodable, Sendable {
+package struct Claims: Decodable, Sendable {
     private let values: [String: ClaimValue]
 
-    init(_ values: [String: ClaimValue]) { self.values = values }
+    package init(_ values: [String: ClaimValue]) { self.values = values }
 
-    init(from decoder: any Decoder) throws { values = try [String: ClaimValue](from: decoder) }
+    package init(from decoder: any Decoder) throws { values = try [String: ClaimValue](from: decoder) }
 
     /// How far clocks may differ; seconds.
     private static let leeway = 60.0
 
     /// Why it does not count; nil: it does. All of `exp`, `iss`, `aud` must be there.
-    func problem(issuer: String, audience: Set<String>, now: Double) -> String? {
+    package func problem(issuer: String, audience: Set<String>, now: Double) -> String? {
         guard let expiry = number("exp") else { return "it has no expiry time (exp)" }
         guard expiry + Self.leeway > now else { return "it has expired" }
         if let begin = number("nbf"), begin - Self.leeway > now { return "it is not valid yet" }
         if let issued = number("iat"), issued - Self.leeway > now { return "it was issued in the future" }
         guard text("iss") == issuer else { return "its issuer (iss) is not \(issuer)" }
         guard !audience.isDisjoint(with: texts("aud", splitting: false)) else {
-            return "its audience (aud) does not include this monitor"
+            return "its audience (aud) does not include \(audience.sorted().joined(separator: " or "))"
         }
         return nil
     }
@@ -33,10 +33,10 @@ struct Claims: Decodable, Sendable {
         return found
     }
 
-    func has(_ path: String) -> Bool { value(path).map { $0 != .null } ?? false }
+    package func has(_ path: String) -> Bool { value(path).map { $0 != .null } ?? false }
 
     /// With the claims of another that are not here. An address and whether it is verified come from the same one.
-    func completed(by other: Claims) -> Claims {
+    package func completed(by other: Claims) -> Claims {
         var more = other.values
         if has("email") { more["email_verified"] = nil }
         var mine = values.filter { $0.value != .null }
@@ -44,17 +44,17 @@ struct Claims: Decodable, Sendable {
         return Claims(mine.merging(more) { own, _ in own })
     }
 
-    func text(_ path: String) -> String? {
+    package func text(_ path: String) -> String? {
         guard case .string(let text) = value(path) else { return nil }
         return text
     }
 
-    func number(_ path: String) -> Double? {
+    package func number(_ path: String) -> Double? {
         guard case .number(let number) = value(path) else { return nil }
         return number
     }
 
-    func flag(_ path: String) -> Bool? {
+    package func flag(_ path: String) -> Bool? {
         switch value(path) {
         case .bool(let flag): flag
         case .string("true"): true
@@ -64,13 +64,13 @@ struct Claims: Decodable, Sendable {
     }
 
     /// The e-mail address in small letters; only one that its issuer calls verified, unless others are trusted.
-    func email(trustsUnverified: Bool) -> String? {
+    package func email(trustsUnverified: Bool) -> String? {
         guard flag("email_verified") ?? false || trustsUnverified else { return nil }
         return text("email")?.lowercased()
     }
 
     /// The texts of a list, or the words of one text (as `scope` has them).
-    func texts(_ path: String, splitting: Bool = true) -> Set<String> {
+    package func texts(_ path: String, splitting: Bool = true) -> Set<String> {
         switch value(path) {
         case .string(let text): splitting ? Set(text.split(separator: " ").map(String.init)) : [text]
         case .array(let items):
@@ -81,7 +81,7 @@ struct Claims: Decodable, Sendable {
 }
 
 /// A JSON value.
-indirect enum ClaimValue: Codable, Sendable, Hashable {
+package indirect enum ClaimValue: Codable, Sendable, Hashable {
     case null
     case bool(Bool)
     case number(Double)
@@ -89,7 +89,7 @@ indirect enum ClaimValue: Codable, Sendable, Hashable {
     case array([ClaimValue])
     case object([String: ClaimValue])
 
-    init(from decoder: any Decoder) throws {
+    package init(from decoder: any Decoder) throws {
         let container = try decoder.singleValueContainer()
         if container.decodeNil() {
             self = .null
@@ -106,7 +106,7 @@ indirect enum ClaimValue: Codable, Sendable, Hashable {
         }
     }
 
-    func encode(to encoder: any Encoder) throws {
+    package func encode(to encoder: any Encoder) throws {
         var container = encoder.singleValueContainer()
         switch self {
         case .null: try container.encodeNil()

@@ -5,7 +5,7 @@ import Synchronization
 
 /// The certificate that connections get, read again when its files change: looked at by new connections, at most once a
 /// second. What can't be used, as one file that was replaced before the other, leaves the one before in use.
-final class Certificate: Sendable {
+package final class Certificate: Sendable {
     private struct Stamp: Hashable {
         /// Behind links, which are what is replaced in a Kubernetes secret.
         var path: String
@@ -22,19 +22,22 @@ final class Certificate: Sendable {
     }
 
     private let files: (certificate: String, key: String)
+    /// The name of the server, for the log.
+    private let name: String
     private let logger: Logger
     private let state: Mutex<State>
 
-    /// - Throws: `MonitorError` when the files can't be used.
-    init(_ files: (certificate: String, key: String), logger: Logger) throws {
+    /// - Throws: `WebError` when the files can't be used.
+    package init(_ files: (certificate: String, key: String), name: String, logger: Logger) throws {
         self.files = files
+        self.name = name
         self.logger = logger
         let stamps = Self.stamps(files)
         state = Mutex(State(used: try Self.read(files), stamps: stamps, looked: WallClock.seconds))
     }
 
     /// For a connection that begins now.
-    func current() -> TLSContext {
+    package func current() -> TLSContext {
         state.withLock { state in
             let now = WallClock.seconds
             guard abs(now - state.looked) >= 1 else { return state.used }
@@ -44,9 +47,9 @@ final class Certificate: Sendable {
             state.stamps = stamps
             do {
                 state.used = try Self.read(files)
-                logger.notice("monitor: reloaded the certificate \(files.certificate) for new connections")
+                logger.notice("\(name): reloaded the certificate \(files.certificate) for new connections")
             } catch {
-                logger.error("monitor: still using the previous certificate: \(error)")
+                logger.error("\(name): still using the previous certificate: \(error)")
             }
             return state.used
         }
@@ -56,7 +59,7 @@ final class Certificate: Sendable {
         do {
             return try TLSContext(certificatePath: files.certificate, keyPath: files.key)
         } catch {
-            throw MonitorError(
+            throw WebError(
                 "cannot load \(files.certificate) and \(files.key): \(error); "
                     + "they must be a matching certificate and key in PEM format"
             )
