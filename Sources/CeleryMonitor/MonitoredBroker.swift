@@ -10,6 +10,8 @@ package struct MonitoredBroker: Sendable, Hashable {
     package var resultBackend: String?
     /// nil: what the broker says by AMQP has to do.
     package var management: String?
+    /// nil: that of the monitor.
+    package var environment: String?
 
     static func all(_ reader: SettingsReader) -> [MonitoredBroker] {
         let keys = ConfigKeys.MonitoredBroker.self
@@ -28,7 +30,8 @@ package struct MonitoredBroker: Sendable, Hashable {
                 name: name,
                 url: url,
                 resultBackend: section.text(keys.resultBackend)?.text,
-                management: section.text(keys.management)?.text
+                management: section.text(keys.management)?.text,
+                environment: DeploymentEnvironment.name(section, keys.environment)
             )
         }
     }
@@ -42,7 +45,8 @@ extension ConfigKeys {
         static let url = ConfigKey("url", "The broker's URL, as in broker.url.")
         static let resultBackend = ConfigKey("result_backend", "The Redis URL of its result backend; default none.")
         static let management = ConfigKey("management", "The URL of its management API; default none.")
-        static let all = [url, resultBackend, management]
+        static let environment = ConfigKey("environment", "The environment to show. Default: that of the monitor.")
+        static let all = [url, resultBackend, management, environment]
     }
 }
 
@@ -59,7 +63,7 @@ extension MonitorSettings {
     }
 
     /// `monitor+eu.sqlite` beside `monitor.sqlite`.
-    private static func history(_ path: String, for name: String) -> String {
+    static func history(_ path: String, for name: String) -> String {
         guard path != ":memory:" else { return path }
         let file = path.split(separator: "/").last ?? ""
         guard let dot = file.lastIndex(of: "."), dot > file.startIndex else { return "\(path)+\(name)" }

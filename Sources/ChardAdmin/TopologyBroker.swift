@@ -27,6 +27,10 @@ extension TopologyPlan {
         package var subject: String
         package var outcome: Outcome
         package var detail = ""
+
+        package init(subject: String, outcome: Outcome, detail: String = "") {
+            (self.subject, self.outcome, self.detail) = (subject, outcome, detail)
+        }
     }
 
     /// Declares everything but the policies. The first failure is thrown, and what was declared stays.

@@ -13,6 +13,11 @@ public enum ConfigKeys {
     public static let fileSuffix = "_FILE"
 
     public enum Root {
+        public static let environment = ConfigKey(
+            "environment",
+            "A name such as staging that separates this deployment from others on the same servers. It selects the "
+                + "virtual host, Redis keys, Consul names, databases and vector collections. Default: none."
+        )
         public static let broker = ConfigKey("broker", "The connection to RabbitMQ.", isScalar: false)
         public static let resultBackend = ConfigKey(
             "result_backend",
@@ -54,6 +59,7 @@ public enum ConfigKeys {
             isScalar: false
         )
         public static let all = [
+            environment,
             broker, resultBackend, management, worker, defaults, queues, tasks, beat, partitions, consul, health,
             telemetry,
         ]

@@ -13,6 +13,8 @@ public struct ResultBackendSettings: Sendable, Hashable {
     public var expires: Duration? = .seconds(86400)
     /// Before every key; Celery's `global_keyprefix`.
     public var keyPrefix = ""
+    /// The environment's part of `keyPrefix`, for the keys that do not start with `keyPrefix`.
+    package var environmentPrefix = ""
     /// Whether results carry name, arguments, worker, retries and queue; Celery's result_extended.
     public var extended = false
     /// Whether the results of a chord's parts come in the order of the parts; Celery's `result_chord_ordered`.

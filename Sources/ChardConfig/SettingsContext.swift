@@ -9,6 +9,8 @@ package final class SettingsContext {
     private(set) var warnings: [String] = []
     /// Whether `consul.url` is set; known to the sections that are read after it.
     package internal(set) var hasConsul = false
+    /// The `environment` setting, which is read before all sections.
+    package internal(set) var deployment = DeploymentEnvironment()
     /// What each section may hold, as it is read; nil when nobody wants to know.
     var sections: [(path: String, known: [ConfigKey])]?
     /// The forms that each setting accepts, by path; nil unless a schema is being generated.

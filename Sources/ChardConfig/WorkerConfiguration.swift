@@ -7,6 +7,10 @@ import Yams
 public struct WorkerConfiguration: Sendable {
     /// The file that was read; nil when there was none.
     public var file: String?
+    /// The `environment` setting. The names in the other settings already include it.
+    public internal(set) var environment = DeploymentEnvironment()
+    /// Nil for settings that were built in code.
+    var rereading: Rereading?
     public var broker = BrokerSettings()
     public var resultBackend = ResultBackendSettings()
     public var management = ManagementSettings()
@@ -98,28 +102,37 @@ public struct WorkerConfiguration: Sendable {
         file: String,
         app: PythonApp?,
         overrides: ConfigurationOverrides,
-        environment: [String: String]
+        environment: [String: String],
+        moving move: (from: String?, overrides: [String: (text: String, option: String)])? = nil
     ) throws(ConfigurationError) -> WorkerConfiguration {
         var python: AppSettings?
         if let app { python = try AppSettings(app, fileText: yaml) }
         let environment = app == nil ? environment : AppSettings.environment(environment)
-        let context = SettingsContext(file: file, environment: environment, overrides: overrides.values)
+        let values = overrides.values.merging(move?.overrides ?? [:]) { $1 }
+        let context = SettingsContext(file: file, environment: environment, overrides: values)
         var node = yaml.flatMap { YAMLDocument.compose($0, context: context) }
         if let python { node = python.layered(below: node) }
         var configuration = WorkerConfiguration(
             reading: SettingsReader(node, path: "", line: nil, known: ConfigKeys.Root.allowed, context: context),
-            file: yaml == nil ? nil : file
+            file: yaml == nil ? nil : file,
+            replacing: move?.from
         )
-        python?.check(configuration, context)
+        if move == nil { python?.check(configuration, context) }
         try context.throwProblems()
+        let own = move == nil ? configuration.environment.name : move?.from
+        configuration.rereading = { (values) throws(ConfigurationError) in
+            try parse(yaml, file: file, app: app, overrides: overrides, environment: environment, moving: (own, values))
+        }
         configuration.python = python
         configuration.warnings += app?.manifest.notes ?? []
         return configuration
     }
 
-    init(reading root: SettingsReader, file: String?) {
+    init(reading root: SettingsReader, file: String?, replacing replaced: String? = nil) {
         let keys = ConfigKeys.Root.self
         self.file = file
+        environment = DeploymentEnvironment(reading: root, replacing: replaced)
+        root.context.deployment = environment
         broker = BrokerSettings(reading: root.section(keys.broker, known: ConfigKeys.Broker.all))
         resultBackend = ResultBackendSettings(
             reading: root.section(keys.resultBackend, known: ConfigKeys.ResultBackend.all)
@@ -132,6 +145,7 @@ public struct WorkerConfiguration: Sendable {
         consumedQueues = Self.consumedQueues(catalogue, worker, workerReader)
         consul = ConsulSettings(reading: root.section(keys.consul, known: ConfigKeys.Consul.all))
         root.context.hasConsul = consul.url != nil
+        applyEnvironment(root)
         health = HealthSettings(reading: root.section(keys.health, known: ConfigKeys.Health.all), consul: consul)
         telemetry = TelemetrySettings(reading: root.section(keys.telemetry, known: ConfigKeys.Telemetry.all))
         beat = BeatSettings(reading: root.section(keys.beat, known: ConfigKeys.Beat.all), consul: consul)

@@ -12,7 +12,7 @@ extension ConsulService {
         let bare = host.hasPrefix("[") ? String(host.dropFirst().dropLast()) : host
         let isEvery = ["0.0.0.0", "::", ""].contains(bare)
         let address = consul.address ?? (isEvery ? Hostname.full : bare)
-        let name = consul.service ?? "chard-\(source.kind)"
+        let name = configuration.consulService(kind: source.kind)
         var meta = ["version": ChardVersion.current, "kind": source.kind, "name": source.name]
         meta["pid"] = "\(ProcessInfo.processInfo.processIdentifier)"
         meta["host"] = Hostname.full

@@ -17,7 +17,7 @@ from celery.bin import worker as worker_command
 from celery.bin.celery import celery as celery_command
 from celery.platforms import maybe_drop_privileges, parse_gid, parse_uid
 
-from . import manifest
+from . import environment, manifest
 from .command_line import CommandLine
 from .loader import Loader
 from .settings import Unsupported
@@ -37,6 +37,7 @@ def run(mode: str, arguments: list[str]) -> NoReturn:
         os.dup2(2, 1)
     try:
         _read_secret_files()
+        environment.install()
         if is_daemon:
             _load_daemon(line, loader, serves=mode == "run")
         else:

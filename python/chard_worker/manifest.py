@@ -13,7 +13,7 @@ import click
 from celery import signals
 from celery.utils.nodenames import node_format
 
-from . import async_tasks, compatibility
+from . import async_tasks, compatibility, environment
 from .celery_request import has_own_request
 from .children import Setup
 from .command_line import CommandLine
@@ -73,7 +73,7 @@ def of_beat(beat: Any, line: CommandLine, own_options: list[str]) -> dict[str, A
     if reasons := _reasons_for_celery_beat(translation, beat.scheduler_cls, own_options):
         return {
             "protocol": PROTOCOL,
-            "replacement": [sys.executable, "-m", "celery", *line.globals, "beat", *line.rest],
+            "replacement": [*environment.celery_command(beat.app), *line.globals, "beat", *line.rest],
             "notes": [f"running Celery's own beat, without the entries of queues.yaml: {'; '.join(reasons)}"],
         }
     arguments = ["beat", *own_options]

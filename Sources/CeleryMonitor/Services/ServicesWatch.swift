@@ -63,10 +63,13 @@ final class ServicesWatch: Sendable {
 
     private func instances(_ client: ConsulClient) async throws -> [ConsulInstance] {
         let names = try await client.serviceNames().prefix(Self.mostServices)
-        return try await withThrowingTaskGroup(of: [ConsulInstance].self) { group in
+        let all = try await withThrowingTaskGroup(of: [ConsulInstance].self) { group in
             for name in names { group.addTask { try await client.allInstances(of: name) } }
-            return try await group.reduce(into: []) { $0 += $1 }
+            return try await group.reduce(into: [ConsulInstance]()) { $0 += $1 }
         }
+        // Servers are shared, but each of Chard's programs belongs to one environment.
+        let environment = celery.configuration.environment.name
+        return all.filter { $0.meta["kind"] == nil || $0.meta["pid"] == nil || $0.meta["chard-environment"] == environment }
     }
 
     private func take(_ instances: [ConsulInstance], into picture: inout ServicesPicture) {

@@ -128,6 +128,7 @@ struct PageHandler: Sendable {
         let firing = monitor.alerts.open.count
         return Templates.Frame(
             title: title,
+            environment: monitor.celery.configuration.environment.name,
             prefix: prefix,
             brokers: context.identity == nil ? [] : brokers.entries(at: monitor),
             entries: context.identity == nil

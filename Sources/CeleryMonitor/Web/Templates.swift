@@ -79,6 +79,7 @@ struct Templates: Sendable {
         }
 
         var title: String
+        var environment: String?
         var prefix: String
         var brokers: [BrokerChoice.Entry]
         var entries: [Entry]

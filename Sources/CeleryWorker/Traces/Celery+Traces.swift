@@ -21,6 +21,7 @@ extension Celery {
             "service.name": settings.service, "service.version": ChardVersion.current, "host.name": Hostname.full,
             "process.pid": "\(processID)", "telemetry.sdk.name": "chard", "telemetry.sdk.language": "swift",
         ]
+        options.resource["deployment.environment.name"] = configuration.environment.name
         let new = OTLPTracer(options, logger: logger)
         let isFirst = Self.tracer.withLock { tracer in
             guard tracer == nil else { return false }

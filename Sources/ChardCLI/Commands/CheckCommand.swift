@@ -14,6 +14,7 @@ struct CheckCommand: AsyncParsableCommand {
     func run() async throws {
         let configuration = try settings.load()
         var findings = Self.settings(configuration)
+        findings += await EnvironmentSetup.findings(configuration)
         findings += await CheckBroker.findings(configuration)
         findings = SettingsCheck.adding(await CheckFlow.held(configuration), to: findings)
         findings += await CheckResultBackend.findings(configuration)

@@ -25,7 +25,7 @@ enum CheckConsul {
         let settings = configuration.consul
         var rights: [ConsulRight] = []
         if settings.registers {
-            rights.append(ConsulRight(.write, "service", settings.service ?? "chard-worker"))
+            rights.append(ConsulRight(.write, "service", configuration.consulService(kind: "worker")))
         }
         rights += settings.discover.serviceNames.sorted().map { ConsulRight(.read, "service", $0) }
         if settings.watchesSettings { rights.append(ConsulRight(.read, "key", settings.settingsPrefix)) }

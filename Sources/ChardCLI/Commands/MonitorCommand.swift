@@ -107,6 +107,9 @@ struct MonitorCommand: AsyncParsableCommand {
         overrides.resultBackend = broker.resultBackend ?? "none"
         overrides.management = broker.management
         var configuration = try WorkerConfiguration.load(overrides: overrides)
+        if let name = broker.environment {
+            configuration = try configuration.inEnvironment(name, source: "monitor.brokers.\(broker.name)")
+        }
         if broker.management == nil { configuration.management.url = nil }
         configuration.consul = ConsulSettings()
         return Celery(configuration: configuration, logger: logger)

@@ -25,7 +25,7 @@ struct RelayDatabase: ParsableArguments {
     var database: String?
 
     func url(_ configuration: WorkerConfiguration) throws -> PostgresURL {
-        if let database { return try PostgresURL(database) }
+        if let database { return try PostgresURL(database, database: configuration.environment.database) }
         guard let url = configuration.section(RelaySettings.self).url else {
             throw ValidationError("no database is configured; set relay.url or CHARD_RELAY_URL, or pass --database")
         }

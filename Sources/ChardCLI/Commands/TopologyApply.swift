@@ -15,11 +15,11 @@ struct TopologyApply: AsyncParsableCommand {
 
     func run() async throws {
         let configuration = try settings.load()
+        var steps = try await EnvironmentSetup.createVirtualHost(configuration)
         let (admin, url) = try await AMQPBrokerAdmin.connect(configuration.broker, name: "chard topology apply")
         let version = RabbitMQVersion(admin.brokerVersion)
         let plan = TopologyPlan(queues: configuration.catalogue.allQueues, version: version)
         let management = configuration.management.client
-        var steps: [TopologyPlan.Step] = []
         if let management, let type = configuration.management.defaultQueueType {
             // Before the queues, some of which may have no type of their own.
             steps.append(

@@ -30,7 +30,7 @@ struct InferenceSettings: SettingsSection {
         service.healthInterval = health ?? service.healthInterval
         let interval = reader.duration(keys.progressInterval, in: .milliseconds(10) ... .seconds(60))
         progressInterval = interval ?? progressInterval
-        service.keyPrefix = reader.text(keys.keyPrefix)?.text ?? service.keyPrefix
+        service.keyPrefix = reader.context.deployment.redisPrefix(reader.text(keys.keyPrefix)?.text ?? service.keyPrefix)
         service.breaker.read(reader.section(keys.breaker, known: ConfigKeys.InferenceBreaker.all))
         service.cache.read(reader.section(keys.cache, known: ConfigKeys.InferenceCache.all))
         service.batch.read(reader.section(keys.batch, known: ConfigKeys.InferenceBatch.all))

@@ -14,7 +14,7 @@ struct RelaySettings: SettingsSection {
         let keys = ConfigKeys.Relay.self
         if let value = reader.text(keys.url) {
             do {
-                url = try PostgresURL(value.text)
+                url = try PostgresURL(value.text, database: reader.context.deployment.database)
             } catch {
                 reader.problem(error.description, keys.url, at: value)
             }

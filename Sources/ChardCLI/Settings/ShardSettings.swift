@@ -50,7 +50,7 @@ struct ShardSettings: SettingsSection {
 
     private static func url(_ value: SettingsReader.Value, _ key: ConfigKey, _ reader: SettingsReader) -> PostgresURL? {
         do {
-            return try PostgresURL(value.text)
+            return try PostgresURL(value.text, database: reader.context.deployment.database)
         } catch {
             reader.problem(error.description, key, at: value)
             return nil

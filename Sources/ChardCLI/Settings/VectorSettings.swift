@@ -29,7 +29,7 @@ struct VectorSettings: SettingsSection {
         stores = section.names.compactMap { name in
             Self.store(name, section.section(named: name, known: ConfigKeys.VectorStoreKeys.all))
         }
-        keyPrefix = reader.text(keys.keyPrefix)?.text ?? keyPrefix
+        keyPrefix = reader.context.deployment.redisPrefix(reader.text(keys.keyPrefix)?.text ?? keyPrefix)
         let routing = reader.choice(keys.routing, of: VectorLayout.Routing.self) ?? .md5Modulo
         let spread = reader.values(keys.spread)?.map(\.text).filter { !$0.isEmpty } ?? []
         let metric = reader.choice(keys.metric, of: VectorMetric.self)
@@ -78,12 +78,13 @@ extension WorkerConfiguration {
         let redis = section(StateSettings.self).url ?? resultBackend.url
         return Vectors(
             settings.stores.map {
-                VectorStoreFactory.store(
+                let store = VectorStoreFactory.store(
                     name: $0.name,
                     url: $0.url,
                     key: $0.apiKey,
                     timeout: options.callTimeout
                 )
+                return EnvironmentVectorStore(store, environment: environment.name)
             },
             options: options,
             coordination: redis.map {

@@ -17,7 +17,9 @@ package struct CheckpointStore: CheckpointLedger {
     private var seconds: Int { max(1, Int(expires.components.seconds)) }
 
     /// In the slot of the task's result.
-    func key(_ id: String) -> String { "chard-checkpoint-\(RedisSlot.tagged(results.key(of: id)))" }
+    func key(_ id: String) -> String {
+        "\(results.environmentPrefix)chard-checkpoint-\(RedisSlot.tagged(results.key(of: id)))"
+    }
 
     /// - Throws: `CheckpointError`, or what Redis says.
     package func write(_ bytes: [UInt8], of id: String, by writer: Writer) async throws {

@@ -14,6 +14,8 @@ package struct RedisResultCommands: Sendable {
 
     /// What stands before every key.
     package let prefix: String
+    /// The environment's part of `prefix`. It starts the keys that have `prefix` elsewhere in their name, or not at all.
+    package let environmentPrefix: String
     /// The key is also the channel on which waiting clients listen.
     private let keyPrefix: [UInt8]
     /// Seconds; nil for ever.
@@ -27,7 +29,8 @@ package struct RedisResultCommands: Sendable {
     /// - Parameters:
     ///   - expires: How long a state is kept; nil for ever.
     ///   - isCluster: Whether keys that are used together must be in one slot.
-    package init(keyPrefix: String, expires: Duration?, isCluster: Bool = false) {
+    package init(keyPrefix: String, expires: Duration?, isCluster: Bool = false, environmentPrefix: String = "") {
+        self.environmentPrefix = environmentPrefix
         self.isCluster = isCluster
         // `global_keyprefix` gets a `_` unless it ends in a separator (celery/backends/base.py, _add_global_keyprefix).
         let separated = keyPrefix.isEmpty || ":_-.".contains(keyPrefix.suffix(1))
@@ -159,8 +162,10 @@ package struct RedisResultCommands: Sendable {
         """
     )
 
-    func startsKey(id: String, retries: Int) -> String { "chard-starts-\(name(of: id)).\(retries)" }
-    package func retriedKey(id: String, retries: Int) -> String { "chard-retried-\(name(of: id)).\(retries)" }
+    func startsKey(id: String, retries: Int) -> String { "\(environmentPrefix)chard-starts-\(name(of: id)).\(retries)" }
+    package func retriedKey(id: String, retries: Int) -> String {
+        "\(environmentPrefix)chard-retried-\(name(of: id)).\(retries)"
+    }
 
     /// What a task is called in keys that are used together with that of its result.
     private func name(of id: String) -> String { isCluster ? RedisSlot.tagged(key(of: id)) : id }

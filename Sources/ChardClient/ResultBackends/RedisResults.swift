@@ -17,7 +17,8 @@ package final class RedisResults: ResultReader {
         commands = RedisResultCommands(
             keyPrefix: settings.keyPrefix,
             expires: settings.expires,
-            isCluster: url.isCluster
+            isCluster: url.isCluster,
+            environmentPrefix: settings.environmentPrefix
         )
         chords = ChordCommands(
             keyPrefix: commands.prefix,

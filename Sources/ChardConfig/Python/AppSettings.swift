@@ -17,6 +17,7 @@ package struct AppSettings: Sendable {
     package private(set) var sharesBackend = false
     private let broker: BrokerSettings
     private let backend: ResultBackendSettings
+    private let deployment: DeploymentEnvironment
     private let fileText: String?
 
     init(_ app: PythonApp, fileText: String?) throws(ConfigurationError) {
@@ -24,7 +25,7 @@ package struct AppSettings: Sendable {
         self.fileText = fileText
         let (own, tasks) = try Self.read(app.manifest)
         self.tasks = tasks
-        (broker, backend) = (own.broker, own.resultBackend)
+        (broker, backend, deployment) = (own.broker, own.resultBackend, own.environment)
     }
 
     /// The app's settings alone, so that their mistakes are not blamed on the file.
@@ -91,7 +92,14 @@ package struct AppSettings: Sendable {
     /// Checks the final settings against the app's, which its children go on using.
     mutating func check(_ final: WorkerConfiguration, _ context: SettingsContext) {
         let (ours, theirs) = (final.broker.urls.map(Self.place), broker.urls.map(Self.place))
-        if Set(ours).isDisjoint(with: theirs) {
+        if final.environment.name != deployment.name {
+            context.problem(
+                "is \(final.environment.name ?? "not set"), but the app was loaded with \(deployment.name ?? "none"); "
+                    + "set \(DeploymentEnvironment.variable), which applies to both",
+                key: ConfigKeys.Root.environment.name,
+                line: nil
+            )
+        } else if Set(ours).isDisjoint(with: theirs) {
             context.problem(
                 "points to a different broker (\(ours[0])) than the app (\(theirs[0])), so the app's tasks "
                     + "would not arrive; remove it, or set CELERY_BROKER_URL for both",

@@ -33,6 +33,9 @@ package struct PythonProgram: Sendable {
         var environment = ProcessInfo.processInfo.environment
         // Only the worker may report to systemd.
         environment["NOTIFY_SOCKET"] = nil
+        let deployment = DeploymentEnvironment.beforeImport(arguments: arguments, variables: environment)
+        environment[DeploymentEnvironment.variable] = mode == .export ? nil : deployment.name
+        environment[DeploymentEnvironment.variable + ConfigKeys.fileSuffix] = nil
         return SpawnRequest(
             program: interpreter,
             arguments: [interpreter] + start + [mode.rawValue] + arguments,

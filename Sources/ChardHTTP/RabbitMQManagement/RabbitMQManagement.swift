@@ -81,6 +81,38 @@ public struct RabbitMQManagement: Sendable {
         try await put(metadata, path, attempt: attempt)
     }
 
+    /// The names of the virtual hosts that the user may see.
+    package func virtualHosts() async throws(ManagementError) -> [String] {
+        struct VirtualHost: Decodable {
+            var name: String
+        }
+        let hosts: [VirtualHost] = try await get("vhosts", attempt: "listing the virtual hosts")
+        return hosts.map(\.name)
+    }
+
+    /// Creates a virtual host, which needs the tag administrator. The user gets the same permissions as in `model`, or
+    /// all permissions if it has none there.
+    package func createVirtualHost(_ name: String, for user: String, like model: String) async throws(ManagementError) {
+        struct Permissions: Codable {
+            var vhost: String?
+            var configure = ".*"
+            var write = ".*"
+            var read = ".*"
+        }
+        let existing: [Permissions] = try await get(
+            "users/\(Self.encoded(user))/permissions",
+            attempt: "reading the permissions of \"\(user)\" to create the virtual host \"\(name)\""
+        )
+        var permissions = existing.first { $0.vhost == model } ?? Permissions()
+        permissions.vhost = nil
+        try await put([String: String](), "vhosts/\(Self.encoded(name))", attempt: "creating the virtual host \"\(name)\"")
+        try await put(
+            permissions,
+            "permissions/\(Self.encoded(name))/\(Self.encoded(user))",
+            attempt: "granting \"\(user)\" access to the virtual host \"\(name)\""
+        )
+    }
+
     public func bindings(virtualHost: String) async throws(ManagementError) -> [Binding] {
         try await get("bindings/\(Self.encoded(virtualHost))", attempt: "listing the bindings of \"\(virtualHost)\"")
     }

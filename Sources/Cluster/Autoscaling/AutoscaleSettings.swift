@@ -43,8 +43,11 @@ package struct AutoscaleSettings: SettingsSection {
         isDryRun = reader.flag(keys.dryRun) ?? isDryRun
         var rules = ScalingRules()
         rules.read(reader.section(keys.defaults, known: ConfigKeys.AutoscaleService.rules))
-        let stack = reader.text(keys.stack)?.text
+        let stack = reader.text(keys.stack).map { reader.context.deployment.serviceName($0.text) }
         let list = reader.section(keys.services, known: nil)
+        if stack == nil, !list.names.isEmpty, reader.context.deployment.name != nil {
+            reader.context.warning("autoscale.stack is not set, so autoscale.services are the same in every environment")
+        }
         for name in list.names {
             let section = list.section(named: name, known: ConfigKeys.AutoscaleService.all)
             services.append(Self.service(name, section, rules, stack: stack))

@@ -25,7 +25,7 @@ public final class ProcessClient: Sendable {
         guard let url = database ?? ProcessInfo.processInfo.environment[Self.variable], !url.isEmpty else {
             throw ProcessRefusal("no database is configured for processes; pass its URL, or set \(Self.variable)")
         }
-        engine = ProcessEngine(celery, try PostgresURL(url))
+        engine = ProcessEngine(celery, try PostgresURL(url, database: celery.configuration.environment.database))
     }
 
     /// Makes a definition known to all workers.

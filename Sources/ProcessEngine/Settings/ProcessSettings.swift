@@ -38,7 +38,7 @@ package struct ProcessSettings: SettingsSection {
         if let size = reader.size(Keys.artifactsAbove, in: 1 << 10...1 << 30) { artifactsAbove = size }
         guard let value = reader.text(Keys.url) else { return }
         do {
-            url = try PostgresURL(value.text)
+            url = try PostgresURL(value.text, database: reader.context.deployment.database)
         } catch {
             reader.problem(error.description, Keys.url, at: value)
         }

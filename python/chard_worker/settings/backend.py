@@ -5,10 +5,11 @@ from typing import Any
 
 from celery import Celery
 from celery.app.backends import by_url
-from celery.backends.base import Backend, DisabledBackend
+from celery.backends.base import Backend, BaseKeyValueStoreBackend, DisabledBackend
 from kombu import serialization
 from kombu.utils import json as kombu_json
 
+from .. import environment
 from . import redis_url
 from .report import Report, Unsupported
 from .values import DAY, number, present, reads_as_none
@@ -44,6 +45,8 @@ def translate(app: Celery, report: Report) -> Results:
             report.note_for_swift("result_serializer is ignored by Swift tasks: their results are JSON")
         return Results(present(url="rpc://", persistent=bool(app.conf.result_persistent) or None))
     report.note_for_swift("result_backend is left out: Swift tasks store results only in Redis or send them by rpc://")
+    if environment.name_of(app) and BaseKeyValueStoreBackend not in getattr(kind, "__mro__", ()):
+        report.note("the environment does not apply to this result backend; give each environment its own database")
     cleans = getattr(kind, "cleanup", Backend.cleanup) is not Backend.cleanup
     return Results(needs_cleanup=bool(cleans and app.conf.result_expires and not kind.supports_autoexpire))
 

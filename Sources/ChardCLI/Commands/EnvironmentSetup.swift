@@ -1,0 +1,39 @@
+import CeleryWorker
+import ChardAMQP
+import ChardHTTP
+
+/// The part of `chard check` and `chard topology apply` for the `environment` setting. Empty without the setting.
+enum EnvironmentSetup {
+    /// Shows the derived names, which plain Celery clients need, and reports a missing virtual host.
+    static func findings(_ configuration: WorkerConfiguration) async -> [SettingsCheck.Finding] {
+        guard let name = configuration.environment.name, let url = configuration.broker.urls.first else { return [] }
+        var names = ["virtual host \(url.virtualHost)"]
+        if configuration.resultBackend.url != nil {
+            names.append("Redis prefix \(configuration.resultBackend.keyPrefix)")
+        }
+        if configuration.consul.url != nil { names.append("Consul prefix \(configuration.consul.keyPrefix)") }
+        var findings = [SettingsCheck.Finding(.ok, "environment", "\(name): \(names.joined(separator: ", "))")]
+        if let hosts = try? await configuration.management.client?.virtualHosts(), !hosts.contains(url.virtualHost) {
+            let text = "the virtual host \(url.virtualHost) does not exist; run chard topology apply to create it"
+            findings.append(.init(.problem, "environment", text))
+        }
+        return findings
+    }
+
+    /// Creates the virtual host if it is missing. The permissions of an existing one are never changed.
+    static func createVirtualHost(_ configuration: WorkerConfiguration) async throws -> [TopologyPlan.Step] {
+        guard configuration.environment.name != nil, let management = configuration.management.client,
+            let url = configuration.broker.urls.first
+        else { return [] }
+        let subject = "virtual host \(url.virtualHost)"
+        guard try await !management.virtualHosts().contains(url.virtualHost) else {
+            return [.init(subject: subject, outcome: .unchanged)]
+        }
+        try await management.createVirtualHost(
+            url.virtualHost,
+            for: url.user,
+            like: configuration.environment.baseVirtualHost(of: url.virtualHost)
+        )
+        return [.init(subject: subject, outcome: .created, detail: "for the user \(url.user)")]
+    }
+}

@@ -1,0 +1,87 @@
+"""Keeps a Celery app inside its environment: its own virtual host, and its own prefix for result keys.
+
+The rules are those of `Sources/ChardConfig/Environments/DeploymentEnvironment.swift`. They are applied to each
+connection and backend, not to the app's settings, because an app may replace those at any time.
+
+This file also runs as a script, so it has no relative imports.
+"""
+
+import functools
+import os
+import sys
+from typing import Any
+
+from celery import Celery
+from celery.backends.base import BaseKeyValueStoreBackend
+
+_VARIABLE = "CHARD_ENVIRONMENT"
+_AMQP = (None, "amqp", "amqps", "pyamqp", "librabbitmq")
+
+
+def name_of(app: Celery) -> str | None:
+    """The environment from CHARD_ENVIRONMENT, or else from the app's setting `chard_environment`."""
+    name = str(os.environ.get(_VARIABLE, "").strip() or app.conf.get("chard_environment") or "none")
+    return None if name.lower() in ("none", "null", "~") else name
+
+
+def key_prefix(app: Celery) -> str:
+    """The start of the environment's Redis keys: `staging:`, or an empty string."""
+    name = name_of(app)
+    return f"{name}:" if name else ""
+
+
+def virtual_host(configured: str | None, name: str) -> str:
+    if not configured or configured == "/":
+        return name
+    return configured if configured == name or configured.endswith(f".{name}") else f"{configured}.{name}"
+
+
+def install() -> None:
+    """Applies the environment to every app in this process. Call it before the app is imported."""
+    connect, initialize = Celery._connection, BaseKeyValueStoreBackend.__init__
+
+    @functools.wraps(connect)
+    def connect_in_environment(app: Celery, *args: Any, **kwargs: Any) -> Any:
+        connection = connect(app, *args, **kwargs)
+        if (name := name_of(app)) and _is_amqp(connection):
+            # The transport option outranks the URL, so it also holds after a failover to another URL.
+            options = connection.transport_options
+            host = virtual_host(options.get("virtual_host") or connection.virtual_host, name)
+            options["virtual_host"] = connection.virtual_host = host
+        return connection
+
+    @functools.wraps(initialize)
+    def initialize_in_environment(backend: Any, *args: Any, **kwargs: Any) -> None:
+        initialize(backend, *args, **kwargs)
+        prefix = key_prefix(backend.app)
+        for attribute in ("task_keyprefix", "group_keyprefix", "chord_keyprefix"):
+            own = getattr(backend, attribute)
+            start = prefix.encode() if isinstance(own, bytes) else prefix
+            if not own.startswith(start):
+                setattr(backend, attribute, start + own)
+
+    Celery._connection = connect_in_environment
+    BaseKeyValueStoreBackend.__init__ = initialize_in_environment
+
+
+def _is_amqp(connection: Any) -> bool:
+    """A virtual host means something else to other transports, such as the database number of Redis."""
+    return connection.transport_cls in _AMQP
+
+
+def celery_command(app: Celery) -> list[str]:
+    """The equivalent of `python -m celery` that stays in the app's environment."""
+    if not (name := name_of(app)):
+        return [sys.executable, "-m", "celery"]
+    # Running the file directly would put this package's modules on the path, in place of the working directory.
+    start = "import runpy, sys; runpy.run_path(sys.argv.pop(1), run_name='__main__')"
+    return [sys.executable, "-c", start, os.path.abspath(__file__), name]
+
+
+if __name__ == "__main__":
+    from celery.__main__ import main
+
+    os.environ[_VARIABLE] = sys.argv.pop(1)
+    sys.argv[0] = "celery"
+    install()
+    main()
