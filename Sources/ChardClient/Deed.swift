@@ -13,6 +13,17 @@ package struct Deed: Sendable, Hashable {
     package var details: String
     package var outcome: String
     package var isError: Bool
+    /// The network address of the caller; nil for the command line.
+    package var address: String?
+
+    /// Each log has its own size limit, so that a flood of denials cannot push out other entries.
+    package enum Log: String, Sendable, CaseIterable {
+        case commands = "deeds"
+        case denials
+    }
+
+    /// The action of every entry in ``Log/denials``.
+    package static let denialAction = "gateway-denied"
 
     package init(
         who: String,
@@ -40,15 +51,18 @@ extension Celery {
     /// So many are kept for monitors that are away.
     private static let mostDeeds = 10_000
 
-    private var deedsKey: String? { results.map { "\($0.commands.globalPrefix)chard-deeds-\(place)" } }
+    private func key(of log: Deed.Log) -> String? {
+        results.map { "\($0.commands.globalPrefix)chard-\(log.rawValue)-\(place)" }
+    }
 
     /// Tells the monitors. Nothing without Redis.
-    package func tell(_ deed: Deed) async throws {
-        guard let results, let deedsKey else { return }
+    package func tell(_ deed: Deed, in log: Deed.Log = .commands) async throws {
+        guard let results, let deedsKey = key(of: log) else { return }
         let value: CeleryValue = [
             "time": .double(deed.time), "who": .string(deed.who), "action": .string(deed.action),
             "subject": .string(deed.subject),
             "details": .string(deed.details), "outcome": .string(deed.outcome), "error": .bool(deed.isError),
+            "address": deed.address.map(CeleryValue.string) ?? .null,
         ]
         let command = RedisCommand(
             "XADD",
@@ -64,8 +78,8 @@ extension Celery {
     }
 
     /// The deeds after a place, the oldest first.
-    package func deeds(after place: Deed.Place?) async throws -> [(place: Deed.Place, deed: Deed)] {
-        guard let results, let deedsKey else { return [] }
+    package func deeds(in log: Deed.Log, after place: Deed.Place?) async throws -> [(place: Deed.Place, deed: Deed)] {
+        guard let results, let deedsKey = key(of: log) else { return [] }
         let start = place.map { "\($0.milliseconds)-\($0.number + 1)" } ?? "-"
         let reply = try await results.client.send(RedisCommand("XRANGE", key: deedsKey, start, "+", "COUNT", 200))
         return (reply.array ?? []).compactMap { entry in
@@ -82,6 +96,7 @@ extension Celery {
                 isError: value["error"] == .bool(true)
             )
             deed.time = value["time"]?.doubleValue ?? deed.time
+            deed.address = value["address"]?.stringValue
             return (Deed.Place(milliseconds: id[0], number: id[1]), deed)
         }
     }

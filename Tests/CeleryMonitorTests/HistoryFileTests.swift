@@ -21,6 +21,21 @@ import Testing
         )
     }
 
+    @Test func denialsDoNotPushOtherEntriesOutOfTheAuditLog() async throws {
+        try await Fixture.withFolder { folder in
+            let history = try Fixture.history(folder + "/monitor.sqlite")
+            for who in ["first", "second", "third"] { try await history.add(Self.entry(who)) }
+            for number in 1...5 {
+                var denial = Self.entry("stranger \(number)")
+                denial.action = "gateway-denied"
+                try await history.add(denial)
+            }
+            _ = try await history.write("pruning", byAnybody: true) { try History.pruneAudit($0, keeping: 2) }
+            let kept = try await history.audit(before: nil, limit: 10).map(\.who)
+            #expect(kept.sorted() == ["second", "stranger 4", "stranger 5", "third"])
+        }
+    }
+
     @Test func everythingIsThereAgain() async throws {
         try await Fixture.withFolder { folder in
             let path = folder + "/deep/er/monitor.sqlite"

@@ -1,14 +1,14 @@
 import CeleryWorker
 import Logging
 
-/// Takes what was done on the command line into the audit log.
+/// Takes what was done on the command line, and the gateway's denials, into the audit log.
 struct DeedFeed: Sendable {
     let monitor: Monitor
 
     func run() async {
         while !Task.isCancelled {
             do {
-                try await take()
+                for log in Deed.Log.allCases { try await take(log) }
             } catch {
                 monitor.logger.debug("monitor: cannot read command-line actions for the audit log: \(error)")
             }
@@ -16,22 +16,22 @@ struct DeedFeed: Sendable {
         }
     }
 
-    private func take() async throws {
-        while case let deeds = try await monitor.celery.deeds(after: try await monitor.history.deedPlace()),
+    private func take(_ log: Deed.Log) async throws {
+        while case let deeds = try await monitor.celery.deeds(in: log, after: try await monitor.history.deedPlace(in: log)),
             !deeds.isEmpty
         {
             for (place, deed) in deeds {
                 let entry = AuditEntry(
                     time: deed.time,
                     who: Audit.line(deed.who, 200),
-                    address: "command line",
+                    address: Audit.line(deed.address ?? "command line", 100),
                     action: Audit.line(deed.action, 100),
                     subject: Audit.line(deed.subject, 500),
                     details: Audit.line(deed.details, 1000),
                     outcome: Audit.line(deed.outcome, 1000),
                     isError: deed.isError
                 )
-                try await monitor.history.add(monitor.redaction.entry(entry), from: place)
+                try await monitor.history.add(monitor.redaction.entry(entry), from: place, in: log)
             }
             monitor.changes.announce(.audit)
         }

@@ -1,3 +1,4 @@
+import CeleryWorker
 import ChardIO
 import GRDB
 
@@ -92,12 +93,28 @@ extension History {
         return deleted
     }
 
+    /// The gateway's denials are limited separately, because strangers can cause any number of them.
+    static func pruneAudit(_ db: Database, keeping kept: Int = 100_000) throws {
+        // Counting scans the table, so it waits until the log has grown by a hundredth of the limit.
+        let newest = Double(try Int.fetchOne(db, sql: "SELECT max(number) FROM audit") ?? 0)
+        guard newest - (try Facts.number("audit pruned", db) ?? 0) > Double(kept / 100) else { return }
+        try Facts.set(newest, "audit pruned", db)
+        for comparison in ["=", "<>"] {
+            try db.execute(
+                sql: """
+                    DELETE FROM audit WHERE action \(comparison) ?1 AND number <= (
+                        SELECT number FROM audit WHERE action \(comparison) ?1 ORDER BY number DESC LIMIT 1 OFFSET ?2
+                    )
+                    """,
+                arguments: [Deed.denialAction, kept]
+            )
+        }
+    }
+
     private static func pruneOthers(_ db: Database, now: Double) throws {
         try pruneLines(db)
         try pruneAnnotations(db, now: now)
-        try db.execute(
-            sql: "DELETE FROM audit WHERE number <= (SELECT max(number) FROM audit) - 100000",
-        )
+        try pruneAudit(db)
         try db.execute(sql: "DELETE FROM gaps WHERE ends < ?", arguments: [now - SeriesSteps.hours.kept])
     }
 }

@@ -42,9 +42,11 @@ extension History {
     }
 
     /// Up to where the deeds of the command line are in the audit log; nil: none is yet.
-    func deedPlace() async throws -> Deed.Place? {
+    func deedPlace(in log: Deed.Log) async throws -> Deed.Place? {
         try await database.read { db in
-            guard let time = try Facts.number("deeds until", db), let number = try Facts.number("deeds number", db) else { return nil }
+            guard let time = try Facts.number("\(log.rawValue) until", db),
+                let number = try Facts.number("\(log.rawValue) number", db)
+            else { return nil }
             return Deed.Place(milliseconds: Int(time), number: Int(number))
         }
     }
@@ -52,7 +54,7 @@ extension History {
     /// Notes what somebody did, at whichever monitor.
     ///
     /// - Parameter place: Among the deeds of the command line, if it is one.
-    func add(_ entry: AuditEntry, from place: Deed.Place? = nil) async throws {
+    func add(_ entry: AuditEntry, from place: Deed.Place? = nil, in log: Deed.Log = .commands) async throws {
         _ = try await write("adding to the audit log", byAnybody: true) { db in
             try db.execute(
                 sql: """
@@ -65,8 +67,8 @@ extension History {
                 ]
             )
             guard let place else { return }
-            try Facts.set(Double(place.milliseconds), "deeds until", db)
-            try Facts.set(Double(place.number), "deeds number", db)
+            try Facts.set(Double(place.milliseconds), "\(log.rawValue) until", db)
+            try Facts.set(Double(place.number), "\(log.rawValue) number", db)
         }
     }
 

@@ -102,6 +102,7 @@ extension Claim {
 extension Celery {
     /// The part of a purge that the queue's own purge misses. Returns the number of deleted messages.
     package func purgeParked(of queue: String) async throws -> Int {
-        holdStore == nil ? 0 : try await FlowControl(self).purgeParked(of: queue)
+        await notePurge(of: queue)
+        return holdStore == nil ? 0 : try await FlowControl(self).purgeParked(of: queue)
     }
 }
