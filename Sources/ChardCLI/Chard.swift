@@ -25,8 +25,10 @@ struct Chard: AsyncParsableCommand {
             CheckCommand.self, SettingsCommand.self, SchemaCommand.self, InitCommand.self, BeatCommand.self,
             PauseCommand.self, ResumeCommand.self, FlowCommand.self,
             RelayCommand.self, ProcessesCommand.self, AutoscaleCommand.self,
+            DocumentCommand<SessionKind>.self, DocumentCommand<AgentKind>.self, WeightsCommand.self, MetricCommand.self,
             StatusCommand.self, InspectCommand.self, ControlCommand.self,
             EventsCommand.self, DeadCommand.self, PartitionsCommand.self, ShardsCommand.self, MonitorCommand.self,
+            GatewayCommand.self,
         ]
     )
 

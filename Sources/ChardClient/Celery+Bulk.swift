@@ -36,8 +36,11 @@ extension Celery {
     }
 
     /// Routes and encodes a task, for a caller that publishes it itself.
-    package func outgoing(_ call: TaskCall) throws -> EncodedTask {
-        let draft = draft(call.name, args: call.args, kwargs: call.kwargs, call.options)
+    ///
+    /// - Parameter textHeaders: Further headers. They cost much less to encode than those of the call's options.
+    package func outgoing(_ call: TaskCall, textHeaders: [(name: String, value: String)] = []) throws -> EncodedTask {
+        var draft = draft(call.name, args: call.args, kwargs: call.kwargs, call.options)
+        draft.traceHeaders = textHeaders
         let queue = try queue(for: draft, task: call.name, call.options)
         let message = AMQPMessage(try draft.publication(routingKey: queue, now: Timestamp(microsecondsSince1970: now)))
         return EncodedTask(draft: draft, queue: queue, message: configuration.catalogue.addressed(message))

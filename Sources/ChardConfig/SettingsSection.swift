@@ -15,7 +15,11 @@ package protocol SettingsSection: Sendable {
 enum SettingsSections {
     private static let registered = Mutex<[any SettingsSection.Type]>([])
 
-    static var all: [any SettingsSection.Type] { registered.withLock { $0 } }
+    /// Every program reads `state`.
+    static var all: [any SettingsSection.Type] {
+        let sections = registered.withLock { $0 }
+        return sections.contains { $0 == StateSettings.self } ? sections : sections + [StateSettings.self]
+    }
 
     static func register(_ sections: [any SettingsSection.Type]) {
         registered.withLock { $0 = sections }
@@ -23,7 +27,7 @@ enum SettingsSections {
 
     /// The sections of `chard`; programs that do not know them leave them unread.
     static let names = [
-        "shards", "vectors", "state", "inference", "training", "monitor", "autoscale", "relay", "processes",
+        "shards", "vectors", "state", "inference", "training", "monitor", "autoscale", "relay", "processes", "gateway",
     ]
 }
 

@@ -1,5 +1,6 @@
 import CeleryMonitor
 import CeleryWorker
+import ChardGateway
 import Cluster
 import ProcessEngine
 
@@ -7,6 +8,6 @@ import ProcessEngine
 enum Sections {
     static let all: [any SettingsSection.Type] = [
         ShardSettings.self, VectorSettings.self, StateSettings.self, InferenceSettings.self, TrainingSettings.self,
-        MonitorSettings.self, AutoscaleSettings.self, RelaySettings.self, ProcessSettings.self,
+        MonitorSettings.self, AutoscaleSettings.self, RelaySettings.self, ProcessSettings.self, GatewaySettings.self,
     ]
 }

@@ -1,5 +1,6 @@
 /// All gates, in the order in which a message passes them.
 final class Gates: Sendable {
+    private let attempt: AttemptGate
     private let admission: AdmissionGate
     private let rate: RateGate
     /// Before the task counts as running.
@@ -8,10 +9,18 @@ final class Gates: Sendable {
     let start: [any Gate]
 
     /// - Parameter flow: The gates that apply only to a run with holds.
-    init(admission: AdmissionGate, flow: [any Gate], rate: RateGate, lease: LeaseGate, redelivery: Redelivery) {
+    init(
+        attempt: AttemptGate,
+        admission: AdmissionGate,
+        flow: [any Gate],
+        rate: RateGate,
+        lease: LeaseGate,
+        redelivery: Redelivery
+    ) {
+        self.attempt = attempt
         self.admission = admission
         self.rate = rate
-        entry = [admission] + flow + [rate]
+        entry = [attempt, admission] + flow + [rate]
         start = [lease, redelivery]
     }
 
@@ -19,6 +28,6 @@ final class Gates: Sendable {
     @inline(__always)
     func mayApply(to run: TaskRun) -> Bool {
         run.holds != nil || run.isRepeat || run.delivery.hold != nil || admission.applies(to: run)
-            || rate.applies(to: run)
+            || rate.applies(to: run) || attempt.applies(to: run)
     }
 }

@@ -134,6 +134,7 @@ package final class Pipeline: WorkerPart {
             PythonRunner(site, $0, pool, runs: runs, outbox: outbox, events: events, services: services)
         }
         let gates = Gates(
+            attempt: AttemptGate(results: results, logger: logger),
             admission: AdmissionGate(revocations: revocations, clock: site.clock),
             flow: flowParts.gates(revocations, broker, site.clock),
             rate: RateGate(limits: rateLimits, broker: broker, held: postponement.held, clock: site.clock),

@@ -1,0 +1,72 @@
+package import CeleryProtocol
+import ChardIO
+import ChardRedis
+
+/// Numbers the messages of a task whose producer may have to publish it again, because it crashed before the broker's
+/// confirm. The first attempt to reach a worker claims the task, and the others are discarded.
+package struct SendAttempt: Sendable, Hashable {
+    package enum Standing: Sendable { case first, duplicate, cancelled }
+
+    /// Retries drop it, as they do every `x-chard-` header.
+    package static let header = "x-chard-attempt"
+    private static let cancelled = "cancelled"
+
+    package let number: Int
+    /// How long the claim is kept, in seconds.
+    private let seconds: Int
+
+    package init(number: Int, lifetime: Duration) {
+        (self.number, seconds) = (number, max(1, Int(lifetime.components.seconds)))
+    }
+
+    package init?(_ message: TaskMessage) {
+        let parts = message.header(Self.header)?.stringValue?.split(separator: "/").map { Int($0) } ?? []
+        guard parts.count == 2, let number = parts[0], let seconds = parts[1], 1...1_000_000_000 ~= seconds else {
+            return nil
+        }
+        (self.number, self.seconds) = (number, seconds)
+    }
+
+    /// The value of the header.
+    package var text: String { "\(number)/\(seconds)" }
+
+    /// A random UUID of version 8. The version lets workers skip the search for the header in all other messages.
+    package static func makeTaskID() -> String {
+        var bytes = Array(TaskID.make().utf8)
+        bytes[14] = UInt8(ascii: "8")
+        return String(decoding: bytes, as: UTF8.self)
+    }
+
+    @inline(__always)
+    package static func guards(_ id: String) -> Bool {
+        let bytes = id.utf8
+        return bytes.count == 36 && bytes[bytes.index(bytes.startIndex, offsetBy: 14)] == UInt8(ascii: "8")
+    }
+
+    /// A redelivery of the attempt that holds the claim is `first` again.
+    package func claim(_ id: String, in results: RedisResults) async throws -> Standing {
+        let holder = try await results.client.evaluate(
+            Self.claimScript,
+            keys: [Self.key(id, results)],
+            arguments: [number, seconds]
+        ).text
+        return holder == String(number) ? .first : holder == Self.cancelled ? .cancelled : .duplicate
+    }
+
+    /// Revokes every attempt, for longer than workers remember revoked IDs.
+    package static func cancelAll(of id: String, for lifetime: Duration, in results: RedisResults) async throws {
+        let seconds = max(1, Int(lifetime.components.seconds))
+        _ = try await results.client.send(RedisCommand("SET", key: key(id, results), cancelled, "EX", seconds))
+    }
+
+    private static func key(_ id: String, _ results: RedisResults) -> String {
+        results.commands.globalPrefix + "chard-attempt-" + id
+    }
+
+    private static let claimScript = RedisScript(
+        """
+        if redis.call('SET', KEYS[1], ARGV[1], 'NX', 'EX', ARGV[2]) then return ARGV[1] end
+        return redis.call('GET', KEYS[1])
+        """
+    )
+}

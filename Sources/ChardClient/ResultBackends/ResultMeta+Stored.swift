@@ -1,0 +1,6 @@
+package import CeleryProtocol
+
+extension ResultMeta {
+    /// Reads the value of a result's Redis key, which a Python worker may have compressed.
+    package init(stored bytes: [UInt8]) throws { try self.init(json: StoredPayload.text(bytes)) }
+}

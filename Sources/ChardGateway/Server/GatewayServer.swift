@@ -1,0 +1,131 @@
+import CeleryWorker
+import ChardIO
+import ChardNIOTLS
+import ChardRedis
+import ChardWeb
+import Glibc
+import NIOCore
+import NIOHTTP1
+import NIOPosix
+import Synchronization
+
+/// One replica of the HTTP gateway.
+package final class GatewayServer: Sendable {
+    private let gateway: Gateway
+    private let status: GatewayHealth
+    private let certificate: Certificate?
+
+    package var health: any HealthSource { status }
+
+    /// - Throws: An error that says which setting to fix.
+    package init(celery: Celery, settings: GatewaySettings) throws {
+        certificate = try settings.tls.map { try Certificate($0, name: "gateway", logger: celery.logger) }
+        gateway = try Gateway(GatewaySite(celery: celery, settings: settings))
+        status = GatewayHealth(gateway)
+    }
+
+    /// Serves until `shutdown` returns, and then finishes the requests in progress.
+    ///
+    /// - Parameter shutdown: Called with the gateway's URL as soon as it is listening.
+    package func run(until shutdown: (_ url: String) async -> Void) async throws {
+        let settings = gateway.site.settings
+        defer {
+            for part in gateway.parts { part.close() }
+            gateway.site.redis.close()
+        }
+        raiseFileLimit()
+        let responder = Responder(gateway, health: status)
+        // The publisher and the Redis client have a thread each, and are as busy as a loop.
+        let group = MultiThreadedEventLoopGroup(numberOfThreads: min(max(1, System.coreCount / 2), 8))
+        let sets = group.makeIterator().map { loop in
+            ConnectionSet(on: loop, load: status.load, maxConnections: settings.maxConnections) {
+                await responder.respond(to: $0)
+            }
+        }
+        let listener = try await listen(on: group, sets)
+        let background = Task { [gateway] in
+            await withDiscardingTaskGroup { group in
+                for part in gateway.parts { group.addTask { await part.run(in: gateway) } }
+            }
+        }
+        let host = settings.address.contains(":") ? "[\(settings.address)]" : settings.address
+        let port = listener.localAddress?.port ?? settings.port
+        status.port.store(port, ordering: .relaxed)
+        await shutdown("\(certificate == nil ? "http" : "https")://\(host):\(port)")
+        await drain(listener, sets)
+        background.cancel()
+        await background.value
+    }
+
+    /// Makes `/ready` fail, so that load balancers stop sending requests.
+    package func announceShutdown() { status.load.isStopping.store(true, ordering: .relaxed) }
+
+    private func listen(on group: any EventLoopGroup, _ sets: [ConnectionSet]) async throws -> any Channel {
+        let settings = gateway.site.settings
+        let bootstrap = ServerBootstrap(group: group)
+            .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
+            .serverChannelOption(.backlog, value: 4096)
+            .serverChannelOption(.maxMessagesPerRead, value: 256)
+            .serverChannelInitializer { channel in
+                channel.eventLoop.makeCompletedFuture {
+                    try channel.pipeline.syncOperations.addHandler(
+                        AcceptBackoffHandler(shouldForwardIOErrorCaught: false)
+                    )
+                }
+            }
+            .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
+            .childChannelOption(.maxMessagesPerRead, value: 1)
+            .childChannelInitializer { [certificate] channel in
+                channel.eventLoop.makeCompletedFuture {
+                    let pipeline = channel.pipeline.syncOperations
+                    if let certificate { try pipeline.addHandler(TLSHandler(certificate.current())) }
+                    let set = sets.first { $0.executor.loop === channel.eventLoop } ?? sets[0]
+                    try Self.addHTTP(to: pipeline, in: set)
+                }
+            }
+        do {
+            return try await bootstrap.bind(host: settings.address, port: settings.port).get()
+        } catch {
+            throw HTTPListener.problem(error, address: settings.address, port: settings.port)
+        }
+    }
+
+    static func addHTTP(to pipeline: ChannelPipeline.SynchronousOperations, in set: ConnectionSet) throws {
+        var limits = NIOHTTPDecoderLimitConfiguration()
+        (limits.maxHeaderFieldSize, limits.maxHeaderListSize, limits.maxHeaderFieldCount) = (16 << 10, 32 << 10, 100)
+        try pipeline.addHandler(HTTPResponseEncoder())
+        try pipeline.addHandler(ByteToMessageHandler(HTTPRequestDecoder(limitConfiguration: limits)))
+        try pipeline.addHandler(HTTPConnection(in: set))
+    }
+
+    private func drain(_ listener: any Channel, _ sets: [ConnectionSet]) async {
+        let (load, site) = (status.load, gateway.site)
+        announceShutdown()
+        site.logger.info("gateway: shutting down; finishing the requests in progress")
+        try? await Task.sleep(for: site.settings.drainDelay)
+        try? await listener.close()
+        for set in sets { set.drain() }
+        // A request makes at most four calls to the broker and Redis.
+        let deadline = MonotonicTime.now.advanced(by: site.settings.timeout * 4)
+        while load.requests.load(ordering: .relaxed) + load.connections.load(ordering: .relaxed) > 0 {
+            guard MonotonicTime.now < deadline else {
+                let count = load.connections.load(ordering: .relaxed)
+                return site.logger.warning("gateway: closing \(count) connections that did not finish in time")
+            }
+            try? await Task.sleep(for: .milliseconds(10))
+        }
+    }
+
+    /// The usual soft limit of 1,024 open files is far below `gateway.max_connections`.
+    private func raiseFileLimit() {
+        let (resource, wanted) = (Int32(RLIMIT_NOFILE.rawValue), rlim_t(gateway.site.settings.maxConnections + 200))
+        var limit = rlimit()
+        guard getrlimit(resource, &limit) == 0, limit.rlim_cur < wanted else { return }
+        limit.rlim_cur = min(wanted, limit.rlim_max)
+        if setrlimit(resource, &limit) != 0 || limit.rlim_cur < wanted {
+            gateway.site.logger.warning(
+                "gateway: the limit of \(limit.rlim_max) open files is too low for gateway.max_connections; raise it with ulimit -n or LimitNOFILE"
+            )
+        }
+    }
+}

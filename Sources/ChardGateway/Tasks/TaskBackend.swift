@@ -1,0 +1,164 @@
+import CeleryWorker
+import ChardAMQP
+import ChardIO
+import ChardRedis
+import Synchronization
+
+/// The broker and the result backend of one environment, and whether they work.
+final class TaskBackend: Sendable {
+    private struct Status {
+        var broker: AMQPError?
+        var redis: RedisError?
+        var lastConfirm = MonotonicTime(nanoseconds: 0)
+        var isChecked = false
+    }
+
+    let name: String
+    let celery: Celery
+    let registered: RegisteredNames?
+    private let results: RedisResults
+    private let subscriber: RedisSubscriber
+    private let isOwn: Bool
+    private let timeout: Duration
+    private let status = Mutex(Status())
+
+    init(_ environment: GatewayEnvironment, isOwn: Bool, site: GatewaySite) throws(GatewayError) {
+        guard let results = environment.celery.results else {
+            throw GatewayError(
+                "cannot start the gateway: the environment \(environment.name) has no Redis result backend"
+            )
+        }
+        (name, celery, self.results, self.isOwn) = (environment.name, environment.celery, results, isOwn)
+        timeout = site.settings.timeout
+        subscriber = RedisSubscriber(url: results.client.url)
+        registered = site.settings.checksTaskNames ? RegisteredNames(environment.celery) : nil
+    }
+
+    var resultLifetime: Duration? { results.commands.expiry.map { .seconds($0) } }
+
+    func close() { subscriber.close() }
+
+    // MARK: Sending
+
+    /// Why the broker takes no messages. While it is set, requests fail at once instead of piling up.
+    var outage: AMQPError? { status.withLock { $0.broker } }
+
+    func publish(_ tasks: [EncodedTask]) async throws(AMQPError) {
+        do throws(AMQPError) {
+            try await celery.publish(tasks.map(\.message), timeout: timeout)
+            status.withLock { $0.lastConfirm = .now }
+        } catch {
+            if error.endsConnection || error.code == .blocked { status.withLock { $0.broker = error } }
+            throw error
+        }
+        await celery.announce(tasks)
+    }
+
+    /// - Parameter lifetime: Set for a task that may be delayed for longer than workers remember revoked IDs.
+    func revoke(_ id: String, attemptsFor lifetime: Duration?) async throws {
+        if let outage { throw outage }
+        if let lifetime { try await SendAttempt.cancelAll(of: id, for: lifetime, in: results) }
+        let worker = celery.configuration.worker
+        let store = RevocationStore(results, limit: worker.revokesMax, lifetime: worker.revokeExpires.secondsValue)
+        try await store.save(ids: [id], now: WallClock.seconds)
+        try await celery.control.revoke(id, terminate: true)
+        try await store.markRevoked([id])
+    }
+
+    // MARK: States
+
+    func states(of ids: [String]) async throws -> [ResultMeta?] {
+        let commands = ids.map { RedisCommand("GET", key: results.commands.key(of: $0)) }
+        let replies = try await results.client.pipeline(commands, timeout: timeout)
+        if let error = replies.lazy.compactMap(\.firstError).first { throw RedisError.server(error) }
+        return zip(ids, replies).map { id, reply in reply.bytes.map { Self.meta($0, of: id) } }
+    }
+
+    /// Passes on the current state and later ones, up to a final one. A slow caller skips to the latest.
+    ///
+    /// - Parameter everyState: False if only the final state matters.
+    func follow(_ id: String, everyState: Bool, _ receive: (ResultMeta?) async throws -> Void) async throws {
+        let subscription = try await subscriber.subscribe(results.commands.key(of: id), buffering: 1, timeout: timeout)
+        defer { subscription.cancel() }
+        // The nodes of a cluster silently drop what is published while they cannot reach each other.
+        let doubt = results.client.url.isCluster ? Task { await subscription.suspectGaps(every: .seconds(5)) } : nil
+        defer { doubt?.cancel() }
+        var meta = try await states(of: [id])[0]
+        var events = subscription.events.makeAsyncIterator()
+        while true {
+            try await receive(meta)
+            if meta?.status.isReady == true { return }
+            guard let event = await events.next() else { throw CancellationError() }
+            if case .message(let bytes) = event {
+                meta = Self.meta(bytes, of: id)
+                if meta?.status.isReady == true || !everyState { continue }
+            }
+            // A message may be older than the state that was read before it.
+            meta = try await states(of: [id])[0]
+        }
+    }
+
+    static func meta(_ bytes: [UInt8], of id: String) -> ResultMeta {
+        do {
+            return try ResultMeta(stored: bytes)
+        } catch {
+            let reason = "the gateway cannot read the task's result, which must be JSON: \(error)"
+            let exception = ExceptionRecord(module: "chard", type: "UnreadableResult", message: [.string(reason)])
+            return ResultMeta(taskID: id, status: .failure, result: exception.value)
+        }
+    }
+
+    // MARK: Health
+
+    var checks: [ProcessHealth.Check] {
+        let status = status.withLock { $0 }
+        func check(_ server: String, _ error: (any Error)?) -> ProcessHealth.Check {
+            let reason = status.isChecked ? error.map { "\($0)" } : "not connected yet"
+            let verdict = reason.map { isOwn ? ProcessHealth.Verdict.failing($0) : .impaired($0) } ?? .fine
+            return ProcessHealth.Check(isOwn ? server : "\(server)_\(name)", verdict)
+        }
+        return [check("broker", status.broker), check("result_backend", status.redis)]
+    }
+
+    func watch() async {
+        registered?.refresh()
+        var reported = false
+        while !Task.isCancelled {
+            await probe()
+            guard !Task.isCancelled else { return }
+            let failure = status.withLock { $0.broker.map { "\($0)" } ?? $0.redis.map { "\($0)" } }
+            let place = name.isEmpty ? "" : " for the environment \(name)"
+            if let failure, !reported { celery.logger.error("gateway: cannot serve tasks\(place): \(failure)") }
+            if failure == nil, reported { celery.logger.notice("gateway: serving tasks\(place) again") }
+            reported = failure != nil
+            celery.troubles.review()
+            for _ in 0..<10 {
+                try? await Task.sleep(for: .milliseconds(250))
+                if reported || outage != nil { break }
+            }
+        }
+    }
+
+    private func probe() async {
+        let before = status.withLock { $0 }
+        do throws(AMQPError) {
+            if before.broker != nil {
+                // Only a publish shows whether the broker still blocks. This one reaches no queue.
+                var probe = AMQPMessage(exchange: "", routingKey: "", properties: [0, 0], body: [])
+                probe.mandatory = false
+                try await celery.publisher.publish(probe, timeout: timeout)
+                status.withLock { $0.broker = nil }
+            } else if before.lastConfirm.advanced(by: .seconds(2)) < .now {
+                try await celery.publisher.perform(timeout: timeout) { (_, _) throws(AMQPError) in }
+            }
+        } catch {
+            // A refusal shows that the broker is reading again.
+            status.withLock { $0.broker = error.isRefusal ? nil : error }
+        }
+        var failure: RedisError?
+        do throws(RedisError) { _ = try await results.client.send(RedisCommand("PING"), timeout: timeout) } catch {
+            failure = error
+        }
+        status.withLock { ($0.redis, $0.isChecked) = (failure, true) }
+    }
+}

@@ -1,0 +1,150 @@
+import CeleryWorker
+
+/// `/v1/tasks`.
+enum TaskEndpoints {
+    static let createID = "create_task"
+
+    private static let id = Parameter.path("id", "The task's ID.")
+    private static let lastEventID = Parameter.header("Last-Event-ID", "The ID of the last event received.", .string())
+    private static let oneOrBatch = Schema.oneOf([TaskSchemas.task, TaskSchemas.batch])
+
+    static let all = [
+        Endpoint(
+            .post,
+            "/v1/tasks",
+            id: createID,
+            summary: "Run a task, or a batch of tasks",
+            parameters: [.idempotencyKey, .prefer],
+            body: .oneOf([TaskSchemas.request, TaskSchemas.batchRequest]),
+            responses: [
+                .init(200, "Every task has ended.", oneOrBatch),
+                .init(202, "The broker has stored every task.", oneOrBatch),
+            ],
+            problems: [.unknownTask, .keyReused, .conflict],
+            handler: create
+        ),
+        Endpoint(
+            .get,
+            "/v1/tasks",
+            id: "list_tasks",
+            summary: "List the client's tasks, newest first, without their results and progress",
+            parameters: [.cursor, .limit],
+            responses: [.init(200, "A page of tasks.", .page("TaskPage", of: TaskSchemas.task))],
+            handler: list
+        ),
+        Endpoint(
+            .get,
+            "/v1/tasks/{id}",
+            id: "get_task",
+            summary: "Get a task's state, progress, result or error",
+            parameters: [id, .prefer],
+            responses: [.init(200, "The task.", TaskSchemas.task)]
+        ) { request in
+            Reply(200, try await waited(for: [find(request)], request)[0].resource)
+        },
+        Endpoint(
+            .post,
+            "/v1/tasks/{id}/cancel",
+            id: "cancel_task",
+            summary: "Revoke a task, and terminate it if it is running",
+            parameters: [id, .prefer],
+            responses: [
+                .init(200, "The task has ended. Its state says whether it was revoked.", TaskSchemas.task),
+                .init(202, "The worker has been told to stop the task.", TaskSchemas.task),
+            ],
+            handler: cancel
+        ),
+        Endpoint(
+            .get,
+            "/v1/tasks/{id}/events",
+            id: "stream_task_events",
+            summary: "Follow a task as server-sent events: state, progress, token, reset and end",
+            parameters: [id, lastEventID],
+            responses: [
+                .init(200, "The events.", .string(), contentType: "text/event-stream"),
+                .init(204, "The client has already received the last event."),
+            ],
+            handler: events
+        ),
+    ]
+
+    @Sendable private static func create(_ request: GatewayRequest) async throws -> Reply {
+        let batch = request.body["tasks"]?.arrayValue
+        let sent = try await TaskSender(request).send(batch ?? [request.body], isBatch: batch != nil)
+        var views = sent.records.map { TaskView(record: $0) }
+        // The task is stored, so the client must get its ID even if its state cannot be read.
+        if sent.isRepeat { views = (try? await request.gateway.tasks.views(of: sent.records)) ?? views }
+        views = (try? await waited(for: views, request)) ?? views
+        let status = views.allSatisfy(\.hasEnded) ? 200 : 202
+        var reply =
+            batch == nil
+            ? Reply(status, views[0].resource, location: "/v1/tasks/\(views[0].record.id)")
+            : Reply(status, ["tasks": .array(views.map(\.resource))])
+        if sent.isRepeat { reply.headers.append(("Idempotent-Replayed", "true")) }
+        return reply
+    }
+
+    @Sendable private static func list(_ request: GatewayRequest) async throws -> Reply {
+        let tasks = request.gateway.tasks
+        let page = try await tasks.ledger.page(of: request.client.name, after: request.cursor, limit: request.limit)
+        var items: [CeleryValue] = []
+        // Results can be large, so only a few are in memory at a time.
+        for start in stride(from: 0, to: page.records.count, by: 25) {
+            for view in try await tasks.views(of: Array(page.records.dropFirst(start).prefix(25))) {
+                var item = view.resource.mapValue ?? [:]
+                item.removeAll { $0.key == "result" || $0.key == "progress" }
+                items.append(.map(item))
+            }
+        }
+        return .page(items, next: page.next)
+    }
+
+    @Sendable private static func cancel(_ request: GatewayRequest) async throws -> Reply {
+        var view = try await find(request)
+        if !view.hasEnded {
+            try await request.gateway.tasks.cancel(view.record, of: request.client.name)
+            view = try await waited(for: request.gateway.tasks.views(of: [view.record]), request)[0]
+        }
+        return Reply(view.hasEnded ? 200 : 202, view.resource)
+    }
+
+    @Sendable private static func events(_ request: GatewayRequest) async throws -> Reply {
+        let record = try await find(request).record
+        let last = request.parameters[lastEventID.name]?.stringValue
+        guard last != TaskEvents.endID else { return Reply(204) }
+        let backend = try request.gateway.tasks.backend(of: record)
+        return Reply { stream in
+            var events = TaskEvents(after: last)
+            try await backend.follow(record.id, everyState: true) { meta in
+                for event in events.next(TaskView(record: record, meta: meta)) {
+                    try await stream.send(event.name, event.data, id: event.id)
+                }
+            }
+        }
+    }
+
+    private static func find(_ request: GatewayRequest) async throws -> TaskView {
+        let gateway = request.gateway
+        guard let view = try await gateway.tasks.views(of: [request["id"]], client: request.client.name, in: gateway)[0]
+        else {
+            throw Problem(.notFound, "the client has no task with this ID, or the task is older than gateway.retention")
+        }
+        return view
+    }
+
+    /// The same tasks after `Prefer: wait`.
+    private static func waited(for views: [TaskView], _ request: GatewayRequest) async throws -> [TaskView] {
+        guard request.wait != nil, !views.allSatisfy(\.hasEnded) else { return views }
+        let tasks = request.gateway.tasks
+        let ended = try await request.waiting {
+            var views = views
+            for index in views.indices where !views[index].hasEnded {
+                let record = views[index].record
+                try await tasks.backend(of: record).follow(record.id, everyState: false) { views[index].meta = $0 }
+            }
+            return views
+        }
+        if let ended { return ended }
+        return try await tasks.views(of: views.map(\.record))
+    }
+}

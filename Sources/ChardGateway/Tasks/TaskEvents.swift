@@ -1,0 +1,75 @@
+import CeleryWorker
+
+/// Turns the states of a task into server-sent events.
+///
+/// Workers store only the latest state, with all text generated so far. An event's ID is therefore the length and a hash of
+/// the text that the client has, and any replica can resume from it.
+struct TaskEvents {
+    struct Event: Equatable {
+        var name: String
+        var data: CeleryValue
+        var id: String
+    }
+
+    static let endID = "end"
+
+    private var length = 0
+    private var hash = Self.hash([])
+    private var state: TaskState?
+    private var progress: CeleryValue?
+
+    init(after id: String?) {
+        guard let parts = id?.split(separator: "-"), parts.count == 2, let length = Int(parts[0]), length >= 0,
+            let hash = UInt64(parts[1], radix: 16)
+        else { return }
+        (self.length, self.hash) = (length, hash)
+    }
+
+    private var position: String { "\(length)-\(String(hash, radix: 16))" }
+
+    mutating func next(_ view: TaskView) -> [Event] {
+        var events: [Event] = []
+        let text = generatedText(of: view)
+        let current = view.meta?.status ?? .pending
+        if !view.hasEnded, current != state {
+            var task = view.resource.mapValue ?? [:]
+            task["progress"] = nil
+            events.append(Event(name: "state", data: .map(task), id: position))
+            state = current
+        }
+        if let text {
+            events += tokens(Array(text.utf8))
+        } else if let new = view.progress, new != progress {
+            events.append(Event(name: "progress", data: new, id: position))
+            progress = new
+        }
+        if view.hasEnded { events.append(Event(name: "end", data: view.resource, id: Self.endID)) }
+        return events
+    }
+
+    private mutating func tokens(_ text: [UInt8]) -> [Event] {
+        var events: [Event] = []
+        if text.count < length || Self.hash(text[..<length]) != hash {
+            (length, hash) = (0, Self.hash([]))
+            events.append(Event(name: "reset", data: [:], id: position))
+        }
+        guard text.count > length else { return events }
+        let new = String(decoding: text[length...], as: UTF8.self)
+        (length, hash) = (text.count, Self.hash(text[...]))
+        return events + [Event(name: "token", data: ["text": .string(new)], id: position)]
+    }
+
+    /// Progress with `text` and `tokens` is a generation. Its last tokens, or all if it was cached, are only in the result.
+    private func generatedText(of view: TaskView) -> String? {
+        if let progress = view.progress { return progress["tokens"] == nil ? nil : progress["text"]?.stringValue }
+        guard let meta = view.meta, meta.status == .success, length > 0 || meta.result["tokens"] != nil else {
+            return nil
+        }
+        return (meta.result["text"] ?? meta.result["message"]?["content"])?.stringValue
+    }
+
+    /// FNV-1a. It only detects that a generation has restarted.
+    private static func hash(_ bytes: ArraySlice<UInt8>) -> UInt64 {
+        bytes.reduce(0xCBF2_9CE4_8422_2325) { ($0 ^ UInt64($1)) &* 0x100_0000_01B3 }
+    }
+}

@@ -1,0 +1,126 @@
+import CeleryWorker
+import ChardIO
+import ChardRedis
+
+/// The record of each client's tasks and idempotency keys. `TaskScripts` describes the keys.
+struct TaskLedger: Sendable {
+    struct Entry: Sendable {
+        var id: String
+        var task: String
+        var environment: String
+        var lifetime: Duration
+        /// For the limit on tasks in flight, as is `due`.
+        var queue = ""
+        var due: Timestamp
+    }
+
+    struct Admission: Sendable {
+        var records: [TaskRecord]
+        /// The number of this attempt to publish. Nil if the broker has already confirmed the tasks.
+        var attempt: Int?
+    }
+
+    enum Decision: Sendable {
+        case admitted(Admission)
+        case limited(String, retryAfter: Duration)
+        /// The key belongs to a request with another body.
+        case mismatch
+        /// Another request with the key is publishing.
+        case busy
+    }
+
+    let retention: Duration
+    /// How long a request may take to publish before a retry takes over.
+    let lease: Duration
+    private let site: GatewaySite
+
+    init(_ site: GatewaySite, retention: Duration) {
+        (self.site, self.retention, lease) = (site, retention, site.settings.timeout + .seconds(1))
+    }
+
+    func admit(_ entries: [Entry], key: IdempotencyKey?, client: String, limits: String) async throws -> Decision {
+        let prefix = site.prefix(of: client)
+        var arguments: [any RedisArgument] = [
+            prefix, limits, key?.name ?? "", key?.fingerprint ?? "", retention.wholeMilliseconds,
+            lease.wholeMilliseconds,
+        ]
+        for entry in entries {
+            let (lifetime, due) = (entry.lifetime.wholeMilliseconds, Int(entry.due.microsecondsSince1970 / 1000))
+            arguments += [entry.id, entry.environment, entry.task, lifetime, entry.queue, due] as [any RedisArgument]
+        }
+        let reply = try await site.redis.evaluate(TaskScripts.admit, keys: [prefix + "tasks"], arguments: arguments)
+        let values = reply.array ?? []
+        switch values.first?.text {
+        case "mismatch": return .mismatch
+        case "busy": return .busy
+        case "limited" where values.count == 3:
+            return .limited(values[1].text ?? "", retryAfter: .milliseconds(values[2].integer ?? 1000))
+        case "admitted" where values.count >= 3:
+            let created = values[2].integer ?? 0
+            var records = entries.map {
+                TaskRecord(id: $0.id, task: $0.task, environment: $0.environment, created: created)
+            }
+            for (index, earlier) in zip(records.indices, (values.dropFirst(3).first?.text ?? "").split(separator: " "))
+            {
+                records[index].id = String(earlier.prefix(36))
+                records[index].environment = String(earlier.dropFirst(37))
+            }
+            return .admitted(Admission(records: records, attempt: values[1].integer.flatMap { $0 > 0 ? $0 : nil }))
+        default: throw GatewayError("the admission script returned \(reply)")
+        }
+    }
+
+    /// - Returns: False if a later attempt has failed and removed the records meanwhile.
+    func confirm(_ admission: Admission, key: IdempotencyKey, client: String) async throws -> Bool {
+        let name = site.prefix(of: client) + "key:" + key.name
+        let created = admission.records[0].created
+        return try await site.redis.evaluate(TaskScripts.confirm, keys: [name], arguments: [created]).integer == 1
+    }
+
+    /// Removes the records of tasks that the broker did not confirm, and refunds the client's limits.
+    func abandon(_ admission: Admission, key: IdempotencyKey?, client: String, limits: String) async throws {
+        let prefix = site.prefix(of: client)
+        var arguments: [any RedisArgument] = [
+            prefix, limits, key?.name ?? "", admission.attempt ?? 0, admission.records[0].created,
+        ]
+        for record in admission.records { arguments += [record.id, record.environment] }
+        _ = try await site.redis.evaluate(TaskScripts.abandon, keys: [prefix + "tasks"], arguments: arguments)
+    }
+
+    func records(of ids: [String], client: String) async throws -> [TaskRecord?] {
+        guard !ids.isEmpty else { return [] }
+        let prefix = site.prefix(of: client) + "task:"
+        let reply = try await site.redis.send(RedisCommand("MGET", keys: ids.map { prefix + $0 }))
+        return zip(ids, reply.array ?? []).map { id, value in
+            let parts = (value.text ?? "").utf8.split(separator: 0x20, maxSplits: 2, omittingEmptySubsequences: false)
+                .map { String(Substring($0)) }
+            guard parts.count == 3, let created = Int(parts[0]) else { return nil }
+            return TaskRecord(id: id, task: parts[2], environment: parts[1], created: created)
+        }
+    }
+
+    func remainingLifetime(of id: String, client: String) async throws -> Duration {
+        let reply = try await site.redis.send(RedisCommand("PTTL", key: site.prefix(of: client) + "task:" + id))
+        return .milliseconds(max(0, reply.integer ?? 0))
+    }
+
+    /// The newest tasks before a position.
+    func page(
+        of client: String,
+        after position: String?,
+        limit: Int
+    ) async throws -> (records: [TaskRecord], next: String?) {
+        if let position, position.wholeMatch(of: /[0-9]{13} [0-9a-f\-]{36}/) == nil { throw Cursor.invalid }
+        let (key, start) = (site.prefix(of: client) + "tasks", position.map { "(" + $0 } ?? "+")
+        let reply = try await site.redis.send(
+            RedisCommand("ZREVRANGEBYLEX", key: key, start, "-", "LIMIT", 0, limit + 1)
+        )
+        let members = (reply.array ?? []).compactMap(\.text)
+        let records = try await records(of: members.prefix(limit).map { String($0.suffix(36)) }, client: client)
+        return (records.compactMap { $0 }, members.count > limit ? members[limit - 1] : nil)
+    }
+}
+
+extension Duration {
+    fileprivate var wholeMilliseconds: Int { Int(nanoseconds / 1_000_000) }
+}

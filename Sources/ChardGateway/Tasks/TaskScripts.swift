@@ -1,0 +1,101 @@
+import ChardRedis
+
+/// The scripts of `TaskLedger`. A client's keys share a hash tag, so they are all on the node of the declared key.
+///
+/// * `task:ID` is `CREATED ENVIRONMENT NAME`.
+/// * `tasks` is a sorted set of `CREATED ID`, all with score 0, so that a member is an exact position for a cursor.
+/// * `key:HASH` is a hash: the body's `fingerprint`, the `tasks` as `ID:ENVIRONMENT`, `created`, the last `attempt`, the end
+///   of its `lease`, and a `state` of `sending`, `confirmed` or `failed`. A failed attempt may still have reached the
+///   broker, so the IDs are kept for the next one.
+enum TaskScripts {
+    private static let prelude = """
+        \(Limits.functions)
+        local prefix, limits = ARGV[1], ARGV[2]
+        local key = ARGV[3] ~= '' and prefix .. 'key:' .. ARGV[3]
+        local time = redis.call('TIME')
+        local now = time[1] * 1000 + math.floor(time[2] / 1000)
+        local function digits(number) return string.format('%013d', number) end
+
+        """
+
+    /// Arguments: prefix, limits, key, fingerprint, retention, lease, and for each task its ID, environment, name,
+    /// lifetime, queue and earliest start.
+    static let admit = RedisScript(
+        prelude + """
+            local tasks = {}
+            for at = 7, #ARGV, 6 do
+              tasks[#tasks + 1] = {id = ARGV[at], environment = ARGV[at + 1], name = ARGV[at + 2], lifetime = ARGV[at + 3],
+                queue = ARGV[at + 4], due = ARGV[at + 5]}
+            end
+            local attempt, created, state, earlier = 1, now, nil, nil
+            if key then
+              local old = redis.call('HMGET', key, 'fingerprint', 'state', 'lease', 'attempt', 'created', 'tasks')
+              if old[1] then
+                if old[1] ~= ARGV[4] then return {'mismatch'} end
+                if old[2] == 'sending' and tonumber(old[3]) > now then return {'busy'} end
+                attempt, created, state, earlier = old[4] + 1, tonumber(old[5]), old[2], old[6]
+                local index = 0
+                for id, environment in string.gmatch(earlier, '([^ :]+):([^ ]*)') do
+                  index = index + 1
+                  tasks[index].id, tasks[index].environment = id, environment
+                end
+              end
+            end
+            local isCounted = state == 'confirmed' or state == 'sending'
+            if limits ~= '' then
+              local reason, wait = admit(prefix, limits, now, isCounted and {} or tasks)
+              if reason then return {'limited', reason, math.ceil(wait or 1000)} end
+            end
+            if state == 'confirmed' then return {'admitted', 0, created, earlier} end
+            local stamp, names = digits(created), {}
+            for index, task in ipairs(tasks) do
+              local record = stamp .. ' ' .. task.environment .. ' ' .. task.name
+              redis.call('SET', prefix .. 'task:' .. task.id, record, 'PX', task.lifetime)
+              redis.call('ZADD', KEYS[1], 0, stamp .. ' ' .. task.id)
+              if key then names[index] = task.id .. ':' .. task.environment end
+            end
+            -- Trimming at most once a second keeps it off the path of most requests.
+            if redis.call('PTTL', KEYS[1]) < tonumber(ARGV[5]) then
+              redis.call('PEXPIRE', KEYS[1], string.format('%d', ARGV[5] + 1000))
+              local expired = redis.call('ZLEXCOUNT', KEYS[1], '-', '(' .. digits(now - ARGV[5]))
+              if expired > 0 then redis.call('ZREMRANGEBYRANK', KEYS[1], 0, math.min(expired, 50000) - 1) end
+            end
+            if key then
+              redis.call('HSET', key, 'fingerprint', ARGV[4], 'state', 'sending', 'lease', digits(now + ARGV[6]),
+                'attempt', attempt, 'created', stamp, 'tasks', table.concat(names, ' '))
+              if attempt == 1 then redis.call('PEXPIRE', key, ARGV[5]) end
+            end
+            return {'admitted', attempt, created, earlier}
+            """
+    )
+
+    /// Key: the idempotency key. Argument: its `created`.
+    static let confirm = RedisScript(
+        """
+        local old = redis.call('HMGET', KEYS[1], 'state', 'created')
+        if tonumber(old[2] or '') ~= tonumber(ARGV[1]) then return 1 end
+        if old[1] == 'failed' then return 0 end
+        redis.call('HSET', KEYS[1], 'state', 'confirmed')
+        return 1
+        """
+    )
+
+    /// Arguments: prefix, limits, key, attempt, created, and for each task its ID and environment.
+    static let abandon = RedisScript(
+        prelude + """
+            if key then
+              local old = redis.call('HMGET', key, 'state', 'attempt')
+              if old[1] ~= 'sending' or old[2] ~= ARGV[4] then return 0 end
+              redis.call('HSET', key, 'state', 'failed')
+            end
+            local tasks = {}
+            for at = 6, #ARGV, 2 do
+              tasks[#tasks + 1] = {id = ARGV[at], environment = ARGV[at + 1]}
+              redis.call('DEL', prefix .. 'task:' .. ARGV[at])
+              redis.call('ZREM', KEYS[1], digits(tonumber(ARGV[5])) .. ' ' .. ARGV[at])
+            end
+            if limits ~= '' then refund(prefix, limits, now, tasks) end
+            return 1
+            """
+    )
+}
