@@ -24,6 +24,7 @@ package enum SettingsOverview {
         inference: {instances: [{url: "http://a"}]}
         training: {recipes: {R: {command: [a]}}}
         autoscale: {services: {S: {}}}
+        gateway: {environments: {E: {}}, routes: {R: {}}, clients: {C: {}}}
         monitor:
           brokers: {B: {url: a}}
           access: {users: {U: {password: a}}, tokens: {N: {token: aaaaaaaaaaaaaaaaaaaaaaaa}}, approvers: {R: {}}}

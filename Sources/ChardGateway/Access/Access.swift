@@ -1,25 +1,64 @@
 import CeleryWorker
-import ChardIO
-
-/// An authenticated caller.
-struct GatewayClient: Sendable {
-    let name: String
-    var maxBodyBytes = 1 << 20
-    var maxDepth = 32
-}
+import ChardWeb
+import NIOCore
+import NIOHTTP1
 
 /// Decides who a caller is and what it may do.
 final class Access: GatewayPart {
-    init(_ site: GatewaySite) throws {}
+    private let authenticator: Authenticator
+    private let proxies: TrustedProxies
+    private let denials: DenialLog
+
+    init(_ site: GatewaySite) throws {
+        let settings = site.settings.access
+        guard !settings.clients.isEmpty else {
+            throw GatewayError("cannot start the gateway: it would deny every request; add a client to gateway.clients")
+        }
+        let keys = APIKeyStore(site)
+        authenticator = Authenticator(settings, logger: site.logger) { try await keys.find($0) }
+        proxies = TrustedProxies(settings.proxies, setting: "gateway.proxies", logger: site.logger)
+        denials = DenialLog(site.celery)
+    }
+
+    func run(in gateway: Gateway) async {
+        await withDiscardingTaskGroup { group in
+            group.addTask { await self.denials.run() }
+            if proxies.hasHosts { group.addTask { await self.proxies.run() } }
+        }
+    }
 
     /// Called for every request below `/v1`, before its body is read.
     func authenticate(_ head: RequestHead) async throws -> GatewayClient {
-        throw Problem(.unauthenticated, "no client is configured; add one to gateway.clients")
+        try await authenticator.client(for: head.header("Authorization"))
     }
 
-    /// Called for every task before it is routed. It may add to the task, such as the client's tenant.
-    func authorize(_ submission: inout TaskSubmission, of request: GatewayRequest) throws {}
+    /// Called for every task before it is routed. It adds the client's tenant.
+    func authorize(_ submission: inout TaskSubmission, of request: GatewayRequest) throws {
+        let policy = request.client.policy
+        try policy.authorize(&submission.call, tenant: submission.tenant.map(CeleryValue.int))
+        if let session = submission.call.options.sessionID { try policy.authorize(session: session) }
+    }
+
+    /// Records a denial that happens outside a request.
+    func noteDenial(of client: GatewayClient, _ subject: String, reason: String) {
+        denials.add(DenialTally.Denial(client: client.name, address: "", request: subject, status: 403, detail: reason))
+    }
 
     /// Called for every 401, 403, 413 and 429 response.
-    func noteDenial(_ problem: Problem, of head: RequestHead, client: GatewayClient?) {}
+    func noteDenial(_ problem: Problem, of head: RequestHead, client: GatewayClient?) {
+        let forwarded = head.headers["X-Forwarded-For"]
+        let address = proxies.client(
+            peer: head.peer?.ipAddress ?? "",
+            forwardedFor: forwarded.isEmpty ? nil : forwarded.joined(separator: ",")
+        )
+        denials.add(
+            DenialTally.Denial(
+                client: client?.name,
+                address: address,
+                request: String(decoding: "\(head.method) \(head.path)".utf8.prefix(300), as: UTF8.self),
+                status: problem.kind.status,
+                detail: String(decoding: problem.detail.utf8.prefix(600), as: UTF8.self)
+            )
+        )
+    }
 }

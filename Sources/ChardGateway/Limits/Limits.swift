@@ -1,29 +1,85 @@
 import CeleryWorker
+import ChardRedis
 
-/// The limits of each client, across all replicas.
+/// The limits of each client, across all replicas. A client without limits costs no Redis command.
 final class Limits: GatewayPart {
-    /// Lua functions that `TaskLedger` puts in front of its scripts, so that a request is admitted and recorded atomically.
-    ///
-    /// `prefix` starts the client's keys, `limits` is `argument(for:)`, `now` is Redis' time in milliseconds, and `tasks`
-    /// is a list of `{id = …, environment = …}`. `admit` returns nothing, or a reason and the milliseconds until a retry.
-    /// `refund` is called for admitted tasks that the broker did not confirm. Neither is called if `limits` is empty.
-    static let functions = """
-        local function admit(prefix, limits, now, tasks) end
-        local function refund(prefix, limits, now, tasks) end
-        """
+    private let site: GatewaySite
+    private let sweepers: [String: InFlightSweeper]
 
-    init(_ site: GatewaySite) {}
+    init(_ site: GatewaySite) {
+        self.site = site
+        sweepers = site.settings.access.clients.filter { $0.value.limits.maxInFlight != nil }.mapValues { client in
+            InFlightSweeper(
+                site.redis,
+                key: site.prefix(of: client.name) + "flight",
+                timeout: client.limits.inFlightTimeout
+            )
+        }
+    }
 
     /// The client's limits for the scripts. Empty if it has none.
-    func argument(for client: GatewayClient) -> String { "" }
+    func argument(for client: GatewayClient) -> String { client.limits.argument }
 
-    func makeRoom(after reason: String, for client: GatewayClient, in gateway: Gateway) async throws -> Bool { false }
+    /// Releases the client's ended tasks if `admit` has found too many in flight.
+    ///
+    /// - Returns: Whether to call `admit` again.
+    func makeRoom(after reason: String, for client: GatewayClient, in gateway: Gateway) async throws -> Bool {
+        guard reason == "flight", let sweeper = sweepers[client.name] else { return false }
+        return try await sweeper.sweep { gateway.environments[$0]?.celery }
+    }
 
     /// The response to a reason that `admit` has returned.
     func problem(_ reason: String, retryAfter: Duration, client: GatewayClient) -> Problem {
-        Problem(.rateLimited, reason, retryAfter: retryAfter)
+        let limits = client.limits
+        switch reason {
+        case "batch":
+            let most = [limits.rate.map { _ in limits.burst }, limits.quota, limits.maxInFlight].compactMap { $0 }.min()
+            return Problem(
+                .tooLarge,
+                "the limits of \(client.name) allow at most \(most ?? 0) tasks at once; split the batch"
+            )
+        case "quota":
+            let detail = "\(client.name) would exceed its quota of \(limits.quota ?? 0) per day; it resets at 00:00 UTC"
+            return Problem(.quotaExceeded, detail, retryAfter: retryAfter)
+        case "flight":
+            let detail =
+                "\(client.name) may have \(limits.maxInFlight ?? 0) tasks in flight; wait for one to end, or cancel one"
+            return Problem(.tooManyInFlight, detail, retryAfter: retryAfter)
+        default:
+            let detail =
+                "\(client.name) has exceeded its rate of \(limits.rate?.description ?? ""); send fewer requests"
+            return Problem(.rateLimited, detail, retryAfter: retryAfter)
+        }
     }
 
     /// Called for every authenticated request except those that send tasks, before its handler.
-    func admit(_ request: GatewayRequest, to endpoint: Endpoint) async throws {}
+    func admit(_ request: GatewayRequest, to endpoint: Endpoint) async throws {
+        let client = request.client
+        if client.limits.rate != nil { try await run("request", limits: client.limits.argument, for: client) }
+    }
+
+    /// Counts a durable process against the quota. Its request has been counted against the rate already.
+    func start(by client: GatewayClient) async throws {
+        if let quota = client.limits.quota { try await run("start", limits: "0 0 \(quota) 0", for: client) }
+    }
+
+    /// Undoes `start(by:)` for a process that was not started. If this fails, the client only loses one unit of quota.
+    func refundStart(by client: GatewayClient) async {
+        if client.limits.quota != nil { try? await run("refund", limits: "", for: client) }
+    }
+
+    private func run(_ operation: String, limits: String, for client: GatewayClient) async throws {
+        let reply = try await site.redis.evaluate(
+            Self.script,
+            keys: [site.prefix(of: client.name)],
+            arguments: [limits, operation]
+        )
+        guard let refusal = reply.array, let reason = refusal.first?.text else { return }
+        throw problem(reason, retryAfter: .milliseconds(refusal.last?.integer ?? 1000), client: client)
+    }
+}
+
+extension Problem.Kind {
+    static let quotaExceeded = Self(429, "quota-exceeded", "The client has used its daily quota")
+    static let tooManyInFlight = Self(429, "too-many-in-flight", "The client has too many unfinished tasks")
 }

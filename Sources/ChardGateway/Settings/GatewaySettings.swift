@@ -4,7 +4,7 @@ import CeleryWorker
 package struct GatewaySettings: SettingsSection {
     package static let key = ConfigKey("gateway", "The HTTP gateway, `chard gateway`.", isScalar: false)
     package static let known: [ConfigKey]? = [
-        ConfigKeys.Gateway.all
+        ConfigKeys.Gateway.all, AccessSettings.keys, RoutingSettings.keys
     ].flatMap { $0 }
 
     package var address = "127.0.0.1"
@@ -17,10 +17,14 @@ package struct GatewaySettings: SettingsSection {
     var drainDelay = Duration.zero
     var checksTaskNames = true
     var corsOrigins: [String] = []
+    var access = AccessSettings()
+    var routing = RoutingSettings()
     var tls: (certificate: String, key: String)?
 
     package init(reading reader: SettingsReader) {
         let keys = ConfigKeys.Gateway.self
+        access = AccessSettings(reading: reader)
+        routing = RoutingSettings(reading: reader, clients: access.clients.keys.sorted())
         address = reader.text(keys.address)?.text ?? address
         port = reader.integer(keys.port, in: 0...65_535) ?? port
         timeout = reader.duration(keys.timeout, in: .milliseconds(100) ... .seconds(60)) ?? timeout

@@ -12,7 +12,7 @@ struct GatewayCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "gateway",
         abstract: "Serve the HTTP API that lets any program run tasks.",
-        subcommands: [GatewayOpenAPI.self]
+        subcommands: [GatewayKeysCommand.self, GatewayOpenAPI.self]
     )
 
     @OptionGroup var settings: SettingsOptions

@@ -1,0 +1,69 @@
+import CeleryWorker
+import ChardIO
+import ChardWeb
+
+/// An API key as Redis stores it. The secret is shown once, and only its digest is kept.
+package struct APIKey: Sendable, Hashable {
+    private static let mark = "chard_"
+    private static let idLength = 12
+    private static let secretLength = 64
+
+    /// Public, and part of the secret, so that a leaked key can be found and revoked.
+    package let id: String
+    package let client: String
+    package let note: String
+    package let created: Timestamp
+    package var expires: Timestamp?
+    let digest: TokenDigest
+
+    /// Makes a key of the form `chard_ID_SECRET`, which secret scanners can recognize.
+    static func make(client: String, note: String, lifetime: Duration?) -> (key: APIKey, secret: String) {
+        func random(_ digits: Int) -> String { Digest.hex((0..<digits / 2).map { _ in UInt8.random(in: 0...255) }) }
+        let id = random(idLength)
+        let secret = "\(mark)\(id)_\(random(secretLength))"
+        let key = APIKey(
+            id: id,
+            client: client,
+            note: note,
+            created: .fromNow(.zero),
+            expires: lifetime.map(Timestamp.fromNow),
+            digest: TokenDigest(of: secret)
+        )
+        return (key, secret)
+    }
+
+    /// The ID inside a secret; nil if the text does not have the form of one.
+    package static func id(in secret: String) -> String? {
+        guard secret.utf8.count == mark.utf8.count + idLength + 1 + secretLength, secret.utf8.starts(with: mark.utf8)
+        else { return nil }
+        return String(decoding: secret.utf8.dropFirst(mark.utf8.count).prefix(idLength), as: UTF8.self)
+    }
+
+    package var hasExpired: Bool { expires.map { $0.microsecondsSince1970 <= WallClock.microseconds } ?? false }
+}
+
+extension APIKey {
+    init?(id: String, json: [UInt8]) {
+        guard let value = try? JSONParser.parse(json), let client = value["client"]?.stringValue,
+            let created = value["created"]?.intValue,
+            let digest = value["digest"]?.stringValue.flatMap({ TokenDigest(setting: $0) })
+        else { return nil }
+        self.init(
+            id: id,
+            client: client,
+            note: value["note"]?.stringValue ?? "",
+            created: Timestamp(microsecondsSince1970: Int64(created)),
+            expires: value["expires"]?.intValue.map { Timestamp(microsecondsSince1970: Int64($0)) },
+            digest: digest
+        )
+    }
+
+    var json: [UInt8] {
+        let value: CeleryValue = [
+            "client": .string(client), "digest": .string(digest.setting), "note": .string(note),
+            "created": .int(Int(created.microsecondsSince1970)),
+            "expires": expires.map { .int(Int($0.microsecondsSince1970)) } ?? .null,
+        ]
+        return JSONWriter.bytes(value)
+    }
+}

@@ -1,0 +1,102 @@
+import CeleryWorker
+import ChardIO
+import ChardWeb
+import Synchronization
+
+/// Finds the client of a bearer token: a static key, a key in Redis, or a JWT.
+final class Authenticator: Sendable {
+    /// The client, and the time until which the token need not be checked again, in seconds since 1970.
+    private typealias Verdict = (client: GatewayClient, until: Double)
+
+    /// A revoked key works for this many seconds at most.
+    private static let keyCacheTime = 1.0
+    /// A JWT whose signing key was withdrawn works this many seconds longer than the key set has the key.
+    private static let jwtCacheTime = 60.0
+    private static let maxCached = 10_000
+    /// The clocks of issuer and gateway may differ by this many seconds.
+    private static let leeway = 60.0
+    /// The same for revoked and for wrong keys, so that the response does not reveal which IDs exist.
+    private static let unknownKey = Problem(.unauthenticated, "the API key is unknown or revoked; ask for a new key")
+
+    private let settings: AccessSettings
+    private let findKey: @Sendable (String) async throws -> APIKey?
+    private let verifier: TokenVerifier?
+    /// Holds only valid tokens, so strangers cannot fill it.
+    private let cache = Mutex<[TokenDigest: Verdict]>([:])
+
+    init(_ settings: AccessSettings, logger: Logger, findKey: @escaping @Sendable (String) async throws -> APIKey?) {
+        self.settings = settings
+        self.findKey = findKey
+        verifier = settings.jwt?.trust.verifier(logger: logger)
+    }
+
+    /// - Parameter authorization: The `Authorization` header.
+    /// - Throws: A 401 `Problem`, or `RedisError` if a key cannot be looked up.
+    func client(for authorization: String?, now: Double = WallClock.seconds) async throws -> GatewayClient {
+        guard let token = authorization.flatMap(Self.bearerToken) else {
+            throw Problem(
+                .unauthenticated,
+                "the request has no bearer token; send the header Authorization: Bearer KEY"
+            )
+        }
+        let digest = TokenDigest(of: token)
+        if let client = settings.tokens[digest] { return client }
+        if let known = cache.withLock({ $0[digest] }), now < known.until { return known.client }
+        let verdict: Verdict
+        if let id = APIKey.id(in: token) {
+            verdict = try await check(key: id, digest: digest, now: now)
+        } else if let verifier, let jwt = settings.jwt, token.utf8.contains(UInt8(ascii: ".")) {
+            verdict = try await check(jwt: token, verifier, jwt, now: now)
+        } else {
+            throw Self.unknownKey
+        }
+        cache.withLock { cache in
+            if cache.count >= Self.maxCached { cache.removeAll(keepingCapacity: true) }
+            cache[digest] = verdict
+        }
+        return verdict.client
+    }
+
+    private static func bearerToken(_ header: String) -> String? {
+        let scheme = "bearer ".utf8
+        guard header.utf8.prefix(scheme.count).elementsEqual(scheme, by: { $0 | 0x20 == $1 }) else { return nil }
+        return String(decoding: header.utf8.dropFirst(scheme.count).drop { $0 == 0x20 }, as: UTF8.self)
+    }
+
+    private func check(key id: String, digest: TokenDigest, now: Double) async throws -> Verdict {
+        guard let key = try await findKey(id), key.digest == digest else { throw Self.unknownKey }
+        let end = key.expires?.secondsSince1970 ?? .infinity
+        guard now < end else { throw Problem(.unauthenticated, "the API key \(id) has expired; ask for a new key") }
+        guard let client = settings.clients[key.client] else {
+            throw Problem(
+                .unauthenticated,
+                "the API key \(id) belongs to \(key.client), which is not in gateway.clients"
+            )
+        }
+        return (client, min(end, now + Self.keyCacheTime))
+    }
+
+    private func check(
+        jwt token: String,
+        _ verifier: TokenVerifier,
+        _ jwt: JWTSettings,
+        now: Double
+    ) async throws -> Verdict {
+        func invalid(_ reason: String) -> Problem { Problem(.unauthenticated, "the token is invalid: \(reason)") }
+        let claims: Claims
+        do { claims = try await verifier.claims(token) } catch let problem as TokenProblem {
+            throw invalid(problem.description)
+        }
+        if let reason = claims.problem(issuer: jwt.trust.issuer, audience: jwt.trust.audience, now: now) {
+            throw invalid(reason)
+        }
+        guard let end = claims.number("exp"), end - now <= jwt.maxLifetime.secondsValue + Self.leeway else {
+            throw invalid("it is valid for more than \(jwt.maxLifetime.settingText); issue shorter-lived tokens")
+        }
+        guard let subject = claims.text(jwt.subjectClaim) else { throw invalid("it has no \(jwt.subjectClaim) claim") }
+        guard let client = settings.subjects[subject] else {
+            throw invalid("no client lists \"\(subject.prefix(200))\" in its subjects")
+        }
+        return (client, min(end, now + Self.jwtCacheTime))
+    }
+}

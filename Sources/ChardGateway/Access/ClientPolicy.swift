@@ -1,0 +1,173 @@
+import CeleryWorker
+import ChardWeb
+
+/// What a client may do. Everything that its settings do not name is denied.
+struct ClientPolicy: Sendable {
+    enum Tenant: Sendable, Hashable {
+        case nobody
+        case anyone
+        /// An integer or a string.
+        case only(CeleryValue)
+    }
+
+    static let tenantKey = "tenant_id"
+    static let sessionKey = "session_id"
+
+    private static let builtInTenantTasks = Set(
+        ["ingest", "query", "index", "search", "delete_tenant"].map { "data.processing.\($0)" }
+    )
+    /// For built-in tasks that use a session: the positional arguments that come before its ID.
+    private static let maxPositional = ["ai.inference.chat": 8]
+
+    private let client: String
+    private let tasks: [GlobPattern]
+    private let processes: [GlobPattern]
+    private let queues: [GlobPattern]
+    private let headers: Set<String>
+    private let tenantTasks: [GlobPattern]
+    let sessions: [GlobPattern]
+    let tenant: Tenant
+
+    init(client: String, reading reader: SettingsReader, tenantTasks: [GlobPattern]) {
+        let keys = ConfigKeys.Clients.self
+        self.client = client
+        self.tenantTasks = tenantTasks
+        tasks = reader.routes(keys.tasks)
+        processes = reader.routes(keys.processes)
+        sessions = reader.routes(keys.sessions)
+        queues = reader.routes(keys.queues)
+        headers = Self.exactNames(keys.headers, reader)
+        tenant = reader.text(keys.tenant).map { Self.tenant($0.text) } ?? .nobody
+        for pattern in tasks where ReservedNames.needsExactName(task: pattern.text) {
+            if ReservedNames.isForbidden(task: pattern.text) {
+                reader.problem("\(pattern) could run any task or durable process; remove it", keys.tasks)
+            } else if !pattern.isExact {
+                reader.problem("\(pattern) matches nothing; list Chard's own tasks by their exact names", keys.tasks)
+            }
+        }
+        for name in headers.sorted() where ReservedNames.isReserved(header: name) {
+            reader.problem("\(name) is reserved by Celery, Chard or RabbitMQ; use another name", keys.headers)
+        }
+    }
+
+    private static func exactNames(_ key: ConfigKey, _ reader: SettingsReader) -> Set<String> {
+        let values = reader.values(key) ?? []
+        for value in values where value.text.contains("*") {
+            reader.problem("\(value.quoted) is a pattern; list exact names", key, at: value)
+        }
+        return Set(values.map(\.text))
+    }
+
+    private static func tenant(_ text: String) -> Tenant {
+        if text == "*" { return .anyone }
+        guard let number = Int(text), String(number) == text else { return .only(.string(text)) }
+        return .only(.int(number))
+    }
+
+    func allows(task: String) -> Bool {
+        if ReservedNames.needsExactName(task: task) { return tasks.contains { $0.text == task } }
+        return tasks.contains { $0.matches(task) }
+    }
+
+    private func allows(queue: String) -> Bool {
+        if ReservedNames.needsExactName(queue: queue) { return queues.contains { $0.text == queue } }
+        return queues.contains { $0.matches(queue) }
+    }
+
+    func allows(process: String) -> Bool { processes.contains { $0.matches(process) } }
+
+    func allows(session: String) -> Bool { sessions.contains { $0.matches(session) } }
+
+    func authorize(process: String) throws(Problem) {
+        guard allows(process: process) else { throw denial("start the process", process, ConfigKeys.Clients.processes) }
+    }
+
+    func authorize(session: String) throws(Problem) {
+        guard allows(session: session) else { throw denial("use the session", session, ConfigKeys.Clients.sessions) }
+    }
+
+    /// Checks the tenant and the session that a durable process's input or a signal's payload names.
+    func authorize(input: inout CeleryValue) throws(Problem) {
+        guard case .map(var members) = input else { return }
+        try authorize(arguments: &members)
+        input = .map(members)
+    }
+
+    /// Checks a task as the client has sent it, and adds the tenant that it acts for.
+    ///
+    /// - Parameter named: The tenant that the request names beside the arguments.
+    func authorize(_ call: inout TaskCall, tenant named: CeleryValue? = nil) throws(Problem) {
+        let keys = ConfigKeys.Clients.self
+        guard allows(task: call.name) else { throw denial("send the task", call.name, keys.tasks) }
+        if let queue = call.options.queue, !allows(queue: queue) {
+            throw denial("choose the queue", queue, keys.queues)
+        }
+        if let name = call.options.headers.keys.first(where: { !headers.contains($0) }) {
+            throw denial("set the header", name, keys.headers)
+        }
+        if let most = Self.maxPositional[call.name], call.args.count > most {
+            throw Problem(.forbidden, "\(call.name) takes at most \(most) positional arguments here; use kwargs")
+        }
+        try authorize(arguments: &call.kwargs)
+        try addTenant(to: &call, named: named)
+    }
+
+    /// Also checks spellings such as `tenantID`, which is the default for a property of a Swift task.
+    private func authorize(arguments: inout CeleryMap) throws(Problem) {
+        for (name, value) in arguments where (8...10).contains(name.utf8.count) {
+            let normal = NamePattern.normal(name.utf8)
+            if normal.elementsEqual(Self.tenantKey.utf8) {
+                arguments[name] = try authorized(tenant: value)
+            } else if normal.elementsEqual(Self.sessionKey.utf8), !value.isNull {
+                guard let id = AgentID.text(value) else {
+                    throw Problem(.invalid, "\(name) must be a string that is not empty, or an integer")
+                }
+                try authorize(session: id)
+            }
+        }
+    }
+
+    /// Null is denied too, because a task may take it to mean all tenants.
+    private func authorized(tenant value: CeleryValue) throws(Problem) -> CeleryValue {
+        let text = AgentID.text(value)
+        switch tenant {
+        case .anyone: return value
+        case .only(let own) where text == AgentID.text(own): return own
+        case .only, .nobody:
+            throw denial("act for the tenant", text ?? value.pythonTypeName, ConfigKeys.Clients.tenant)
+        }
+    }
+
+    private func addTenant(to call: inout TaskCall, named: CeleryValue?) throws(Problem) {
+        var acting: CeleryValue?
+        if case .only(let own) = tenant { acting = own }
+        if let named {
+            acting = try authorized(tenant: named)
+            if let argument = call.kwargs[Self.tenantKey], AgentID.text(argument) != AgentID.text(named) {
+                throw Problem(.invalid, "tenant and the argument tenant_id differ; send only one of them")
+            }
+        }
+        if let acting { call.options.headers[Self.tenantKey] = acting }
+        guard Self.builtInTenantTasks.contains(call.name) || tenantTasks.contains(where: { $0.matches(call.name) })
+        else { return }
+        if tenant != .anyone {
+            guard acting != nil else { throw denial("send the tenant task", call.name, ConfigKeys.Clients.tenant) }
+            // The gateway does not know which positional argument is the tenant.
+            guard call.args.isEmpty else {
+                throw Problem(
+                    .forbidden,
+                    "\(call.name) acts for a tenant, so it takes no positional arguments; use kwargs"
+                )
+            }
+        }
+        if let acting { call.kwargs[Self.tenantKey] = acting }
+    }
+
+    private func denial(_ action: String, _ subject: String, _ key: ConfigKey) -> Problem {
+        let shown = String(String.UnicodeScalarView(subject.unicodeScalars.prefix(200)))
+        return Problem(
+            .forbidden,
+            "\(client) may not \(action) \"\(shown)\"; an operator can change gateway.clients.\(client).\(key.name)"
+        )
+    }
+}

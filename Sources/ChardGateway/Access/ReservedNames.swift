@@ -1,0 +1,36 @@
+/// Task, queue and header names through which a client could get around its permissions.
+enum ReservedNames {
+    /// Chard's administrative tasks reach any session or agent, so no wildcard matches them.
+    static func needsExactName(task: String) -> Bool {
+        task.utf8.starts(with: "chard.".utf8) || isForbidden(task: task)
+    }
+
+    /// These run other tasks or drive any durable process, so no client can be given them.
+    static func isForbidden(task: String) -> Bool {
+        task.utf8.starts(with: "celery.".utf8) || task.utf8.starts(with: "chard.process.".utf8)
+    }
+
+    /// Dead-letter, delay, control and event queues hold no ordinary tasks, so no wildcard matches them.
+    static func needsExactName(queue: String) -> Bool {
+        ["chard.", "amq.", "celeryev.", "celery_delayed_"].contains { queue.utf8.starts(with: $0.utf8) }
+            || queue.hasSuffix(".dead") || queue.hasSuffix(".pidbox")
+    }
+
+    /// Whether Celery, Chard or RabbitMQ acts on a header of this name.
+    static func isReserved(header: String) -> Bool {
+        let name = header.lowercased()
+        return headers.contains(name) || headerPrefixes.contains { name.hasPrefix($0) }
+    }
+
+    /// Celery copies every header into the task's request, so the request's own attributes are here too. `cc` and `bcc`
+    /// make RabbitMQ route a message to more queues.
+    private static let headers: Set<String> = [
+        "lang", "task", "id", "shadow", "eta", "expires", "group", "group_index", "retries", "timelimit", "root_id",
+        "parent_id", "argsrepr", "kwargsrepr", "origin", "ignore_result", "replaced_task_nesting", "stamped_headers",
+        "stamps", "compression", "meth", "taskset", "utc", "args", "kwargs", "callbacks", "errbacks", "chain", "chord",
+        "reply_to", "correlation_id", "delivery_info", "hostname", "headers", "properties", "is_eager",
+        "called_directly", "logfile", "loglevel", "time_limit", "soft_time_limit", "cc", "bcc", "traceparent",
+        "tracestate", "tenant_id", "session_id", "x-death", "x-delay", "x-delivery-count", "x-acquired-count",
+    ]
+    private static let headerPrefixes = ["_", "chard_", "x-chard-", "x-first-death", "x-last-death"]
+}

@@ -1,0 +1,91 @@
+import CeleryWorker
+import ChardIO
+import ChardRedis
+
+/// Releases the ended tasks of one client.
+///
+/// It reads the result backend, and only when the client is at its limit. Workers therefore do nothing for it, and it
+/// works for every way in which a task can end, also on a Python worker.
+actor InFlightSweeper {
+    typealias Backends = @Sendable (_ environment: String) -> Celery?
+
+    private static let minPause = Duration.milliseconds(10)
+    /// A request is denied at once rather than wait longer than this for the next sweep.
+    private static let maxWait = Duration.milliseconds(250)
+
+    private let redis: RedisClient
+    private let key: String
+    private let timeout: Duration
+    private var latest: Task<Void, any Error>?
+    /// Whether `latest` has yet to begin. Only then does it see every task that ended before a caller's request.
+    private var isPending = false
+    private var notBefore = ContinuousClock.now
+
+    init(_ redis: RedisClient, key: String, timeout: Duration) {
+        self.redis = redis
+        self.key = key
+        self.timeout = timeout
+    }
+
+    /// Waits for a sweep that begins after this call. Concurrent callers share one.
+    ///
+    /// - Returns: False if the next sweep is too far off.
+    func sweep(_ backends: @escaping Backends) async throws -> Bool {
+        guard notBefore - .now <= Self.maxWait else { return false }
+        if !isPending {
+            isPending = true
+            latest = Task { [previous = latest] in
+                _ = await previous?.result
+                try await Task.sleep(until: notBefore)
+                isPending = false
+                let began = ContinuousClock.now
+                // A client that keeps retrying at its limit causes sweeps for at most a third of the time.
+                defer { notBefore = .now + max(Self.minPause, (.now - began) * 2) }
+                try await releaseAll(backends)
+            }
+        }
+        try await latest?.value
+        return true
+    }
+
+    private func releaseAll(_ backends: Backends) async throws {
+        var cursor = "0"
+        repeat {
+            let reply = try await redis.send(RedisCommand("HSCAN", key: key, cursor, "COUNT", 1000)).array ?? []
+            cursor = reply.first?.text ?? "0"
+            let fields = reply.last?.array ?? []
+            let tasks = stride(from: 1, to: fields.count, by: 2).map {
+                InFlightTask(id: fields[$0 - 1].text ?? "", entry: fields[$0].text ?? "")
+            }
+            for (environment, tasks) in Dictionary(grouping: tasks, by: \.environment) {
+                let ids = try await over(tasks, in: backends(environment))
+                if !ids.isEmpty { _ = try await redis.send(RedisCommand("HDEL", key: key, arguments: ids)) }
+            }
+        } while cursor != "0"
+    }
+
+    /// The IDs of the tasks that no longer count. That is all of them if their environment was removed.
+    private func over(_ tasks: [InFlightTask], in celery: Celery?) async throws -> [String] {
+        guard let celery, let results = celery.results else { return tasks.map(\.id) }
+        async let purges = celery.purgeTimes()
+        // A result can be large, and its state comes first.
+        let heads = try await results.client.pipeline(
+            tasks.map { RedisCommand("GETRANGE", key: results.commands.key(of: $0.id), 0, 31) }
+        )
+        let progress = heads.map { Self.progress(head: $0.bytes ?? []) }
+        let ends = try await celery.storedEnds(of: zip(tasks, progress).filter { $1 == nil }.map { $0.0.id })
+        let (purged, now) = (try await purges, Int(WallClock.microseconds / 1000))
+        return zip(tasks, progress).filter { task, known in
+            let progress = known ?? (ends[task.id] == nil ? .running : .ended)
+            return task.isOver(progress, purged: purged[task.queue], timeout: timeout, now: now)
+        }.map { $0.0.id }
+    }
+
+    /// Nil if the start of a stored result does not show its state, for example because it is compressed.
+    static func progress(head: [UInt8]) -> InFlightTask.Progress? {
+        let start = #"{"status": ""#.utf8
+        guard head.starts(with: start) else { return head.isEmpty ? .unknown : nil }
+        let state = String(decoding: head.dropFirst(start.count).prefix { $0 != UInt8(ascii: "\"") }, as: UTF8.self)
+        return TaskState(rawValue: state).isReady ? .ended : .running
+    }
+}
