@@ -20,6 +20,8 @@ struct CheckCommand: AsyncParsableCommand {
         findings += await CheckResultBackend.findings(configuration)
         findings += await CheckProcesses.findings(configuration)
         findings += await CheckOutbox.findings(configuration)
+        findings += await EnvironmentSetup.gatewayFindings(configuration)
+        findings += await CheckGateway.findings(configuration)
         findings += await CheckConsul.findings(configuration)
         let count = findings.count { $0.level == .problem }
         var table = TextTable("state", "what", "finding")

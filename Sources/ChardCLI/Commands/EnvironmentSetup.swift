@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardAMQP
+import ChardGateway
 import ChardHTTP
 
 /// The part of `chard check` and `chard topology apply` for the `environment` setting. Empty without the setting.
@@ -18,6 +19,27 @@ enum EnvironmentSetup {
             findings.append(.init(.problem, "environment", text))
         }
         return findings
+    }
+
+    /// Checks the servers of the other environments behind the gateway.
+    static func gatewayFindings(_ configuration: WorkerConfiguration) async -> [SettingsCheck.Finding] {
+        let others: [WorkerConfiguration]
+        do {
+            others = try configuration.gatewayEnvironments()
+        } catch {
+            return [.init(.problem, "gateway", "\(error)")]
+        }
+        var all: [SettingsCheck.Finding] = []
+        for var other in others {
+            // The management API may belong to another broker.
+            other.management.url = nil
+            let servers = await CheckBroker.findings(other) + CheckResultBackend.findings(other)
+            all += await findings(other)
+            all += servers.filter { $0.level == .problem }.map {
+                .init(.problem, "environment", "\(other.environment.name ?? ""): \($0.subject): \($0.text)")
+            }
+        }
+        return all
     }
 
     /// Creates the virtual host if it is missing. The permissions of an existing one are never changed.

@@ -11,11 +11,86 @@ struct GatewayEnvironment: Sendable {
 final class Environments: GatewayPart {
     /// The gateway's own comes first.
     let all: [GatewayEnvironment]
+    private let routing: RoutingSettings
 
-    init(_ site: GatewaySite) throws { all = [GatewayEnvironment(name: "", celery: site.celery)] }
+    /// The gateway's own environment. Its Redis holds the gateway's records.
+    var home: GatewayEnvironment { all[0] }
+
+    init(_ site: GatewaySite) throws {
+        routing = site.settings.routing
+        let own = site.celery.configuration
+        let others = try routing.configurations(from: own).map {
+            GatewayEnvironment(name: $0.environment.name ?? "", celery: Celery(configuration: $0, logger: site.logger))
+        }
+        all = [GatewayEnvironment(name: own.environment.name ?? "", celery: site.celery)] + others
+    }
 
     subscript(name: String) -> GatewayEnvironment? { all.first { $0.name == name } }
 
+    /// Where a client's sessions and durable processes are.
+    func base(client: String) -> GatewayEnvironment {
+        routing.choose(.init(client: client, hasState: true), roll: 0) { _ in true }.flatMap { self[$0] } ?? home
+    }
+
     /// Called for every authorized task. A repeated request keeps the environment that was recorded the first time.
-    func route(_ submission: TaskSubmission, of request: GatewayRequest) throws -> GatewayEnvironment { all[0] }
+    ///
+    /// - Throws: `Problem` if the client asks for an environment that no route gives it.
+    func route(_ submission: TaskSubmission, of request: GatewayRequest) throws -> GatewayEnvironment {
+        if routing.routes.isEmpty, submission.environment == nil { return home }
+        let work = RoutingSettings.Work(submission.call, client: request.client.name)
+        guard let wanted = submission.environment else {
+            let chosen = routing.choose(work, roll: .random(in: 0..<100)) { request.gateway.tasks.isAvailable($0) }
+            return chosen.flatMap { self[$0] } ?? home
+        }
+        let name = wanted == RoutingSettings.ownName ? home.name : wanted
+        // An unknown name gets the same response, so that a client cannot list the environments.
+        guard let environment = self[name], routing.allows(name, for: work, own: home.name) else {
+            throw Problem(
+                .forbidden,
+                "no route sends this task of \(work.client) to the requested environment; omit `environment`, or ask "
+                    + "the operator to add a route"
+            )
+        }
+        return environment
+    }
+
+    func close() {
+        for environment in all.dropFirst() { environment.celery.close() }
+    }
+}
+
+extension RoutingSettings {
+    /// The complete settings of the other environments.
+    func configurations(from own: WorkerConfiguration) throws -> [WorkerConfiguration] {
+        try targets.compactMap { target in
+            let source = "gateway.environments.\(target.name)"
+            guard target.name != own.environment.name else {
+                if target.overrides.isEmpty { return nil }
+                throw GatewayError("\(source) is the gateway's own environment, so it cannot have other servers")
+            }
+            let configuration = try own.inEnvironment(target.name, overriding: target.overrides, source: source)
+            guard configuration.resultBackend.url != nil else {
+                throw GatewayError("\(source) has no Redis for its results; set result_backend to a redis:// URL")
+            }
+            return configuration
+        }
+    }
+}
+
+extension WorkerConfiguration {
+    /// The settings of the other environments behind the gateway.
+    package func gatewayEnvironments() throws -> [WorkerConfiguration] {
+        try section(GatewaySettings.self).routing.configurations(from: self)
+    }
+}
+
+extension RoutingSettings.Work {
+    init(_ call: TaskCall, client: String) {
+        let hasState =
+            call.options.agentID != nil || call.options.sessionID != nil
+            || ["session_id", "agent_id"].contains { name in
+                (call.options.headers[name] ?? call.kwargs[name] ?? .null) != .null
+            }
+        self.init(client: client, task: call.name, priority: Int(call.options.priority), hasState: hasState)
+    }
 }
