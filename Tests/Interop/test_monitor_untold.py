@@ -2,7 +2,9 @@
 """Tasks of which events tell nothing or not all: delayed ones that others know, and chords whose body never ran."""
 from __future__ import annotations
 
+import json
 import re
+import uuid
 from collections.abc import Callable
 
 import pytest
@@ -41,6 +43,15 @@ def test_a_delayed_task_is_there_whoever_was_restarted(house: House, new_monitor
     assert task_id in house.app.control.inspect([again], timeout=5).revoked()[again]
     late.get("/tasks/11111111-2222-3333-4444-555555555555", 404)
     house.processes[again].stop()
+
+
+def test_retry_is_not_offered_for_a_task_that_only_the_result_backend_knows(house: House) -> None:
+    task_id = str(uuid.uuid4())
+    house.redis.set(f"celery-task-meta-{task_id}", json.dumps({
+        "task_id": task_id, "status": "SUCCESS", "result": 3, "name": "examples.add", "args": [1, 2], "kwargs": {},
+        "queue": "looked", "date_done": None, "traceback": None, "children": []}), ex=600)
+    page = state(house.monitor, task_id, "No events were received", "can only retry tasks for which")
+    assert "/actions/task-retry" not in page
 
 
 def test_a_chord_is_one_workflow(house: House) -> None:

@@ -12,6 +12,7 @@ enum RetryPlan: Sendable {
 
     static let unfinished = "It has not finished, so a retry could run it twice."
     static let underWay = "A retry of it is already under way."
+    static let unreported = "The monitor can only retry tasks for which it has received events."
     static let lost =
         "Its worker is gone. The task may have run, and the broker delivers it again if it was not acknowledged."
 }

@@ -105,7 +105,9 @@ struct TaskDetailPage: Page {
         let skipped = told == nil ? try await Self.whyNeverRun(task, monitor) : nil
         if skipped != nil { (task.neverRan, task.failed, stored.isSame) = (true, nil, false) }
         let isStarted = task.started != nil || task.isEnded
-        let plan = canOperate ? await monitor.retryPlan(for: task, stored: meta) : nil
+        var plan = canOperate ? await monitor.retryPlan(for: task, stored: meta) : nil
+        // Retries are recorded with the task in the history, which prevents duplicates.
+        if told == nil, plan != nil, task.isEnded { plan = .refused(RetryPlan.unreported) }
         let retry = if let plan { await RetryForm(plan, task, meta, monitor) } else { RetryForm?.none }
         return Model(
             run: try await run(Self.whole(task, meta, monitor.redaction), moments, monitor, now),

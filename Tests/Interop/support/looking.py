@@ -1,4 +1,5 @@
 """A monitor beside a worker in a vhost of their own, with a Celery client, for tests that look at pages."""
+import json
 from collections.abc import Iterable
 
 from celery import Celery
@@ -32,7 +33,8 @@ class House:
         self.workers = Workers(folder / "workers", broker, backend)
         (folder / "workers").mkdir()
         self.monitor = Monitor(CHARD, folder / "monitor", clean_environment(), broker, backend, management,
-                               {"broker_interval": "500ms", **(settings or {}), "alerts": alerts},
+                               {"broker_interval": "500ms", "access": {"unauthenticated_api": True},
+                                **(settings or {}), "alerts": alerts},
                                {QUEUE: catalogue.queue(["examples.*"], concurrency=SLOTS)}, top)
         self.monitor.basic = basic
         self.bare = Bare(broker)
@@ -58,9 +60,12 @@ class House:
         return self.app.send_task(f"examples.{name}", args, queue=options.pop("queue", QUEUE), **options).id
 
     def seen(self, task_id, *states):
-        """Until the monitor's page of the task shows one of these states."""
-        self.monitor.eventually(f"/tasks/{task_id}",
-                                lambda answer: any(f'data-state="{state}"' in answer.text for state in states), WAIT,
+        """Waits until the history has the task in one of these states.
+
+        The task's page is no signal for that: it also reads the result backend, which can be ahead of the events.
+        """
+        self.monitor.eventually(f"/api/task/info/{task_id}",
+                                lambda answer: answer.status == 200 and json.loads(answer.text)["state"] in states, WAIT,
                                 f"{task_id} as {' or '.join(states)}")
         return task_id
 
