@@ -9,6 +9,7 @@ final class Gateway: Sendable {
     let environments: Environments
     let webhooks: Webhooks
     let tasks: TaskService
+    let processes = ProcessService()
 
     init(_ site: GatewaySite) throws {
         self.site = site
@@ -19,7 +20,7 @@ final class Gateway: Sendable {
         tasks = try TaskService(site, environments: environments.all)
     }
 
-    var parts: [any GatewayPart] { [access, limits, environments, webhooks, tasks] }
+    var parts: [any GatewayPart] { [access, limits, environments, webhooks, processes, tasks] }
 }
 
 /// A part of the gateway that may have background work, health checks or metrics.

@@ -24,6 +24,8 @@ package struct HTTPCall: Sendable {
     package var followsRedirects = false
     /// The path of the socket that the server listens at; nil: host and port of `url`.
     package var socket: String?
+    /// The IP address to connect to instead of looking up the host, for a caller that has checked the address.
+    package var address: String?
     /// Whom to trust and who we are, for https; nil: the system's authorities.
     package var tls: TLSSettings?
 

@@ -20,6 +20,9 @@ extension HTTPHandle {
         // Should it look up a name by itself, it does not wait for the answer when the request is over.
         curl.set(CURLOPT_QUICK_EXIT, 1)
         if let socket = call.socket { curl.set(CURLOPT_UNIX_SOCKET_PATH, socket) }
+        if let address = call.address {
+            curl.set(CURLOPT_CONNECT_TO, [address.contains(":") ? "::[\(address)]:" : "::\(address):"])
+        }
         // All that this libcurl knows.
         if call.isUnpacked { curl.set(CURLOPT_ACCEPT_ENCODING, "") }
         setBody(call)

@@ -32,7 +32,7 @@ final class HTTPHandle {
             { bytes, _, count, context in HTTPHandle.at(context).takeBody(.init(start: bytes, count: count)) }
         )
         chard_curl_on_request(easy, context) { context, _, _, _, _ in HTTPHandle.at(context).mayBeSent ? 0 : 1 }
-        if !HostResolver.isNumeric(url.server.host) {
+        if !HostResolver.isNumeric(transfer.call.address ?? url.server.host) {
             chard_curl_on_lookup(easy, context) { _, _, context in HTTPHandle.at(context).mayLookUp ? 0 : 1 }
         }
     }

@@ -43,7 +43,7 @@ package struct Dependency: Sendable {
     /// Whether others do its work while it is down, which makes that only a warning.
     package var isRedundant = false
     /// Whether it stays hidden until a check finds that it is used.
-    var isOptional = false
+    package var isOptional = false
     /// Whether the check only reads the monitor's memory, so that it can run often and needs no confirmation.
     var isLocal = false
     /// The alert rules whose symptoms a problem of it explains.

@@ -54,7 +54,7 @@ struct MonitorCommand: AsyncParsableCommand {
             celery: celery,
             settings: chosen,
             shards: StoresReporter(configuration),
-            dependencies: MonitoredDependencies.all(configuration, writes: !chosen.isReadOnly),
+            dependencies: MonitoredDependencies.all(configuration, writes: !chosen.isReadOnly) + [.gateway(celery)],
             brokers: brokers,
             logger: celery.logger
         ) { url in

@@ -41,7 +41,9 @@ final class Access: GatewayPart {
 
     /// Records a denial that happens outside a request.
     func noteDenial(of client: GatewayClient, _ subject: String, reason: String) {
-        denials.add(DenialTally.Denial(client: client.name, address: "", request: subject, status: 403, detail: reason))
+        denials.add(
+            DenialTally.Denial(client: client.name, address: "gateway", request: subject, status: 403, detail: reason)
+        )
     }
 
     /// Called for every 401, 403, 413 and 429 response.

@@ -43,9 +43,10 @@ package final class GatewayServer: Sendable {
             }
         }
         let listener = try await listen(on: group, sets)
-        let background = Task { [gateway] in
+        let background = Task { [gateway, status] in
             await withDiscardingTaskGroup { group in
                 for part in gateway.parts { group.addTask { await part.run(in: gateway) } }
+                group.addTask { await GatewayReplicas.report(status, at: gateway.site) }
             }
         }
         let host = settings.address.contains(":") ? "[\(settings.address)]" : settings.address

@@ -42,6 +42,8 @@ package struct ProcessSummary: Sendable {
 /// Which processes a list has; what is nil or empty leaves none out.
 package struct ProcessFilter: Sendable {
     package var name: String?
+    /// Any of these names.
+    package var names: [String] = []
     package var version: String?
     package var project: String?
     package var statuses: Set<ProcessState.Status> = []

@@ -1,0 +1,36 @@
+import CeleryMonitor
+import CeleryWorker
+import ChardGateway
+
+extension Dependency {
+    /// The replicas of `chard gateway`. Their absence is a problem only if the monitor's settings have gateway clients.
+    static func gateway(_ celery: Celery) -> Dependency {
+        let isExpected = !celery.configuration.section(GatewaySettings.self).clientNames.isEmpty
+        var dependency = Dependency(ID("gateway"), "Gateway") {
+            let replicas = try await GatewayReplicas.all(celery)
+            guard !replicas.isEmpty else {
+                guard isExpected else { return .unused }
+                return .failing(
+                    "not running",
+                    "No gateway is running, so HTTP clients cannot send tasks.",
+                    advice: "Start one with chard gateway. If one is running, see its log."
+                )
+            }
+            let failing = replicas.filter { $0.problem != nil }
+            guard let first = failing.first else {
+                return .ok(replicas.count == 1 ? "1 replica" : "\(replicas.count) replicas")
+            }
+            let advice = "\(first.name) reports: \(first.problem ?? "")"
+            return failing.count == replicas.count
+                ? .failing("not ready", "The gateway cannot accept tasks.", advice: advice)
+                : .degraded(
+                    "\(failing.count) of \(replicas.count) failing",
+                    "A gateway replica is failing.",
+                    advice: advice
+                )
+        }
+        dependency.needs = [.redis, .broker]
+        dependency.isOptional = !isExpected
+        return dependency
+    }
+}

@@ -1,0 +1,73 @@
+import CeleryWorker
+import ChardPostgres
+import ProcessEngine
+
+/// The processes that one client can see: those of its project whose names it may use.
+struct ClientProcesses: Sendable {
+    let client: GatewayClient
+    let engine: ProcessEngine
+    let watch: ProcessWatch
+    let timeout: Duration
+
+    static let missing = Problem(.notFound, "the client has no process with this ID")
+
+    func details(_ id: String) async throws -> ProcessDetails? {
+        try await reading(or: nil) { try await $0.process(id) }.flatMap { owns($0.summary) ? $0 : nil }
+    }
+
+    /// - Throws: `missing`, also for another client's process.
+    func require(_ id: String) async throws -> ProcessDetails {
+        guard let details = try await details(id) else { throw Self.missing }
+        return details
+    }
+
+    func summaries(of ids: [String]) async throws -> [String: ProcessSummary] {
+        try await reading(or: [:]) { try await $0.summaries(of: ids) }.filter { owns($0.value) }
+    }
+
+    /// The newest first.
+    func list(_ filter: ProcessFilter, after cursor: String?, limit: Int) async throws -> [ProcessSummary] {
+        var last: ProcessSummary?
+        if let cursor {
+            last = try await summaries(of: [cursor])[cursor]
+            if last == nil { throw Cursor.invalid }
+        }
+        return try await reading(or: []) { [client, last] engine in
+            var filter = filter
+            filter.project = client.processAccess.project
+            filter.names = try await engine.names(limit: .max).filter(client.policy.allows(process:))
+            return filter.names.isEmpty ? [] : try await engine.processes(filter, after: last, limit: limit)
+        }
+    }
+
+    /// Runs `body` within `gateway.timeout`.
+    func asking<Value: Sendable>(
+        _ body: @escaping @Sendable (ProcessEngine) async throws -> Value
+    ) async throws -> Value {
+        do {
+            return try await withTimeout(timeout, "the process database") { try await body(engine) }
+        } catch let error as PostgresError where error.isAboutValue {
+            throw Problem(.invalid, "a value cannot be stored; remove NUL characters from it")
+        }
+    }
+
+    /// - Parameter empty: The answer while nothing is published, and so there are no tables.
+    private func reading<Value: Sendable>(
+        or empty: Value,
+        _ body: @escaping @Sendable (ProcessEngine) async throws -> Value
+    ) async throws -> Value {
+        do { return try await asking(body) } catch let error as PostgresError where error.isMissingTable {
+            return empty
+        }
+    }
+
+    private func owns(_ process: ProcessSummary) -> Bool {
+        process.project == client.processAccess.project && client.policy.allows(process: process.name)
+    }
+}
+
+extension PostgresError {
+    fileprivate var isAboutValue: Bool {
+        if case .invalid = kind { true } else { sqlState?.hasPrefix("22") == true }
+    }
+}

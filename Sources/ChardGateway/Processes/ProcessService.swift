@@ -1,0 +1,36 @@
+import CeleryWorker
+import ProcessEngine
+import Synchronization
+
+/// The process database of each environment. It connects on first use.
+final class ProcessService: GatewayPart {
+    private let databases = Mutex<[String: (engine: ProcessEngine, watch: ProcessWatch)]>([:])
+
+    func of(_ client: GatewayClient, in gateway: Gateway) throws(Problem) -> ClientProcesses {
+        let environment = gateway.environments.base(client: client.name)
+        let database = databases.withLock { databases in
+            if databases[environment.name] == nil,
+                let url = environment.celery.configuration.section(ProcessSettings.self).url
+            {
+                let engine = ProcessEngine(environment.celery, url)
+                databases[environment.name] = (engine, ProcessWatch(engine))
+            }
+            return databases[environment.name]
+        }
+        guard let database else {
+            throw Problem(.notFound, "the gateway has no durable processes; set processes.url in its settings")
+        }
+        return ClientProcesses(
+            client: client,
+            engine: database.engine,
+            watch: database.watch,
+            timeout: gateway.site.settings.timeout
+        )
+    }
+
+    func run(in gateway: Gateway) async {
+        while !Task.isCancelled { try? await Task.sleep(for: .seconds(3600)) }
+        let engines = databases.withLock { $0.values.map(\.engine) }
+        await Task { for engine in engines { await engine.close() } }.value
+    }
+}

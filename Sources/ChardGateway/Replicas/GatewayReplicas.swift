@@ -1,0 +1,68 @@
+import CeleryWorker
+import ChardRedis
+
+/// The running replicas of the gateway, which report to Redis so that the monitor and `chard check` can find them.
+package enum GatewayReplicas {
+    package struct Replica: Sendable {
+        package let name: String
+        /// Nil if it is healthy.
+        package let problem: String?
+    }
+
+    /// The arguments are empty, or the ID and the report of a replica. Returns the reports of the last 20 s.
+    private static let script = RedisScript(
+        """
+        local now, live = tonumber(redis.call('TIME')[1]), {}
+        if ARGV[1] then
+          redis.call('HSET', KEYS[1], ARGV[1], now .. ' ' .. ARGV[2])
+          redis.call('EXPIRE', KEYS[1], 60)
+        end
+        local all = redis.call('HGETALL', KEYS[1])
+        for i = 1, #all, 2 do
+          local time, report = string.match(all[i + 1], '^(%d+) (.*)$')
+          if time and now - time <= 20 then
+            live[#live + 1] = report
+          elseif ARGV[1] then
+            redis.call('HDEL', KEYS[1], all[i])
+          end
+        end
+        return live
+        """
+    )
+
+    /// Empty without Redis.
+    package static func all(_ celery: Celery) async throws -> [Replica] {
+        guard let results = celery.results else { return [] }
+        let key = results.commands.globalPrefix + "chard:gateway:replicas"
+        let reports = try await results.client.evaluate(script, keys: [key]).array ?? []
+        return reports.compactMap(\.bytes).compactMap { try? JSONParser.parse($0) }.map {
+            Replica(name: $0["name"]?.stringValue ?? "", problem: $0["problem"]?.stringValue)
+        }
+    }
+
+    /// Reports until it is cancelled, and then removes the report.
+    static func report(_ source: any HealthSource, at site: GatewaySite) async {
+        let (key, id) = (site.prefix + "replicas", TaskID.make())
+        let connected = ContinuousClock.now + .seconds(5)
+        await BackgroundLoop("reporting the gateway's health to Redis", every: .seconds(5), for: site.celery) { _ in
+            let problem = await source.health().checks.lazy.compactMap(\.problem).first
+            // In its first seconds, a replica may still be connecting.
+            if problem != nil, ContinuousClock.now < connected { return .milliseconds(250) }
+            let report: CeleryValue = [
+                "name": .string(source.name), "problem": problem.map(CeleryValue.string) ?? .null,
+            ]
+            _ = try await site.redis.evaluate(script, keys: [key], arguments: [id, JSONWriter.bytes(report)])
+            return nil
+        }.run()
+        _ = await Task { try await site.redis.send(RedisCommand("HDEL", key: key, id)) }.result
+    }
+}
+
+extension ProcessHealth.Check {
+    fileprivate var problem: String? {
+        switch verdict {
+        case .fine, .impaired: nil
+        case .failing(let reason), .hung(let reason): "\(name): \(reason)"
+        }
+    }
+}

@@ -1,0 +1,207 @@
+import CeleryWorker
+import Foundation
+
+/// `/v1/sessions`: the sessions whose IDs match the client's patterns. Tasks read and write the same ones.
+enum SessionEndpoints {
+    static let all = [create, get, put, delete, events]
+
+    private static let idSchema = Schema.string(length: 1...200)
+    private static let id = Parameter.path("id", "The ID of the session.", idSchema)
+    private static let ifMatch = Parameter.header(
+        "If-Match",
+        "Applies the request only to this `version` of the session."
+    )
+    private static let content: [Schema.Property] = [
+        .required("value", .any, "The data."),
+        .optional(
+            "ttl",
+            .integer(1...31_536_000),
+            "Seconds until it expires. Default and maximum: `state.session_ttl`."
+        ),
+    ]
+    private static let schema = Schema.named(
+        "Session",
+        "State that the tasks of one conversation or user share.",
+        .object([
+            .required("id", .string(), "The ID of the session."),
+            .required("version", .integer(), "Increases with every change. It is also the `ETag`."),
+            .required("value", .any, "The data."),
+        ])
+    )
+    fileprivate static let missing = Problem(.notFound, "the session does not exist, or it has expired")
+
+    private static let create = Endpoint(
+        .post,
+        "/v1/sessions",
+        id: "create_session",
+        summary: "Create a session",
+        body: .named(
+            "SessionRequest",
+            "A session to create.",
+            .object([.required("id", idSchema, "An ID that matches the client's `sessions`.")] + content)
+        ),
+        responses: [.init(201, "The session.", schema)],
+        problems: [.conflict, .notFound]
+    ) { request in
+        let (id, value) = (request.body["id"]?.stringValue ?? "", request.body["value"] ?? .null)
+        let ttl = try expiry(request)
+        let version = try await using(id, request) { try await $0.create(id, value, ttl: ttl) }
+        var reply = Self.reply(201, id, version, value)
+        reply.headers.append(("Location", "/v1/sessions/\(pathSegment(id))"))
+        return reply
+    }
+
+    private static let get = Endpoint(
+        .get,
+        "/v1/sessions/{id}",
+        id: "get_session",
+        summary: "Get a session",
+        parameters: [id],
+        responses: [.init(200, "The session.", schema)]
+    ) { request in
+        guard let session = try await read(request) else { throw missing }
+        return reply(200, request["id"], session.version, session.value)
+    }
+
+    private static let put = Endpoint(
+        .put,
+        "/v1/sessions/{id}",
+        id: "put_session",
+        summary: "Create or replace a session, and restart its time to live",
+        parameters: [id, ifMatch],
+        body: .named("SessionContent", "The new content of a session.", .object(content)),
+        responses: [.init(200, "The session.", schema)],
+        problems: [.versionMismatch]
+    ) { request in
+        let (id, value) = (request["id"], request.body["value"] ?? .null)
+        let (expected, ttl) = (try expectedVersion(request), try expiry(request))
+        let version = try await using(id, request) { try await $0.write(id, value, ifVersion: expected, ttl: ttl) }
+        return reply(200, id, version, value)
+    }
+
+    private static let delete = Endpoint(
+        .delete,
+        "/v1/sessions/{id}",
+        id: "delete_session",
+        summary: "Delete a session",
+        parameters: [id, ifMatch],
+        responses: [.init(204, "The session is deleted.")],
+        problems: [.versionMismatch]
+    ) { request in
+        let (id, expected) = (request["id"], try expectedVersion(request))
+        guard try await using(id, request, { try await $0.delete(id, ifVersion: expected) }) else { throw missing }
+        return Reply(204)
+    }
+
+    private static let events = Endpoint(
+        .get,
+        "/v1/sessions/{id}/events",
+        id: "stream_session_events",
+        summary: "Stream the changes of a session until it is deleted",
+        parameters: [id, .header("Last-Event-ID", "The ID of the last event that the client has received.")],
+        responses: [
+            .init(
+                200,
+                "`state` events, each with the whole session, and finally `deleted`.",
+                .string(),
+                contentType: "text/event-stream"
+            )
+        ]
+    ) { request in
+        guard try await read(request) != nil else { throw missing }
+        return Reply(events: { try await stream(request, to: $0) })
+    }
+
+    private static func stream(_ request: GatewayRequest, to stream: EventStream) async throws {
+        let id = request["id"]
+        // Before the first read, so that no change falls in between.
+        let watch = try await using(id, request) { try await $0.watch(id) }
+        defer { watch.cancel() }
+        var changes = watch.makeAsyncIterator()
+        var sent = Int(request["Last-Event-ID"])
+        repeat {
+            guard let session = try await read(request) else {
+                return try await stream.send("deleted", ["id": .string(id)])
+            }
+            if session.version != sent {
+                try await stream.send(
+                    "state",
+                    resource(id, session.version, session.value),
+                    id: String(session.version)
+                )
+            }
+            sent = session.version
+        } while await changes.next() != nil
+    }
+
+    private static func read(_ request: GatewayRequest) async throws -> Versioned<CeleryValue>? {
+        try await using(request["id"], request) { try await $0.read(request["id"], as: CeleryValue.self) }
+    }
+
+    /// The only way to the store, so that no endpoint can skip the client's policy.
+    private static func using<Value: Sendable>(
+        _ id: String,
+        _ request: GatewayRequest,
+        _ body: @escaping @Sendable (DocumentStore) async throws -> Value
+    ) async throws -> Value {
+        try request.client.policy.authorize(session: id)
+        let sessions = request.gateway.environments.base(client: request.client.name).celery.sessions
+        return try await withTimeout(request.gateway.site.settings.timeout, "Redis") { try await body(sessions) }
+    }
+
+    private static func expiry(_ request: GatewayRequest) throws(Problem) -> Expiry {
+        guard let seconds = request.body["ttl"]?.doubleValue else { return .default }
+        let limit = request.gateway.environments.base(client: request.client.name).celery.configuration.state.sessionTTL
+        if let limit, .seconds(seconds) > limit {
+            throw Problem(
+                .invalid,
+                "ttl must be at most \(Int(limit / .seconds(1))) (state.session_ttl)",
+                pointer: "/ttl"
+            )
+        }
+        return .after(.seconds(seconds))
+    }
+
+    private static func expectedVersion(_ request: GatewayRequest) throws(Problem) -> Int? {
+        guard let tag = request.parameters[ifMatch.name]?.stringValue else { return nil }
+        guard let version = Int(tag.filter { $0 != "\"" }), version > 0 else {
+            throw Problem(.invalid, "the header If-Match must be the session's version, as in its ETag")
+        }
+        return version
+    }
+
+    private static func resource(_ id: String, _ version: Int, _ value: CeleryValue) -> CeleryValue {
+        ["id": .string(id), "version": .int(version), "value": value]
+    }
+
+    private static func reply(_ status: Int, _ id: String, _ version: Int, _ value: CeleryValue) -> Reply {
+        var reply = Reply(status, resource(id, version, value))
+        reply.headers.append(("ETag", "\"\(version)\""))
+        return reply
+    }
+
+    private static func pathSegment(_ id: String) -> String {
+        id.addingPercentEncoding(withAllowedCharacters: .urlPathAllowed.subtracting(["/"])) ?? ""
+    }
+}
+
+extension Problem.Kind {
+    static let versionMismatch = Self(412, "version-mismatch", "The resource does not have the version in If-Match")
+}
+
+/// The error's own text names Redis keys and servers, which are not for clients.
+extension SharedStateError: ProblemConvertible {
+    var problem: Problem {
+        switch kind {
+        case .invalidName: Problem(.invalid, "a session ID has at most 512 bytes, and no braces or control characters")
+        case .invalidValue: Problem(.invalid, "the value cannot be stored as JSON")
+        case .exists: Problem(.conflict, "the session already exists; replace it with PUT, or use another ID")
+        case .missing, .noSession: SessionEndpoints.missing
+        case .conflict: Problem(.versionMismatch, "the session has changed; read it again")
+        case .tooLarge: Problem(.tooLarge, "the value is too large for a session")
+        case .wrongData: Problem(.internalError, "the session's data is not JSON; delete the session")
+        case .unavailable, .staleOwner, .notConfigured:
+            Problem(.unavailable, "Redis is unavailable; try again later", retryAfter: .seconds(1))
+        }
+    }
+}

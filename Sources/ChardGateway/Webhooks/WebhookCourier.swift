@@ -1,0 +1,91 @@
+import CeleryWorker
+import Synchronization
+
+/// Delivers the due webhooks of one client, so that a slow receiver delays no other client.
+final class WebhookCourier: Sendable {
+    private let client: GatewayClient
+    private let queue: WebhookQueue
+    private let sender: WebhookSender
+    private let gateway: Gateway
+    private let counts: Webhooks.Counts
+    private let running = Atomic(0)
+
+    private static let concurrency = 32
+
+    init(client: GatewayClient, policy: WebhookPolicy, queue: WebhookQueue, gateway: Gateway, counts: Webhooks.Counts) {
+        (self.client, self.queue, self.gateway, self.counts) = (client, queue, gateway, counts)
+        sender = WebhookSender(policy: policy)
+    }
+
+    func run() async {
+        await withDiscardingTaskGroup { group in
+            while !Task.isCancelled {
+                for attempt in await claim(Self.concurrency - running.load(ordering: .relaxed)) {
+                    running.add(1, ordering: .relaxed)
+                    group.addTask { await self.work(from: attempt) }
+                }
+                try? await Task.sleep(for: .milliseconds(250))
+            }
+        }
+    }
+
+    /// Continues with further webhooks, so that a backlog does not drain at the pace of the polling.
+    private func work(from first: WebhookQueue.Attempt) async {
+        var next: WebhookQueue.Attempt? = first
+        while let attempt = next {
+            await deliver(attempt)
+            next = await claim(1).first
+        }
+        running.subtract(1, ordering: .relaxed)
+    }
+
+    private func claim(_ count: Int) async -> [WebhookQueue.Attempt] {
+        guard count > 0, !Task.isCancelled else { return [] }
+        do {
+            return try await queue.claim(limit: count, lease: sender.policy.timeout + .seconds(5))
+        } catch {
+            note(error)
+            return []
+        }
+    }
+
+    private func deliver(_ attempt: WebhookQueue.Attempt) async {
+        do {
+            switch try await sender.send(attempt.body, id: attempt.subject.messageID, to: attempt.url) {
+            case .delivered:
+                counts.delivered.add(1, ordering: .relaxed)
+                // In a task of its own, so that a shutdown at this moment does not cause a duplicate.
+                try await Task { try await queue.settle(attempt, as: .delivered) }.value
+            case .failed(let reason, let requested):
+                try await fail(attempt, reason, sender.policy.delay(afterAttempt: attempt.number, requested: requested))
+            case .denied(let reason):
+                gateway.access.noteDenial(of: client, "webhook of \(attempt.subject)", reason: reason)
+                try await fail(attempt, reason, sender.policy.delay(afterAttempt: attempt.number, requested: nil))
+            case .rejected(let reason):
+                try await fail(attempt, reason, nil)
+            }
+        } catch {
+            // The attempt is repeated when its lease ends.
+            note(error)
+        }
+    }
+
+    private func fail(_ attempt: WebhookQueue.Attempt, _ reason: String, _ delay: Duration?) async throws {
+        if let delay {
+            counts.retried.add(1, ordering: .relaxed)
+            return try await queue.settle(attempt, as: .delivering, error: reason, delay: delay)
+        }
+        counts.failed.add(1, ordering: .relaxed)
+        gateway.site.logger.error(
+            """
+            cannot deliver the webhook of \(attempt.subject) of client \(client.name) to \
+            \(WebhookURL(attempt.url)?.origin ?? "its URL"): \(reason); attempt \(attempt.number) was the last
+            """
+        )
+        try await queue.settle(attempt, as: .failed, error: reason)
+    }
+
+    private func note(_ error: any Error) {
+        if !Task.isCancelled { gateway.site.celery.troubles.note("delivering webhooks", error, isBypassed: true) }
+    }
+}

@@ -1,0 +1,115 @@
+import ChardRedis
+
+/// The task or durable process whose end a webhook reports.
+struct WebhookSubject: Sendable, Hashable, CustomStringConvertible {
+    enum Kind: String, Sendable { case task, process }
+
+    let kind: Kind
+    let id: String
+
+    init(_ kind: Kind, _ id: String) { (self.kind, self.id) = (kind, id) }
+
+    init?(member: String) {
+        let parts = member.split(separator: ":", maxSplits: 1)
+        guard parts.count == 2, let kind = Kind(rawValue: String(parts[0])) else { return nil }
+        self.init(kind, String(parts[1]))
+    }
+
+    var member: String { "\(kind.rawValue):\(id)" }
+    var description: String { "\(kind.rawValue) \(id)" }
+    /// The `webhook-id` header, which is the same in every attempt.
+    var messageID: String { "\(kind.rawValue)_\(id)" }
+}
+
+/// One client's webhooks in Redis. Any replica can continue the work of another.
+///
+/// Each webhook is a hash. It is in the sorted set `waiting` until its subject ends, and then in `due` until it is
+/// delivered or has failed. A score is the time of the next check or attempt.
+struct WebhookQueue: Sendable {
+    enum State: String, Sendable, CaseIterable { case waiting, delivering, delivered, failed }
+
+    /// An attempt that this replica has leased.
+    struct Attempt: Sendable {
+        let subject: WebhookSubject
+        let url: String
+        let body: [UInt8]
+        /// From 1.
+        let number: Int
+    }
+
+    struct Status: Sendable {
+        let url: String
+        let state: State
+        let attempts: Int
+        let error: String?
+    }
+
+    let redis: RedisClient
+    /// The start of the client's keys.
+    let prefix: String
+    /// How long the outcome stays readable.
+    let retention: Duration
+
+    /// Repeating it never causes a second delivery.
+    func register(_ hooks: [(subject: WebhookSubject, url: String)]) async throws {
+        _ = try await run(WebhookScripts.register, hooks.flatMap { [$0.subject.member, $0.url] })
+    }
+
+    /// Returns the subjects whose state should be read now, and schedules their next check.
+    func subjectsToCheck(limit: Int) async throws -> [WebhookSubject] {
+        Self.subjects(try await run(WebhookScripts.check, [limit]))
+    }
+
+    /// Stores the body, so that every attempt sends the same one even after the result has expired.
+    func enqueue(_ subject: WebhookSubject, body: [UInt8]) async throws {
+        _ = try await run(WebhookScripts.enqueue, [subject.member, body])
+    }
+
+    /// Removes the waiting webhooks of subjects that do not exist.
+    ///
+    /// - Parameter age: Spares webhooks that were registered less long ago, whose request may still be running.
+    /// - Returns: The removed ones.
+    func drop(_ subjects: [WebhookSubject], olderThan age: Duration) async throws -> [WebhookSubject] {
+        Self.subjects(try await run(WebhookScripts.drop, [Self.milliseconds(age)] + subjects.map { $0.member }))
+    }
+
+    /// Another replica repeats an attempt whose lease ends without `settle`.
+    func claim(limit: Int, lease: Duration) async throws -> [Attempt] {
+        let rows = try await run(WebhookScripts.claim, [limit, Self.milliseconds(lease)]).array ?? []
+        return rows.compactMap(\.array).compactMap { row in
+            guard row.count == 4, let subject = row[0].text.flatMap(WebhookSubject.init(member:)),
+                let url = row[1].text, let body = row[2].bytes, let number = row[3].integer
+            else { return nil }
+            return Attempt(subject: subject, url: url, body: body, number: number)
+        }
+    }
+
+    /// - Parameter delay: The time until the next attempt, if `state` is `delivering`.
+    func settle(_ attempt: Attempt, as state: State, error: String = "", delay: Duration = .zero) async throws {
+        let time = Self.milliseconds(state == .delivering ? delay : retention)
+        _ = try await run(WebhookScripts.settle, [attempt.subject.member, attempt.number, state.rawValue, error, time])
+    }
+
+    func status(of subject: WebhookSubject) async throws -> Status? {
+        let command = RedisCommand("HMGET", key: hashPrefix + subject.member, "url", "state", "attempts", "error")
+        let fields = try await redis.send(command).array?.map(\.text) ?? []
+        guard fields.count == 4, let url = fields[0], let state = fields[1].flatMap(State.init(rawValue:)) else {
+            return nil
+        }
+        let error = fields[3].flatMap { $0.isEmpty ? nil : $0 }
+        return Status(url: url, state: state, attempts: fields[2].flatMap { Int($0) } ?? 0, error: error)
+    }
+
+    private var hashPrefix: String { prefix + "webhook:" }
+
+    private func run(_ script: RedisScript, _ arguments: [any RedisArgument]) async throws -> RedisValue {
+        let keys = [prefix + "webhooks:waiting", prefix + "webhooks:due"]
+        return try await redis.evaluate(script, keys: keys, arguments: [hashPrefix] + arguments)
+    }
+
+    private static func subjects(_ reply: RedisValue) -> [WebhookSubject] {
+        reply.array?.compactMap(\.text).compactMap(WebhookSubject.init(member:)) ?? []
+    }
+
+    private static func milliseconds(_ duration: Duration) -> Int { Int(duration / .milliseconds(1)) }
+}
