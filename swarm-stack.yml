@@ -72,6 +72,7 @@ services:
     ports:
       - "${AMQP_PORT:-5672}:5672"
       - "${REDIS_PORT:-6379}:6379"
+      - "${GATEWAY_PORT:-8080}:8080"
       - "${MONITOR_PORT:-5555}:5555"
       - "${MANAGEMENT_PORT:-15672}:15672"
       - "${STATS_PORT:-8404}:8404"
@@ -218,6 +219,13 @@ services:
 
   beat: {<<: *chard, command: [beat], deploy: {<<: *deploy, replicas: "${BEAT_REPLICAS:-2}"}}
 
+  gateway:
+    <<: *chard
+    command: [gateway]
+    # Longer than gateway.drain_delay in deploy/queues.yaml, plus the time to answer the open requests.
+    stop_grace_period: 30s
+    deploy: {<<: *deploy, replicas: "${GATEWAY_REPLICAS:-2}"}
+
   autoscaler:
     <<: *chard
     command: [autoscale]
@@ -301,8 +309,8 @@ secrets:
 
 # Configs with a template driver contain placeholders for secrets.
 configs:
-  queues: {file: deploy/queues.yaml, name: "${STACK:-chard}-queues-9a713443", template_driver: golang}
-  haproxy: {file: deploy/haproxy.cfg, name: "${STACK:-chard}-haproxy-7ede71ca", template_driver: golang}
+  queues: {file: deploy/queues.yaml, name: "${STACK:-chard}-queues-2e20b9ef", template_driver: golang}
+  haproxy: {file: deploy/haproxy.cfg, name: "${STACK:-chard}-haproxy-50da8939", template_driver: golang}
   rabbitmq: {file: deploy/rabbitmq/rabbitmq.conf, name: "${STACK:-chard}-rabbitmq-c3609952", template_driver: golang}
   rabbitmq_start: {file: deploy/rabbitmq/start.sh, name: "${STACK:-chard}-rabbitmq-start-c08d4f3d"}
   rabbitmq_advanced: {file: deploy/rabbitmq/advanced.config, name: "${STACK:-chard}-rabbitmq-advanced-64a64578"}

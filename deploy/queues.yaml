@@ -39,7 +39,7 @@ queues:
     time_limit: 25
     retry: {max_retries: 0}
   processing:
-    routes: ["data.processing.*"]
+    routes: ["data.processing.*", "chard.session.*", "chard.agent.*", "chard.weights.*", "chard.metric.*"]
     routing_key: data.proc
     priority: 5
     concurrency: 16
@@ -82,6 +82,14 @@ monitor:
     users: {admin: {password: '{{ secret "admin_password" }}', role: operator}}
     session_key: '{{ secret "session_key" }}'
     proxies: [tasks.haproxy]                    # HAProxy says for whom it asks
+
+# Create an API key with: docker exec CONTAINER chard gateway keys create app
+gateway:
+  address: 0.0.0.0
+  drain_delay: 5s                               # longer than HAProxy needs to notice that a replica is stopping
+  proxies: [tasks.haproxy]
+  clients:
+    app: {tasks: ["ai.inference.*"], rate: 100/s}
 
 shards:
   servers:

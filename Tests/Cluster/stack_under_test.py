@@ -18,7 +18,7 @@ from support.services import ROOT
 from support.waiting import eventually
 
 NAME = "chardtest"
-PORTS = ("AMQP", "REDIS", "MONITOR", "MANAGEMENT", "STATS", "CONSUL", "PROMETHEUS", "JAEGER", "GRAFANA")
+PORTS = ("AMQP", "REDIS", "MONITOR", "MANAGEMENT", "STATS", "CONSUL", "PROMETHEUS", "JAEGER", "GRAFANA", "GATEWAY")
 
 
 def copy_files(folder):

@@ -87,7 +87,7 @@ def test_a_python_app_runs_in_its_virtualenv(clean, package, release, tmp_path, 
 def test_units_are_right(package: Path, tmp_path: Path) -> None:
     subprocess.run(["dpkg-deb", "-x", package, tmp_path], check=True)
     units = sorted((tmp_path / "usr/lib/systemd/system").iterdir())
-    assert len(units) == 5
+    assert len(units) == 6
     for unit in units:
         text = unit.read_text("utf-8")
         unit.write_text(text.replace("/usr/bin/chard", f"{tmp_path}/usr/bin/chard"), "utf-8")

@@ -122,6 +122,23 @@ def test_the_clusters_are_whole(stack, client):
 
 
 @pytest.mark.short
+def test_the_gateway_runs_a_task(stack):
+    key = eventually(lambda: stack.run("gateway", "chard", "gateway", "keys", "create", "app"), 60, 1, what="an API key").strip()
+    headers = {"Authorization": f"Bearer {key}", "Content-Type": "application/json", "Prefer": "wait=20"}
+    body = json.dumps({"task": "ai.inference.echo", "args": ["hello"]}).encode()
+
+    def result():
+        request = urllib.request.Request(f"http://127.0.0.1:{stack.ports['GATEWAY']}/v1/tasks", body, headers)
+        try:
+            with urllib.request.urlopen(request, timeout=30) as answer:
+                return json.load(answer).get("result")
+        except OSError:                                           # HAProxy has not found a replica yet
+            return None
+    assert eventually(result, 90, 1, what="a result through HAProxy") == "hello"
+    eventually(lambda: page(stack, "CONSUL", "/v1/health/service/chard-gateway?passing"), 60, 1, what="a gateway in Consul")
+
+
+@pytest.mark.short
 def test_pages_and_metrics(stack):
     eventually(lambda: len(workers(stack)) >= 5, 60, 1, what="five workers in Consul")
     assert page(stack, "MONITOR", "/ready")
