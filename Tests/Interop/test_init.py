@@ -158,6 +158,7 @@ def test_the_page_of_all_settings_is_of_today() -> None:
 
 def test_settings_are_found_by_words(tmp_path: Path) -> None:
     found = json.loads(run(tmp_path, "settings", "--json", "RATE", "limit").stdout)
-    assert [one["setting"] for one in found] == ["tasks.T.rate_limit", "tasks.T.rate_limit_scope"]
+    assert [one["setting"] for one in found] == [
+        "tasks.T.rate_limit", "tasks.T.rate_limit_scope", "gateway.clients.C.rate"]
     assert found[0]["environment"] == "CHARD_TASKS_T_RATE_LIMIT"
     assert run(tmp_path, "settings", "nothingofthekind").returncode == 64

@@ -9,7 +9,9 @@ import ChardRedis
 actor InFlightSweeper {
     typealias Backends = @Sendable (_ environment: String) -> Celery?
 
+    /// The pause between sweeps bounds the work that a client causes by retrying at its limit.
     private static let minPause = Duration.milliseconds(10)
+    private static let pausePerTask = Duration.microseconds(20)
     /// A request is denied at once rather than wait longer than this for the next sweep.
     private static let maxWait = Duration.milliseconds(250)
 
@@ -38,18 +40,17 @@ actor InFlightSweeper {
                 _ = await previous?.result
                 try await Task.sleep(until: notBefore)
                 isPending = false
-                let began = ContinuousClock.now
-                // A client that keeps retrying at its limit causes sweeps for at most a third of the time.
-                defer { notBefore = .now + max(Self.minPause, (.now - began) * 2) }
-                try await releaseAll(backends)
+                let count = try await releaseAll(backends)
+                notBefore = .now + Self.minPause + Self.pausePerTask * count
             }
         }
         try await latest?.value
         return true
     }
 
-    private func releaseAll(_ backends: Backends) async throws {
-        var cursor = "0"
+    /// - Returns: The number of tasks that remain in flight.
+    private func releaseAll(_ backends: Backends) async throws -> Int {
+        var (cursor, remaining) = ("0", 0)
         repeat {
             let reply = try await redis.send(RedisCommand("HSCAN", key: key, cursor, "COUNT", 1000)).array ?? []
             cursor = reply.first?.text ?? "0"
@@ -59,9 +60,11 @@ actor InFlightSweeper {
             }
             for (environment, tasks) in Dictionary(grouping: tasks, by: \.environment) {
                 let ids = try await over(tasks, in: backends(environment))
+                remaining += tasks.count - ids.count
                 if !ids.isEmpty { _ = try await redis.send(RedisCommand("HDEL", key: key, arguments: ids)) }
             }
         } while cursor != "0"
+        return remaining
     }
 
     /// The IDs of the tasks that no longer count. That is all of them if their environment was removed.
