@@ -68,7 +68,7 @@ queues:
 
   # Bulk work.
   processing:
-    routes: ["data.processing.*"]
+    routes: ["data.processing.*", "chard.session.*", "chard.agent.*", "chard.weights.*", "chard.metric.*"]
     routing_key: data.proc
     priority: 5
     concurrency: 16
@@ -140,7 +140,8 @@ inference:
   load_timeout: 5m                              # maximum time until a response starts, including loading the model
   breaker: {window: 1m, error_rate: 0.5, open_for: 30s}
   cache: {local_ttl: 5m, redis_ttl: 1h}
-  batch: {max_texts: 64, max_delay: 5ms}        # concurrent embedding requests are batched into one call
+  history_tokens: 2048                          # budget for the earlier messages of a conversation
+  batch: {max_texts: 64}                        # concurrent embedding requests are batched into one call
 
 # Programs for `ai.training.train(recipe, parameters)`. Each reads JSON from standard input, writes its progress and
 # result as JSON lines, and saves checkpoints to the file in CHARD_CHECKPOINT (Examples/training_recipe.py).
@@ -172,6 +173,12 @@ training:
 #       expires: 12h
 #       catch_up: once                          # missed runs: skip, once (the latest) or all
 #     lamps: {task: lamps.on, schedule: {solar: {event: sunset, latitude: 52.5, longitude: 13.4}}}
+
+# `chard gateway` lets services send tasks over HTTP. `chard gateway keys create shop` prints an API key.
+# gateway:
+#   port: 8080
+#   clients:
+#     shop: {tasks: ["ai.inference.*"], tenant: 7, rate: 100/s, quota: 100000/d}
 
 # Health checks over HTTP: /health, /ready, /live and /metrics. Disabled without a port. Port 0 selects a free one.
 # health: {address: 127.0.0.1, port: 8080}

@@ -103,7 +103,9 @@ struct ProcessQuery {
     ) -> String {
         var conditions = ["true"]
         if let name = filter.name { conditions.append("p.name = \(parameter(.text(name)))") }
-        if !filter.names.isEmpty { conditions.append("p.name = ANY (\(parameter(ArrayText.of(filter.names)))::text[])") }
+        if !filter.names.isEmpty {
+            conditions.append("p.name = ANY (\(parameter(ArrayText.of(filter.names)))::text[])")
+        }
         if let version = filter.version { conditions.append("p.version = \(parameter(.text(version)))") }
         if let project = filter.project { conditions.append("p.project = \(parameter(.text(project)))") }
         if let parent = filter.parent {
