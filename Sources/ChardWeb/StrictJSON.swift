@@ -5,7 +5,9 @@ import OrderedCollections
 package enum StrictJSON {
     /// As `JSONWriter` writes it, but for the numbers that Python writes as bare words, which no other reader takes: they
     /// become the texts `NaN`, `Infinity` and `-Infinity`, as in Protocol Buffers (https://protobuf.dev/programming-guides/json/).
-    package static func bytes(_ value: CeleryValue) -> [UInt8] { JSONWriter.bytes(isStrict(value) ? value : strict(value)) }
+    package static func bytes(_ value: CeleryValue) -> [UInt8] {
+        JSONWriter.bytes(isStrict(value) ? value : strict(value))
+    }
 
     private static func isStrict(_ value: CeleryValue) -> Bool {
         switch value {

@@ -17,7 +17,10 @@ struct DeedFeed: Sendable {
     }
 
     private func take(_ log: Deed.Log) async throws {
-        while case let deeds = try await monitor.celery.deeds(in: log, after: try await monitor.history.deedPlace(in: log)),
+        while case let deeds = try await monitor.celery.deeds(
+            in: log,
+            after: try await monitor.history.deedPlace(in: log)
+        ),
             !deeds.isEmpty
         {
             for (place, deed) in deeds {

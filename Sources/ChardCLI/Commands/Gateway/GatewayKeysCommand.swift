@@ -49,10 +49,9 @@ struct GatewayKeysCommand: AsyncParsableCommand {
                 "gateway-key-create",
                 client,
                 details: note,
-                outcome: { "created \($0.key.id)" }
-            ) {
-                try await store.create(client: client, note: note, lifetime: expires?.duration)
-            }
+                outcome: { "created \($0.key.id)" },
+                { try await store.create(client: client, note: note, lifetime: expires?.duration) }
+            )
             show(new.key, secret: new.secret, output)
         }
     }
@@ -113,9 +112,12 @@ struct GatewayKeysCommand: AsyncParsableCommand {
             let celery = Celery(configuration: try settings.load().quiet)
             defer { celery.close() }
             let (store, id) = (try APIKeyStore(celery), keyID(id))
-            let new = try await celery.audited("gateway-key-rotate", id, outcome: { "replaced by \($0.key.id)" }) {
-                try await store.rotate(id, grace: grace.duration, lifetime: expires?.duration)
-            }
+            let new = try await celery.audited(
+                "gateway-key-rotate",
+                id,
+                outcome: { "replaced by \($0.key.id)" },
+                { try await store.rotate(id, grace: grace.duration, lifetime: expires?.duration) }
+            )
             show(new.key, secret: new.secret, output)
             if let end = new.old.expires { StandardError.write("The key \(id) expires at \(short(end)).") }
         }
@@ -137,9 +139,12 @@ struct GatewayKeysCommand: AsyncParsableCommand {
             let celery = Celery(configuration: try settings.load().quiet)
             defer { celery.close() }
             let (store, id) = (try APIKeyStore(celery), keyID(id))
-            let key = try await celery.audited("gateway-key-revoke", id, outcome: { "revoked for \($0.client)" }) {
-                try await store.revoke(id)
-            }
+            let key = try await celery.audited(
+                "gateway-key-revoke",
+                id,
+                outcome: { "revoked for \($0.client)" },
+                { try await store.revoke(id) }
+            )
             if output.json { return CeleryValue.map(describe(key)).printAsJSON() }
             print("Revoked the key \(key.id) of \(key.client).")
         }
