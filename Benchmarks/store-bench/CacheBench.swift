@@ -42,7 +42,7 @@ struct CacheBench: AsyncParsableCommand {
     }
 
     private func expect(_ level: CacheLevel?, _ service: InferenceService, _ number: Int) async throws {
-        let found = try await service.complete(request(number)).cached
+        let found = try await service.complete(request(number), usesCache: true).cached
         guard found == level else {
             throw ValidationError("request \(number) came from \(found?.rawValue ?? "the instance")")
         }

@@ -10,8 +10,11 @@ package protocol ModelServer: Sendable {
 
     /// Generates the answer to a prompt or a conversation.
     ///
-    /// - Parameter onText: Gets every piece of the answer as it comes, in order; usually one token.
-    func complete(_ request: ModelRequest, onText: @escaping @Sendable (String) -> Void) async throws -> ModelCompletion
+    /// - Parameter onPiece: Gets every piece of the answer as it comes, in order; usually one token.
+    func complete(
+        _ request: ModelRequest,
+        onPiece: @escaping @Sendable (ModelPiece) -> Void
+    ) async throws -> ModelCompletion
 
     /// The vectors of texts, in their order.
     func embed(_ texts: [String], model: String) async throws -> ModelEmbeddings

@@ -1,22 +1,67 @@
-import ChardHTTP
+import ChardAIClients
 
-/// The messages of a conversation.
-enum ChatMessages {
-    private static let roles = ["system", "user", "assistant", "tool"]
+/// Reads and checks the messages and tools that a caller has sent.
+package enum ChatMessages {
+    private static let known: Set = [
+        "role", "content", "thinking", "reasoning_content", "tool_calls", "tool_call_id", "tool_name", "images",
+    ]
 
-    /// - Throws: `InferenceError.invalid` unless each has a known role and a text.
-    static func check(_ messages: [JSONValue]) throws {
-        guard !messages.isEmpty else { throw InferenceError.invalid("messages must not be empty") }
-        for (number, message) in messages.enumerated() {
-            guard case .object = message else {
-                throw InferenceError.invalid("messages[\(number)] must be a map with role and content")
-            }
-            guard let role = message["role"]?.string, roles.contains(role) else {
-                throw InferenceError.invalid("messages[\(number)].role must be \(roles.joined(separator: ", "))")
-            }
-            guard message["content"]?.string != nil else {
-                throw InferenceError.invalid("messages[\(number)].content must be a string")
+    /// Accepts the forms of both Ollama and OpenAI.
+    ///
+    /// - Throws: `InferenceError.invalid` with the path of the wrong value.
+    package static func read(_ json: OrderedJSON) throws -> [ChatMessage] {
+        guard let messages = json.array else {
+            throw InferenceError.invalid("messages must be a list of maps with role and content")
+        }
+        return try messages.enumerated().map { try message($1, at: "messages[\($0)]") }
+    }
+
+    /// - Throws: `InferenceError.invalid` unless each tool is a function with a name.
+    static func check(tools: [OrderedJSON]) throws {
+        for (number, tool) in tools.enumerated() {
+            let function = tool["function"]
+            guard tool["type"]?.string == "function", function?["name"]?.string?.isEmpty == false,
+                (function?["parameters"] ?? [:]).members != nil
+            else {
+                throw InferenceError.invalid(
+                    #"tools[\#(number)] must be {"type": "function", "function": {"name": …, "parameters": {…}}}"#
+                )
             }
         }
+    }
+
+    private static func message(_ json: OrderedJSON, at path: String) throws -> ChatMessage {
+        func wrong(_ name: String, _ expected: String) -> InferenceError {
+            .invalid("\(path).\(name) must be \(expected)")
+        }
+        func text(_ name: String) throws -> String? {
+            guard let value = json[name] else { return nil }
+            guard let text = value.string else { throw wrong(name, "a string") }
+            return text
+        }
+        func list<Item>(_ name: String, of expected: String, _ read: (OrderedJSON) -> Item?) throws -> [Item] {
+            guard let value = json[name] else { return [] }
+            guard let items = value.array?.compactMap(read), items.count == value.array?.count else {
+                throw wrong(name, "a list of \(expected)")
+            }
+            return items
+        }
+        guard let members = json.members else {
+            throw InferenceError.invalid("\(path) must be a map with role and content")
+        }
+        guard let role = json["role"]?.string.flatMap(ChatMessage.Role.init) else {
+            throw wrong("role", ChatMessage.Role.allCases.map(\.rawValue).joined(separator: ", "))
+        }
+        guard let content = try text("content") ?? (role == .assistant ? "" : nil) else {
+            throw wrong("content", "a string")
+        }
+        var message = ChatMessage(role, content)
+        message.thinking = try text("thinking") ?? text("reasoning_content") ?? ""
+        message.toolCalls = try list("tool_calls", of: #"{"function": {"name": …, "arguments": {…}}}"#, ToolCall.init)
+        message.toolCallID = try text("tool_call_id")
+        message.toolName = try text("tool_name")
+        message.images = try list("images", of: "Base64 strings") { $0.string }
+        message.others = members.filter { !known.contains($0.name) }
+        return message
     }
 }

@@ -1,3 +1,5 @@
+import ChardAIClients
+
 /// Why there is no answer. The description is one line for the person who asked.
 package enum InferenceError: Error, Sendable, Hashable {
     /// The settings name no instance.
@@ -18,6 +20,11 @@ extension InferenceError {
     /// Whether the same request may succeed later.
     package var isRetriable: Bool {
         if case .unavailable = self { true } else { false }
+    }
+
+    /// Whether an instance rejected the input as too long for the model's context.
+    var isTooLong: Bool {
+        if case .refused(_, let message) = self { ModelServerError.meansTooLong(message) } else { false }
     }
 }
 

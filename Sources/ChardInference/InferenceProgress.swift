@@ -2,6 +2,8 @@
 package struct InferenceProgress: Sendable, Hashable {
     /// All that was generated so far.
     package var text: String
+    /// The model's reasoning so far.
+    package var thinking = ""
     /// Pieces of text that came, usually one for each token.
     package var tokens: Int
     package var instance: String

@@ -7,12 +7,13 @@ extension InferenceService {
     /// - Parameter call: Gets the instance, and the number of the attempt from 1 on.
     func onSomeInstance<Answer: Sendable>(
         _ model: String,
+        preferring preferred: String? = nil,
         _ call: @Sendable (any ModelServer, Int) async throws -> Answer
     ) async throws -> Answer {
         let pool = try started().pool
         var tried: Set<Int> = []
         var errors: [(address: String, error: ModelServerError)] = []
-        while let lease = await pool.lease(model, tried: tried) {
+        while let lease = await pool.lease(model, tried: tried, preferring: preferred) {
             if !tried.isEmpty { count(.moved) }
             tried.insert(lease.member.number)
             do {
@@ -85,14 +86,13 @@ extension InferenceService {
 
     /// The models that can be asked for.
     private func allowed(_ pool: InstancePool) -> [String] {
-        let present = pool.members.reduce(into: Set<String>()) { $0.formUnion($1.findings.models ?? []) }
-        let names = present.map(ModelName.short)
+        let names = Array(Set(pool.members.flatMap(\.findings.names)))
         return configuration.models.isEmpty ? names : names.filter(isAllowed)
     }
 
     /// Whether the settings allow the model.
     func isAllowed(_ model: String) -> Bool {
-        configuration.models.isEmpty || configuration.models.contains { ModelName.full($0) == ModelName.full(model) }
+        configuration.models.isEmpty || configuration.models.contains { ModelName.key($0) == ModelName.key(model) }
     }
 
     /// - Throws: `InferenceError` for a model that can't be asked for.

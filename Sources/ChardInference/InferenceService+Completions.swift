@@ -8,21 +8,22 @@ extension InferenceService {
     /// The answer to a prompt or a conversation.
     ///
     /// - Parameters:
-    ///   - usesCache: False: it is generated for this request alone, and not kept.
+    ///   - usesCache: False: it is generated for this request alone, and not kept. nil: true if the request is
+    ///     deterministic.
     ///   - onProgress: Told how far it is after every piece of text, in order; must not block. Not called for an answer
     ///     that was kept.
     package func complete(
         _ request: ModelRequest,
-        usesCache: Bool = true,
+        usesCache: Bool? = nil,
         onProgress: Listener? = nil
     ) async throws -> InferenceAnswer {
         try check(request)
         let parts = try started()
         count(.requests)
-        guard usesCache else {
+        guard usesCache ?? request.isDeterministic else {
             return try await generate(request, onProgress ?? { _ in }).answer(request.model, isShared: false)
         }
-        let key = try CacheKey.completion(request)
+        let key = CacheKey.completion(request)
         if let kept = Self.decode(parts.cache.local(key), .local) {
             count(.localHits)
             return kept.answer(request.model, isShared: false)
@@ -30,7 +31,8 @@ extension InferenceService {
         let found = try await parts.completions.value(for: key, listener: onProgress) { report in
             if let kept = Self.decode(await parts.cache.shared([key])[0], .redis) { return kept }
             let made = try await self.generate(request, report)
-            if let bytes = try? JSONEncoder().encode(made) { await parts.cache.store([(key, Array(bytes))]) }
+            let isEmpty = made.completion.text.isEmpty && made.completion.toolCalls.isEmpty
+            if !isEmpty, let bytes = try? JSONEncoder().encode(made) { await parts.cache.store([(key, Array(bytes))]) }
             return made
         }
         if found.value.cached == .redis { count(.redisHits) } else if found.isShared { count(.joined) }
@@ -39,16 +41,17 @@ extension InferenceService {
 
     private func generate(_ request: ModelRequest, _ report: @escaping Listener) async throws -> KeptCompletion {
         let begin = MonotonicTime.now
-        return try await onSomeInstance(request.model) { server, attempt in
+        let made = try await onSomeInstance(request.model, preferring: request.preferredInstance) { server, attempt in
             let address = server.address
             let progress = Mutex(
                 (news: InferenceProgress(text: "", tokens: 0, instance: address, attempt: attempt), first: Int64?.none)
             )
             let attemptBegin = MonotonicTime.now
-            let completion = try await server.complete(request) { text in
+            let completion = try await server.complete(request) { piece in
                 let news = progress.withLock { progress in
                     if progress.first == nil { progress.first = MonotonicTime.now.nanoseconds(since: begin) }
-                    progress.news.text += text
+                    progress.news.text += piece.text
+                    progress.news.thinking += piece.thinking
                     progress.news.tokens += 1
                     return progress.news
                 }
@@ -61,20 +64,24 @@ extension InferenceService {
                 upstreamMicroseconds: MonotonicTime.now.nanoseconds(since: attemptBegin) / 1000
             )
         }
+        if let problem = request.problem(with: made.completion) { throw InferenceError.invalid(problem) }
+        return made
     }
 
     private func check(_ request: ModelRequest) throws {
         try check(model: request.model)
         try ModelOptions.check(request.options)
         try Self.check(format: request.format)
+        try ChatMessages.check(tools: request.tools)
         let size: Int
         switch request.input {
         case .prompt(let prompt, let system):
             guard !prompt.isEmpty else { throw InferenceError.invalid("prompt must not be empty") }
             size = prompt.utf8.count + (system?.utf8.count ?? 0)
         case .messages(let messages):
-            try ChatMessages.check(messages)
-            size = try Self.size(of: .array(messages), "messages")
+            guard !messages.isEmpty else { throw InferenceError.invalid("messages must not be empty") }
+            let tools = request.tools.isEmpty ? 0 : try Self.size(of: .array(request.tools), "tools")
+            size = try Self.size(of: .array(messages.map(\.json)), "messages") + tools
         }
         guard size <= configuration.maxPrompt else {
             throw InferenceError.invalid(
@@ -83,7 +90,7 @@ extension InferenceService {
         }
     }
 
-    private static func check(format: JSONValue?) throws {
+    private static func check(format: OrderedJSON?) throws {
         switch format {
         case nil, .string("json")?: return
         case .object?: _ = try size(of: format ?? .null, "format")
@@ -92,12 +99,9 @@ extension InferenceService {
     }
 
     /// Bytes of JSON text, which has no word for what is not finite.
-    private static func size(of value: JSONValue, _ name: String) throws -> Int {
-        do {
-            return try value.sortedBytes().count
-        } catch {
-            throw InferenceError.invalid("\(name) must contain only finite numbers")
-        }
+    private static func size(of value: OrderedJSON, _ name: String) throws -> Int {
+        guard value.isFinite else { throw InferenceError.invalid("\(name) must contain only finite numbers") }
+        return value.bytes.count
     }
 
     private static func decode(_ bytes: [UInt8]?, _ level: CacheLevel) -> KeptCompletion? {

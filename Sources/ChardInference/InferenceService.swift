@@ -1,3 +1,4 @@
+import ChardAIClients
 import ChardRedis
 import Logging
 import Synchronization
@@ -129,7 +130,12 @@ package final class InferenceService: Sendable {
                 settings: configuration.breaker,
                 logger: logger
             )
-            return PoolMember(number: number, server: instance.server(configuration.limits), breaker: breaker)
+            return PoolMember(
+                number: number,
+                server: instance.server(configuration.limits),
+                breaker: breaker,
+                loadTimeout: min(configuration.limits.beginning, configuration.limits.total)
+            )
         }
         let pool = InstancePool(members)
         let watch = HealthWatch(

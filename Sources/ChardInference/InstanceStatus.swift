@@ -22,7 +22,7 @@ package struct InstanceStatus: Sendable, Hashable {
         address = member.server.address
         isHealthy = findings.isHealthy
         problem = findings.problem
-        models = (findings.models ?? []).map(ModelName.short).sorted()
+        models = findings.names.sorted()
         breaker =
             switch (member.breaker.view.phase, member.breaker.admission) {
             case (.closed, _): .closed

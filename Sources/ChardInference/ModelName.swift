@@ -6,6 +6,9 @@ enum ModelName {
         return last.contains(":") ? name : name + ":latest"
     }
 
+    /// Equal for names of the same model: case does not matter.
+    static func key(_ name: String) -> String { full(name).lowercased() }
+
     /// The name as people write it.
     static func short(_ name: String) -> String {
         name.hasSuffix(":latest") ? String(name.dropLast(":latest".count)) : name

@@ -38,13 +38,13 @@ struct ModelServerTests {
         let server = try server(api)
         #expect(Set(try await server.models()) == ["all-minilm:latest", "chard-test:latest"])
         let pieces = Mutex<[String]>([])
-        let answer = try await server.complete(prompt) { piece in pieces.withLock { $0.append(piece) } }
+        let answer = try await server.complete(prompt) { piece in pieces.withLock { $0.append(piece.text) } }
         #expect(pieces.withLock { $0.joined() } == answer.text)
         #expect(pieces.withLock { $0.count } == answer.answerTokens)
         #expect(answer.finishReason == "stop")
         var short = ModelRequest(
             model: "chard-test",
-            input: .messages([.object(["role": .string("user"), "content": .string("hi")])])
+            input: .messages([ChatMessage(.user, "hi")])
         )
         short.options = ["num_predict": .integer(2)]
         let chat = try await server.complete(short) { _ in }

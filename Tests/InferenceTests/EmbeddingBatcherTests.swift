@@ -19,7 +19,7 @@ import Testing
     private func batcher(_ model: Model, max: Int, delay: Duration = .seconds(30)) -> EmbeddingBatcher {
         var settings = BatchSettings()
         settings.maxTexts = max
-        settings.maxDelay = delay
+        (settings.maxDelay, settings.idleDelay) = (delay, delay)
         return EmbeddingBatcher(settings) { try model.embed($0) }
     }
 
@@ -39,6 +39,13 @@ import Testing
         let model = Model()
         let vector = try await batcher(model, max: 1000, delay: .milliseconds(1)).vector(of: "four")
         #expect(vector.values == [4])
+    }
+
+    @Test func aTextDoesNotWaitForOthersWhileTheModelIsIdle() async throws {
+        var settings = BatchSettings()
+        settings.maxDelay = .seconds(3600)
+        let batcher = EmbeddingBatcher(settings) { try Model().embed($0) }
+        for text in ["a", "bb"] { #expect(try await batcher.vector(of: text).values == [Float(text.count)]) }
     }
 
     /// What became of each text, all of them asked for at once.

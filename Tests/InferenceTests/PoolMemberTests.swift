@@ -18,9 +18,9 @@ private final class StuckServer: ModelServer {
 
     func complete(
         _ request: ModelRequest,
-        onText: @escaping @Sendable (String) -> Void
+        onPiece: @escaping @Sendable (ModelPiece) -> Void
     ) async throws -> ModelCompletion {
-        if case .prompt("begin", _) = request.input { onText("a") }
+        if case .prompt("begin", _) = request.input { onPiece(ModelPiece(text: "a")) }
         calls.add(1, ordering: .relaxed)
         try await Task.sleep(for: .seconds(3600))
         return ModelCompletion(text: "", finishReason: "")

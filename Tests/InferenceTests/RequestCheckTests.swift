@@ -16,7 +16,8 @@ import Testing
         return InferenceService(configuration, redis: nil, logger: Logger(label: "test"))
     }()
 
-    private func prompt(_ text: String, options: [String: JSONValue] = [:], format: JSONValue? = nil) -> ModelRequest {
+    private func prompt(_ text: String, options: [String: JSONValue] = [:], format: OrderedJSON? = nil) -> ModelRequest
+    {
         ModelRequest(model: "llama3:8b", input: .prompt(text, system: nil), options: options, format: format)
     }
 
@@ -58,7 +59,7 @@ import Testing
     @Test func formats() async {
         #expect(await problem(prompt("x", format: .integer(1))) == "format must be \"json\" or a JSON schema")
         #expect(
-            await problem(prompt("x", format: .object(["a": .number(.infinity)])))
+            await problem(prompt("x", format: ["a": .number(.infinity)]))
                 == "format must contain only finite numbers"
         )
     }
@@ -97,13 +98,13 @@ import Testing
         ]
         requests.append(ModelRequest(model: "other", input: .prompt("x", system: nil)))
         requests.append(ModelRequest(model: "llama3:8b", input: .prompt("x", system: "")))
-        requests.append(ModelRequest(model: "llama3:8b", input: .messages([.string("x")])))
-        let keys = try requests.map(CacheKey.completion)
+        requests.append(ModelRequest(model: "llama3:8b", input: .messages([ChatMessage(.user, "x")])))
+        let keys = requests.map(CacheKey.completion)
         #expect(Set(keys).count == requests.count)
         let options: [String: JSONValue] = ["a": .integer(1), "b": .number(0.5), "c": .array([.null])]
         let reordered = Dictionary(uniqueKeysWithValues: options.reversed())
         #expect(
-            try CacheKey.completion(prompt("x", options: options))
+            CacheKey.completion(prompt("x", options: options))
                 == CacheKey.completion(prompt("x", options: reordered))
         )
         #expect(CacheKey.embedding("b", model: "a") != CacheKey.embedding("a", model: "b"))

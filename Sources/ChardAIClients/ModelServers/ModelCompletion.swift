@@ -1,7 +1,10 @@
 /// A generated answer.
 package struct ModelCompletion: Sendable, Hashable, Codable {
     package var text: String
-    /// Why it ended: `stop`, `length`, …; empty when the server does not say.
+    /// The reasoning that preceded the text.
+    package var thinking = ""
+    package var toolCalls: [ToolCall] = []
+    /// Why it ended: `stop`, `length`, `tool_calls`, …; empty when the server does not say.
     package var finishReason: String
     /// Tokens of the prompt and of the answer, as the server counts them; nil when it does not.
     package var promptTokens: Int?
@@ -12,5 +15,12 @@ package struct ModelCompletion: Sendable, Hashable, Codable {
         self.finishReason = finishReason
         self.promptTokens = promptTokens
         self.answerTokens = answerTokens
+    }
+
+    /// The completion as the next message of a conversation.
+    package var message: ChatMessage {
+        var message = ChatMessage(.assistant, text)
+        (message.thinking, message.toolCalls) = (thinking, toolCalls)
+        return message
     }
 }

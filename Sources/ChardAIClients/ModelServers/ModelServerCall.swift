@@ -12,14 +12,16 @@ struct ModelServerCall: Sendable {
 
     func get() async throws -> [UInt8] { try await whole("GET", [], within: limits.silence) }
 
-    func post(_ body: JSONValue) async throws -> [UInt8] {
-        try await whole("POST", try body.sortedBytes(), within: limits.beginning)
+    func post(_ body: OrderedJSON) async throws -> [UInt8] {
+        try await whole("POST", body.bytes, within: limits.beginning)
     }
 
     /// Posts, and hands over the answer line by line.
-    func stream(_ body: JSONValue, onLine: @escaping @Sendable ([UInt8]) throws -> Void) async throws {
-        let call = self.call("POST", try body.sortedBytes())
-        let (silence, beginning) = (limits.silence, min(limits.beginning, limits.total))
+    func stream(_ body: OrderedJSON, onLine: @escaping @Sendable ([UInt8]) throws -> Void) async throws {
+        let call = self.call("POST", body.bytes)
+        let beginning = min(limits.beginning, limits.total)
+        // Ollama and some other servers send nothing while the model writes a tool call.
+        let silence = body["tools"] == nil ? limits.silence : max(limits.silence, beginning)
         let stream = HTTPCall.StreamLimits(silence: silence, beginning: beginning, maxLine: limits.maxLine)
         let hasBegun = Mutex(false)
         let answer = try await explaining(hasBegun.withLock { $0 } ? silence : beginning) {
@@ -75,7 +77,7 @@ struct ModelServerCall: Sendable {
         case 401, 403: throw ModelServerError.unauthorized(status: answer.status)
         case 404 where Self.isMissingModel(message()): throw ModelServerError.unknownModel(message())
         case 408, 429, 500...:
-            throw ModelServerError.failed(status: answer.status, message: message(), retryAfter: answer.retryDelay)
+            throw ModelServerError.reported(status: answer.status, message: message(), retryAfter: answer.retryDelay)
         case 404 where errorText(answer.body) != nil, 400, 413, 422:
             throw ModelServerError.refused(status: answer.status, message: message())
         default: throw ModelServerError.garbage("status \(answer.status), \(message())")

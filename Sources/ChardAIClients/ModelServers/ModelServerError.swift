@@ -12,6 +12,10 @@ package enum ModelServerError: Error, Sendable, Hashable {
     ///
     /// - Parameter retryAfter: When to come again, if it says so.
     case failed(status: Int, message: String, retryAfter: Duration? = nil)
+    /// It failed on this request, but then answered a minimal one, so the request is the likely cause.
+    case failedOnRequest(String)
+    /// It is still loading its model.
+    case loading
     /// Nothing came for too long, or not all in time.
     case timedOut(after: Duration)
     /// No connection, or one that broke before the end of the answer.
@@ -24,8 +28,8 @@ extension ModelServerError {
     /// Whether it says something about the server's health.
     package var countsAgainstServer: Bool {
         switch self {
-        case .unknownModel, .refused: false
-        case .unauthorized, .failed, .timedOut, .unreachable, .garbage: true
+        case .unknownModel, .refused, .failedOnRequest: false
+        case .unauthorized, .failed, .loading, .timedOut, .unreachable, .garbage: true
         }
     }
 }
@@ -41,6 +45,10 @@ extension ModelServerError: CustomStringConvertible {
         case .refused(let status, let message): "the server rejected the request (\(status)): \(message)"
         case .unauthorized(let status): "the server rejected the API key (\(status)); check the instance's api_key"
         case .failed(let status, let message, _): "the server returned \(status): \(message)"
+        case .failedOnRequest(let message):
+            "the server failed on this request but answers others; check its format, tools, messages and options: "
+                + message
+        case .loading: "the server is still loading its model; if that takes long, raise inference.load_timeout"
         case .timedOut(let limit): "the server did not respond within \(limit.inSeconds) s"
         case .unreachable(let reason): "the server can't be reached: \(reason)"
         case .garbage(let reason): "the response is invalid: \(reason)"

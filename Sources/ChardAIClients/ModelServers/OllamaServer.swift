@@ -24,39 +24,60 @@ package struct OllamaServer: ModelServer {
 
     package func complete(
         _ request: ModelRequest,
-        onText: @escaping @Sendable (String) -> Void
+        onPiece: @escaping @Sendable (ModelPiece) -> Void
     ) async throws -> ModelCompletion {
-        var body: [String: JSONValue] = [
-            "model": .string(request.model), "options": .object(request.options), "stream": .bool(true),
+        // By default Ollama silently cuts a long prompt (`truncate`), and forgets its start to make room (`shift`).
+        var body: OrderedJSON = [
+            "model": .string(request.model), "options": OrderedJSON(.object(request.options)), "stream": .bool(true),
+            "truncate": .bool(false), "shift": .bool(false), "format": request.format,
+            "tools": request.tools.isEmpty ? nil : .array(request.tools),
         ]
-        body["format"] = request.format
+        if let think = request.think { body["think"] = think.effort.map(OrderedJSON.string) ?? .bool(think == .on) }
         let path: String
         switch request.input {
         case .prompt(let prompt, let system):
             path = "/api/generate"
             body["prompt"] = .string(prompt)
-            body["system"] = system.map(JSONValue.string)
+            body["system"] = system.map(OrderedJSON.string)
         case .messages(let messages):
             path = "/api/chat"
-            body["messages"] = .array(messages)
+            body["messages"] = .array(messages.linkingToolResults().map(\.json))
         }
         let reading = Mutex(CompletionReading())
-        try await call(path).stream(.object(body)) { bytes in
+        try await call(path).stream(body) { bytes in
             guard !bytes.isEmpty else { return }
             let line = try ModelServerCall.decode(Line.self, bytes)
-            if let error = line.error { throw ModelServerError.failed(status: 200, message: error) }
-            let text = line.response ?? line.message?.content ?? ""
-            reading.withLock { $0.add(text, line) }
-            if !text.isEmpty { onText(text) }
+            if let error = line.error { throw ModelServerError.reported(status: 200, message: error) }
+            let piece = ModelPiece(
+                text: line.response ?? line.message?.content ?? "",
+                thinking: line.thinking ?? line.message?.thinking ?? ""
+            )
+            let calls = line.message?.toolCalls == nil ? [] : try Self.toolCalls(in: bytes)
+            reading.withLock { $0.add(piece, calls, line) }
+            if !piece.isEmpty { onPiece(piece) }
         }
         return try reading.withLock { try $0.finished() }
     }
 
+    /// Parses the line again, because `Decodable` loses the order of the arguments.
+    private static func toolCalls(in line: [UInt8]) throws -> [CompletionReading.PartialCall] {
+        guard let calls = try? OrderedJSON(parsing: line)["message"]?["tool_calls"]?.array else {
+            throw ModelServerError.garbage(ModelServerCall.excerpt(line))
+        }
+        return calls.map { call in
+            CompletionReading.PartialCall(
+                id: call["id"]?.string ?? "",
+                name: call["function"]?["name"]?.string ?? "",
+                arguments: call["function"]?["arguments"]?.text ?? "{}"
+            )
+        }
+    }
+
     package func embed(_ texts: [String], model: String) async throws -> ModelEmbeddings {
         // Otherwise it cuts off what is too long, and says nothing.
-        let body: JSONValue = .object([
-            "model": .string(model), "input": .array(texts.map(JSONValue.string)), "truncate": .bool(false),
-        ])
+        let body: OrderedJSON = [
+            "model": .string(model), "input": .array(texts.map(OrderedJSON.string)), "truncate": .bool(false),
+        ]
         let answer = try ModelServerCall.decode(Embeddings.self, try await call("/api/embed").post(body))
         guard answer.embeddings.count == texts.count else {
             throw ModelServerError.garbage("\(answer.embeddings.count) vectors for \(texts.count) texts")
@@ -91,8 +112,19 @@ extension OllamaServer {
 
     /// One line of a streamed answer.
     fileprivate struct Line: Decodable {
-        struct Message: Decodable { var content: String? }
+        struct Message: Decodable {
+            struct Call: Decodable {}
+            var content: String?
+            var thinking: String?
+            var toolCalls: [Call]?
+
+            enum CodingKeys: String, CodingKey {
+                case content, thinking
+                case toolCalls = "tool_calls"
+            }
+        }
         var response: String?
+        var thinking: String?
         var message: Message?
         var error: String?
         var done: Bool?
@@ -101,7 +133,7 @@ extension OllamaServer {
         var evalCount: Int?
 
         enum CodingKeys: String, CodingKey {
-            case response, message, error, done
+            case response, thinking, message, error, done
             case doneReason = "done_reason"
             case promptEvalCount = "prompt_eval_count"
             case evalCount = "eval_count"
@@ -110,8 +142,9 @@ extension OllamaServer {
 }
 
 extension CompletionReading {
-    fileprivate mutating func add(_ text: String, _ line: OllamaServer.Line) {
-        self.text += text
+    fileprivate mutating func add(_ piece: ModelPiece, _ newCalls: [PartialCall], _ line: OllamaServer.Line) {
+        append(piece)
+        for call in newCalls { calls[calls.count] = call }
         guard line.done == true else { return }
         isComplete = true
         finishReason = line.doneReason

@@ -30,7 +30,28 @@ extension OpenAIServer {
 
     /// One event of a streamed answer, of a chat or a plain completion.
     struct Chunk: Decodable {
-        struct Delta: Decodable { var content: String? }
+        struct Delta: Decodable {
+            var content: String?
+            /// llama.cpp uses the first name, Ollama and vLLM the second.
+            var reasoningContent: String?
+            var reasoning: String?
+            var toolCalls: [CallDelta]?
+
+            enum CodingKeys: String, CodingKey {
+                case content, reasoning
+                case reasoningContent = "reasoning_content"
+                case toolCalls = "tool_calls"
+            }
+        }
+        struct CallDelta: Decodable {
+            struct Function: Decodable {
+                var name: String?
+                var arguments: String?
+            }
+            var index: Int?
+            var id: String?
+            var function: Function?
+        }
         struct Choice: Decodable {
             var text: String?
             var delta: Delta?
@@ -65,24 +86,34 @@ extension OpenAIServer {
         let data = line.dropFirst(field.count).drop { $0 == UInt8(ascii: " ") }
         if data.elementsEqual("[DONE]".utf8) { return .done }
         let chunk = try ModelServerCall.decode(Chunk.self, Array(data))
-        if let error = chunk.error { throw ModelServerError.failed(status: 200, message: error.message) }
+        if let error = chunk.error { throw ModelServerError.reported(status: 200, message: error.message) }
         return .chunk(chunk)
     }
 }
 
 extension CompletionReading {
     /// Takes an event in; returns the text that it brought.
-    mutating func add(_ event: OpenAIServer.Event) -> String {
+    mutating func add(_ event: OpenAIServer.Event) -> ModelPiece {
         guard case .chunk(let chunk) = event else {
             isComplete = true
-            return ""
+            return ModelPiece()
         }
         promptTokens = chunk.usage?.promptTokens ?? promptTokens
         answerTokens = chunk.usage?.completionTokens ?? answerTokens
         let choice = chunk.choices?.first
         finishReason = choice?.finishReason ?? finishReason
-        let piece = choice?.delta?.content ?? choice?.text ?? ""
-        text += piece
+        let piece = ModelPiece(
+            text: choice?.delta?.content ?? choice?.text ?? "",
+            thinking: choice?.delta?.reasoningContent ?? choice?.delta?.reasoning ?? ""
+        )
+        append(piece)
+        for delta in choice?.delta?.toolCalls ?? [] {
+            // Servers that send each call whole may omit the index.
+            let index = delta.index ?? calls.count
+            if let id = delta.id, !id.isEmpty { calls[index, default: .init()].id = id }
+            if let name = delta.function?.name, !name.isEmpty { calls[index, default: .init()].name = name }
+            calls[index, default: .init()].arguments += delta.function?.arguments ?? ""
+        }
         return piece
     }
 }

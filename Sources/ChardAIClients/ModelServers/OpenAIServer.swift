@@ -22,79 +22,41 @@ package struct OpenAIServer: ModelServer {
 
     package func complete(
         _ request: ModelRequest,
-        onText: @escaping @Sendable (String) -> Void
+        onPiece: @escaping @Sendable (ModelPiece) -> Void
     ) async throws -> ModelCompletion {
-        var body: [String: JSONValue] = [
-            "model": .string(request.model), "stream": .bool(true),
-            "stream_options": .object(["include_usage": .bool(true)]),
-        ]
-        for (name, value) in request.options { body[Self.renamed[name] ?? name] = value }
-        body["response_format"] = request.format.map(Self.responseFormat)
-        let prompt: String?
-        switch request.input {
-        case .prompt(let text, let system):
-            prompt = system == nil ? text : nil
-            let beginning = system.map { [Self.message("system", $0)] } ?? []
-            body["messages"] = .array(beginning + [Self.message("user", text)])
-        case .messages(let messages):
-            prompt = nil
-            body["messages"] = .array(messages)
-        }
-        do {
-            return try await stream("/chat/completions", body, onText)
-        } catch let error as ModelServerError {
-            guard case .refused(_, let message) = error else { throw error }
-            if message.contains(Self.newLimit), let limit = body.removeValue(forKey: Self.limit) {
-                // OpenAI's newer models know no other name for it, other servers only the old one.
-                body[Self.newLimit] = limit
-                return try await stream("/chat/completions", body, onText)
+        var request = OpenAIRequest(request)
+        while true {
+            do {
+                return try await stream(request, onPiece)
+            } catch let error as ModelServerError {
+                guard case .refused(400..., let message) = error, request.adapt(to: message) else { throw error }
             }
-            // A model that was not trained for conversations can go on with a text.
-            guard message.contains("chat template"), let prompt else { throw error }
-            body["messages"] = nil
-            body["prompt"] = .string(prompt)
-            return try await stream("/completions", body, onText)
         }
     }
 
     private func stream(
-        _ path: String,
-        _ body: [String: JSONValue],
-        _ onText: @escaping @Sendable (String) -> Void
+        _ request: OpenAIRequest,
+        _ onPiece: @escaping @Sendable (ModelPiece) -> Void
     ) async throws -> ModelCompletion {
         let reading = Mutex(CompletionReading())
-        try await call(path).stream(.object(body)) { line in
+        try await call(request.path).stream(request.body) { line in
             guard let event = try Self.event(line) else { return }
-            let text = reading.withLock { $0.add(event) }
-            if !text.isEmpty { onText(text) }
+            let piece = reading.withLock { $0.add(event) }
+            if !piece.isEmpty { onPiece(piece) }
         }
         return try reading.withLock { try $0.finished() }
     }
 
     package func embed(_ texts: [String], model: String) async throws -> ModelEmbeddings {
-        let body: JSONValue = .object([
-            "model": .string(model), "input": .array(texts.map(JSONValue.string)), "encoding_format": .string("float"),
-        ])
+        let body: OrderedJSON = [
+            "model": .string(model), "input": .array(texts.map(OrderedJSON.string)), "encoding_format": "float",
+        ]
         let answer = try ModelServerCall.decode(Embeddings.self, try await call("/embeddings").post(body))
         let vectors = answer.data.sorted { $0.index < $1.index }
         guard vectors.map(\.index) == Array(texts.indices) else {
             throw ModelServerError.garbage("\(vectors.count) vectors for \(texts.count) texts")
         }
         return ModelEmbeddings(vectors: vectors.map(\.embedding), tokens: answer.usage?.promptTokens)
-    }
-
-    private static let limit = "max_tokens"
-    private static let newLimit = "max_completion_tokens"
-    private static let renamed = ["num_predict": limit, "repeat_penalty": "repetition_penalty"]
-
-    private static func message(_ role: String, _ content: String) -> JSONValue {
-        .object(["role": .string(role), "content": .string(content)])
-    }
-
-    private static func responseFormat(_ format: JSONValue) -> JSONValue {
-        guard case .object = format else { return .object(["type": .string("json_object")]) }
-        let schema: JSONValue = .object(["name": .string("answer"), "schema": format])
-        return .object(["type": .string("json_schema"), "json_schema": schema])
     }
 
     private func call(_ path: String) -> ModelServerCall {

@@ -1,12 +1,15 @@
+import CeleryWorker
 import ChardAIClients
 import ChardIO
 import ChardInference
 
 /// What `ai.inference.generate` and `ai.inference.chat` return.
 struct CompletionResult: Codable, Sendable {
-    struct Message: Codable, Sendable {
-        var role: String
-        var content: String
+    /// The earlier messages of a session that the model saw, and how many were dropped to stay within the budget.
+    struct History: Codable, Sendable {
+        var messages: Int
+        var tokens: Int
+        var dropped: Int
     }
 
     /// As the instance counts them; null when it does not.
@@ -34,8 +37,12 @@ struct CompletionResult: Codable, Sendable {
     var model: String
     /// Of a generation.
     var text: String?
-    /// Of a chat.
-    var message: Message?
+    /// The reasoning before the text of a generation, if there is any.
+    var thinking: String?
+    /// Of a chat: `role` and `content`, and `thinking` and `tool_calls` if there are any.
+    var message: CeleryValue?
+    /// Of a chat in a session.
+    var history: History?
     var finishReason: String
     var tokens: Tokens
     /// The address of the instance that generated it.
@@ -47,14 +54,15 @@ struct CompletionResult: Codable, Sendable {
     var timings: Timings
 
     private enum CodingKeys: String, CodingKey {
-        case model, text, message, tokens, instance, cached, shared, timings
+        case model, text, thinking, message, history, tokens, instance, cached, shared, timings
         case finishReason = "finish_reason"
     }
 
     init(_ answer: InferenceAnswer, isChat: Bool, total: Duration) {
         model = answer.model
         text = isChat ? nil : answer.completion.text
-        message = isChat ? Message(role: "assistant", content: answer.completion.text) : nil
+        thinking = isChat || answer.completion.thinking.isEmpty ? nil : answer.completion.thinking
+        if isChat { message = answer.completion.message.json.celeryValue }
         finishReason = answer.completion.finishReason
         tokens = Tokens(prompt: answer.completion.promptTokens, answer: answer.completion.answerTokens)
         instance = answer.instance
@@ -71,7 +79,9 @@ struct CompletionResult: Codable, Sendable {
         var container = encoder.container(keyedBy: CodingKeys.self)
         try container.encode(model, forKey: .model)
         try container.encodeIfPresent(text, forKey: .text)
+        try container.encodeIfPresent(thinking, forKey: .thinking)
         try container.encodeIfPresent(message, forKey: .message)
+        try container.encodeIfPresent(history, forKey: .history)
         try container.encode(finishReason, forKey: .finishReason)
         try container.encode(tokens, forKey: .tokens)
         try container.encode(instance, forKey: .instance)

@@ -11,26 +11,54 @@ protocol CompletionTask: CeleryTask where Output == CompletionResult {
     var options: JSONValue? { get }
     /// Whether the tokens are stored as PROGRESS while they come; default true.
     var progress: Bool? { get }
-    /// Whether an answer may come from a cache, and is kept there; default true.
+    /// Whether an answer may come from a cache, and is kept there; default: if the options make it deterministic.
     var cache: Bool? { get }
+    var model: String { get }
+    /// "json" or a JSON schema.
+    var format: CeleryValue? { get }
+    /// True, false, "low", "medium" or "high"; default: as the model is configured.
+    var think: CeleryValue? { get }
 
     /// - Throws: `InferenceError` for arguments of the wrong kind.
-    func request(options: [String: JSONValue]) throws -> ModelRequest
+    func request() throws -> ModelRequest
 }
 
 extension CompletionTask {
-    func run(_ inference: InferenceTasks, _ context: TaskContext) async throws -> CompletionResult {
+    func complete(_ inference: InferenceTasks, _ context: TaskContext) async throws -> CompletionResult {
         let begin = MonotonicTime.now
-        let request = try request(options: try optionMap())
+        let answer = try await answer(try request(), inference, context)
+        let total = Duration.nanoseconds(MonotonicTime.now.nanoseconds(since: begin))
+        return CompletionResult(answer, isChat: Self.isChat, total: total)
+    }
+
+    func answer(
+        _ request: ModelRequest,
+        _ inference: InferenceTasks,
+        _ context: TaskContext
+    ) async throws -> InferenceAnswer {
         let ask: @Sendable (InferenceService.Listener?) async throws -> InferenceAnswer = { listener in
-            try await inference.service.complete(request, usesCache: cache ?? true, onProgress: listener)
+            try await inference.service.complete(request, usesCache: cache, onProgress: listener)
         }
-        let answer = try await context.attempt {
+        return try await context.attempt {
             guard progress ?? true else { return try await ask(nil) }
             return try await TokenProgress(context: context, interval: inference.progressInterval).reporting(ask)
         }
-        let total = Duration.nanoseconds(MonotonicTime.now.nanoseconds(since: begin))
-        return CompletionResult(answer, isChat: Self.isChat, total: total)
+    }
+
+    /// A request with the arguments that both tasks have.
+    func request(_ input: ModelRequest.Input) throws -> ModelRequest {
+        var request = ModelRequest(model: model, input: input, options: try optionMap())
+        if let format, !format.isNull { request.format = try OrderedJSON(format, name: "format") }
+        switch think ?? .null {
+        case .null: break
+        case .bool(let isOn): request.think = isOn ? .on : .off
+        case let level:
+            request.think = level.stringValue.flatMap(ModelRequest.Thinking.init)
+            guard request.think?.effort != nil else {
+                throw InferenceError.invalid(#"think must be true, false, "low", "medium" or "high""#)
+            }
+        }
+        return request
     }
 
     private func optionMap() throws -> [String: JSONValue] {

@@ -1,11 +1,14 @@
 import CeleryWorker
 import ChardInference
+import ChardState
 import ChardTenantStore
 
 /// What the inference tasks of a worker share: the service and how progress is told.
 struct InferenceTasks: Sendable {
     let service: InferenceService
     let progressInterval: Duration
+    /// The default budget for the history of a conversation.
+    let historyTokens: Int
     /// What embeds the documents of `data.processing.*` tasks that name no model.
     let embeddingModel: String?
 
@@ -19,6 +22,7 @@ struct InferenceTasks: Sendable {
             onCount: Self.counting(in: metrics)
         )
         progressInterval = settings.progressInterval
+        historyTokens = settings.historyTokens
         embeddingModel = settings.embeddingModel
     }
 
@@ -41,7 +45,7 @@ struct InferenceTasks: Sendable {
     }
 
     func register(in celery: Celery) {
-        celery.register(GenerateTask.self) { task, context in try await task.run(self, context) }
+        celery.register(GenerateTask.self) { task, context in try await task.complete(self, context) }
         celery.register(ChatTask.self) { task, context in try await task.run(self, context) }
         celery.register(EmbedTask.self) { task, context in try await task.run(self, context) }
     }

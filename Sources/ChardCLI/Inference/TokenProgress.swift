@@ -7,6 +7,8 @@ struct TokenProgress: Sendable {
     struct Meta: Encodable, Sendable {
         /// All of the text so far.
         var text: String
+        /// The model's reasoning so far; absent if there is none.
+        var thinking: String?
         var tokens: Int
         var instance: String
         /// From 1 on; the text begins anew when it grows.
@@ -52,6 +54,7 @@ struct TokenProgress: Sendable {
     private func store(_ progress: InferenceProgress) async {
         let meta = Meta(
             text: progress.text,
+            thinking: progress.thinking.isEmpty ? nil : progress.thinking,
             tokens: progress.tokens,
             instance: progress.instance,
             attempt: progress.attempt

@@ -28,6 +28,10 @@ extension ConfigKeys {
             "max_texts",
             "Maximum number of texts that one task can embed, 1 to 100000. Default: 2048."
         )
+        static let historyTokens = ConfigKey(
+            "history_tokens",
+            "Token budget for the earlier messages of a conversation, 0 to 10000000. Default: 2048."
+        )
         static let healthInterval = ConfigKey(
             "health_interval",
             "Time between health checks of an instance, 50ms to 1h. Default: 5s."
@@ -46,7 +50,7 @@ extension ConfigKeys {
         static let batch = ConfigKey("batch", "Batching of embedding requests.", isScalar: false)
         static let all = [
             instances, models, embeddingModel, timeout, loadTimeout, totalTimeout, maxPrompt, maxTexts, healthInterval,
-            progressInterval, keyPrefix,
+            historyTokens, progressInterval, keyPrefix,
             breaker, cache, batch,
         ]
     }
@@ -100,7 +104,7 @@ extension ConfigKeys {
         static let maxTexts = ConfigKey("max_texts", "Maximum number of texts in one batch, 1 to 10000. Default: 64.")
         static let maxDelay = ConfigKey(
             "max_delay",
-            "Maximum time to wait for a batch to fill, 0 to 10s. Default: 5ms."
+            "Maximum time to wait for a batch to fill, 0 to 10s. Default: 5ms during another call, otherwise 0.25ms."
         )
         static let all = [maxTexts, maxDelay]
     }

@@ -12,6 +12,8 @@ struct InferenceSettings: SettingsSection {
     var embeddingModel: String?
     /// The shortest time between two PROGRESS states of one task, so that tokens do not flood Redis. Default 100 ms.
     var progressInterval = Duration.milliseconds(100)
+    /// The budget for the history of a conversation, unless a task states one.
+    var historyTokens = 2_048
 
     init(reading reader: SettingsReader) {
         let keys = ConfigKeys.Inference.self
@@ -26,11 +28,13 @@ struct InferenceSettings: SettingsSection {
         service.limits.total = total ?? service.limits.total
         service.maxPrompt = reader.size(keys.maxPrompt, in: 1...67_108_864) ?? service.maxPrompt
         service.maxTexts = reader.integer(keys.maxTexts, in: 1...100_000) ?? service.maxTexts
+        historyTokens = reader.integer(keys.historyTokens, in: 0...10_000_000) ?? historyTokens
         let health = reader.duration(keys.healthInterval, in: .milliseconds(50) ... .seconds(3600))
         service.healthInterval = health ?? service.healthInterval
         let interval = reader.duration(keys.progressInterval, in: .milliseconds(10) ... .seconds(60))
         progressInterval = interval ?? progressInterval
-        service.keyPrefix = reader.context.deployment.redisPrefix(reader.text(keys.keyPrefix)?.text ?? service.keyPrefix)
+        let prefix = reader.text(keys.keyPrefix)?.text ?? service.keyPrefix
+        service.keyPrefix = reader.context.deployment.redisPrefix(prefix)
         service.breaker.read(reader.section(keys.breaker, known: ConfigKeys.InferenceBreaker.all))
         service.cache.read(reader.section(keys.cache, known: ConfigKeys.InferenceCache.all))
         service.batch.read(reader.section(keys.batch, known: ConfigKeys.InferenceBatch.all))
@@ -112,6 +116,8 @@ extension BatchSettings {
     fileprivate mutating func read(_ reader: SettingsReader) {
         let keys = ConfigKeys.InferenceBatch.self
         maxTexts = reader.integer(keys.maxTexts, in: 1...10_000) ?? maxTexts
-        maxDelay = reader.duration(keys.maxDelay, in: .zero ... .seconds(10)) ?? maxDelay
+        if let delay = reader.duration(keys.maxDelay, in: .zero ... .seconds(10)) {
+            (maxDelay, idleDelay) = (delay, delay)
+        }
     }
 }

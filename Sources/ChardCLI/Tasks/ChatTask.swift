@@ -3,11 +3,11 @@ import ChardAIClients
 import ChardHTTP
 import ChardInference
 
-/// `ai.inference.chat(model, messages, options=None, format=None, progress=True, cache=True)` has a model answer a
-/// conversation.
+/// `ai.inference.chat(model, messages, options=None, format=None, progress=True, cache=None, tools=None, think=None,
+/// session_id=None, history_tokens=None)` has a model answer a conversation.
 ///
 /// Each message is a map with `role` (system, user, assistant, tool) and `content`. For the rest see ``GenerateTask``.
-/// It returns ``CompletionResult`` with `message`.
+/// It returns ``CompletionResult`` with `message`. With a session, `messages` holds only the new messages.
 struct ChatTask: CompletionTask {
     typealias Output = CompletionResult
 
@@ -15,16 +15,40 @@ struct ChatTask: CompletionTask {
     static let isChat = true
 
     var model: String
-    var messages: JSONValue
+    var messages: CeleryValue
     var options: JSONValue?
-    var format: JSONValue?
+    var format: CeleryValue?
     var progress: Bool?
     var cache: Bool?
+    var tools: CeleryValue?
+    var think: CeleryValue?
+    var sessionID: CeleryValue?
+    var historyTokens: Int?
 
-    func request(options: [String: JSONValue]) throws -> ModelRequest {
-        guard case .array(let messages) = messages else {
-            throw InferenceError.invalid("messages must be a list of maps with role and content")
+    private enum CodingKeys: String, CodingKey {
+        case model, messages, options, format, progress, cache, tools, think
+        case sessionID = "session_id"
+        case historyTokens = "history_tokens"
+    }
+
+    func run(_ inference: InferenceTasks, _ context: TaskContext) async throws -> CompletionResult {
+        // Only the context's ID counts, because that is the one that routing and the gateway's policy see.
+        if let id = context.sessionID { return try await run(inSession: id, inference, context) }
+        guard sessionID?.isNull ?? true else {
+            throw InferenceError.invalid("session_id must be a string, passed as a keyword argument")
         }
-        return ModelRequest(model: model, input: .messages(messages), options: options, format: format)
+        guard historyTokens == nil else { throw InferenceError.invalid("history_tokens needs a session_id") }
+        return try await complete(inference, context)
+    }
+
+    func request() throws -> ModelRequest {
+        var request = try request(.messages(ChatMessages.read(OrderedJSON(messages, name: "messages"))))
+        if let tools, !tools.isNull {
+            guard let list = try OrderedJSON(tools, name: "tools").array else {
+                throw InferenceError.invalid("tools must be a list")
+            }
+            request.tools = list
+        }
+        return request
     }
 }

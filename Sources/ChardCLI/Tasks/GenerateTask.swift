@@ -2,8 +2,8 @@ import CeleryWorker
 import ChardAIClients
 import ChardHTTP
 
-/// `ai.inference.generate(model, prompt, system=None, options=None, format=None, progress=True, cache=True)` has a model
-/// continue a prompt.
+/// `ai.inference.generate(model, prompt, system=None, options=None, format=None, progress=True, cache=None, think=None)`
+/// has a model continue a prompt.
 ///
 /// `format` is "json" or a JSON schema. While it runs its state is PROGRESS with `{"text", "tokens", "instance",
 /// "attempt"}`, the text so far. It returns ``CompletionResult`` with `text`. Python sees ValueError for an unknown
@@ -18,11 +18,10 @@ struct GenerateTask: CompletionTask {
     var prompt: String
     var system: String?
     var options: JSONValue?
-    var format: JSONValue?
+    var format: CeleryValue?
     var progress: Bool?
     var cache: Bool?
+    var think: CeleryValue?
 
-    func request(options: [String: JSONValue]) -> ModelRequest {
-        ModelRequest(model: model, input: .prompt(prompt, system: system), options: options, format: format)
-    }
+    func request() throws -> ModelRequest { try request(.prompt(prompt, system: system)) }
 }

@@ -5,10 +5,7 @@ extension EmbeddingBatcher {
         do {
             return try await vector(of: text)
         } catch let error as InferenceError {
-            guard case .refused(_, let message) = error, Self.isTooLong(message), let halves = Self.halves(of: text)
-            else {
-                throw error
-            }
+            guard error.isTooLong, let halves = Self.halves(of: text) else { throw error }
             async let first = vector(ofAny: halves.0)
             async let second = vector(ofAny: halves.1)
             let share = Float(halves.0.utf8.count) / Float(text.utf8.count)
@@ -16,9 +13,6 @@ extension EmbeddingBatcher {
             return Vector(values: Self.mean(one.values, other.values, share: share), instance: one.instance)
         }
     }
-
-    /// Ollama: "the input length exceeds the context length"; OpenAI: "This model's maximum context length is …".
-    static func isTooLong(_ message: String) -> Bool { message.contains("context length") }
 
     /// Cut at the white space nearest to the middle, else between two characters; nil for a text that is short anyhow.
     static func halves(of text: String) -> (String, String)? {

@@ -26,6 +26,7 @@ final class EmbeddingBatcher: Sendable {
     private let call: Call
     private let state: Mutex<State>
     private let lastNumber = Atomic(0)
+    private let callsInProgress = Atomic(0)
 
     init(_ settings: BatchSettings, call: @escaping Call) {
         self.settings = settings
@@ -55,8 +56,9 @@ final class EmbeddingBatcher: Sendable {
         case .wait: break
         case .send(let entries): Task { await send(entries) }
         case .startTimer(let round):
+            let isIdle = callsInProgress.load(ordering: .relaxed) == 0
             Task {
-                try? await Task.sleep(for: settings.maxDelay)
+                try? await Task.sleep(for: isIdle ? min(settings.idleDelay, settings.maxDelay) : settings.maxDelay)
                 await send(state.withLock { $0.queue.timeIsUp(round) })
             }
         }
@@ -66,7 +68,7 @@ final class EmbeddingBatcher: Sendable {
         let wanted = state.withLock { state in entries.filter { state.waiting[$0.number] != nil } }
         guard !wanted.isEmpty else { return }
         do {
-            let vectors = try await call(wanted.map(\.text))
+            let vectors = try await counted(wanted.map(\.text))
             for (entry, vector) in zip(wanted, vectors) { end(entry.number, .success(vector)) }
         } catch let error as InferenceError where !error.isRetriable && wanted.count > 1 {
             // One of them is wrong, and its error is nobody else's.
@@ -74,6 +76,12 @@ final class EmbeddingBatcher: Sendable {
         } catch {
             for entry in wanted { end(entry.number, .failure(error)) }
         }
+    }
+
+    private func counted(_ texts: [String]) async throws -> [Vector] {
+        callsInProgress.add(1, ordering: .relaxed)
+        defer { callsInProgress.subtract(1, ordering: .relaxed) }
+        return try await call(texts)
     }
 
     private func end(_ number: Int, _ result: Result<Vector, any Error>) {

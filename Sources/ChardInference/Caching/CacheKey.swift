@@ -5,17 +5,18 @@ import ChardIO
 /// The names under which answers are kept: a hash of all that decides the answer.
 enum CacheKey {
     /// Of a generation or a chat.
-    static func completion(_ request: ModelRequest) throws -> String {
-        var parts: [JSONValue] = [
-            .string(ModelName.full(request.model)), .object(request.options), request.format ?? .null,
+    static func completion(_ request: ModelRequest) -> String {
+        var parts: [OrderedJSON] = [
+            .string(ModelName.full(request.model)), OrderedJSON(.object(request.options)), request.format ?? .null,
+            .array(request.tools), .string(request.think?.rawValue ?? ""),
         ]
         switch request.input {
         case .prompt(let prompt, let system):
-            parts += [.string("prompt"), .string(prompt), system.map(JSONValue.string) ?? .null]
+            parts += ["prompt", .string(prompt), system.map(OrderedJSON.string) ?? .null]
         case .messages(let messages):
-            parts += [.string("messages"), .array(messages)]
+            parts += ["messages", .array(messages.map(\.json))]
         }
-        return hash(try JSONValue.array(parts).sortedBytes())
+        return hash(OrderedJSON.array(parts).bytes)
     }
 
     /// Of one embedded text.

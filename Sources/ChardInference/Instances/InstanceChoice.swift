@@ -21,12 +21,17 @@ package enum InstanceChoice: Sendable, Hashable {
         }
     }
 
+    /// Beyond this lead in outstanding calls, waiting is assumed to cost more than processing the prompt again.
+    private static let mostExtraCalls = 4
+
     /// The least busy of those that can be used; a due probe goes first, because no other call would ever make it.
     ///
     /// Instances whose last check failed come last: it may be old, and somebody has to try when there is no other.
     ///
-    /// - Parameter turn: Any number that grows with every choice; equally busy ones are taken in turn.
-    package static func among(_ candidates: [Candidate], turn: Int) -> InstanceChoice {
+    /// - Parameters:
+    ///   - turn: Any number that grows with every choice; equally busy ones are taken in turn.
+    ///   - preferred: The instance that has the conversation cached. It is used unless it is unhealthy or much busier.
+    package static func among(_ candidates: [Candidate], turn: Int, preferred: Int? = nil) -> InstanceChoice {
         let due = candidates.filter { $0.admission == .probe }
         if let probe = due.first(where: { $0.isHealthy != false }) { return .probe(probe.number) }
         let usable = candidates.filter { $0.admission == .allowed }
@@ -35,7 +40,11 @@ package enum InstanceChoice: Sendable, Hashable {
             let place = ((candidate.number - turn) % count + count) % count
             return (candidate.isHealthy == false ? 1 : 0, candidate.outstanding, place)
         }
-        if let best = usable.min(by: { rank($0) < rank($1) }) { return .use(best.number) }
+        if let best = usable.min(by: { rank($0) < rank($1) }) {
+            let warm = usable.first { $0.number == preferred && $0.isHealthy != false }
+            if let warm, warm.outstanding <= best.outstanding + mostExtraCalls { return .use(warm.number) }
+            return .use(best.number)
+        }
         return due.first.map { .probe($0.number) } ?? .nobody
     }
 }

@@ -18,11 +18,14 @@ final class InstancePool: Sendable {
 
     /// An instance for one call; nil when none can take it.
     ///
-    /// - Parameter tried: The numbers of those that have failed at it.
-    func lease(_ model: String, tried: Set<Int>) async -> InstanceLease? {
+    /// - Parameters:
+    ///   - tried: The numbers of those that have failed at it.
+    ///   - address: The preferred instance.
+    func lease(_ model: String, tried: Set<Int>, preferring address: String? = nil) async -> InstanceLease? {
+        let preferred = members.first { $0.address == address }?.number
         var excluded = tried
         while true {
-            switch choose(model, excluded) {
+            switch choose(model, excluded, preferred) {
             case .use(let number): return InstanceLease(member: members[number], probe: nil, pool: self)
             case .nobody: return nil
             case .probe(let number):
@@ -50,7 +53,7 @@ final class InstancePool: Sendable {
     }
 
     /// Chooses, and counts the call where one can be made.
-    private func choose(_ model: String, _ excluded: Set<Int>) -> InstanceChoice {
+    private func choose(_ model: String, _ excluded: Set<Int>, _ preferred: Int?) -> InstanceChoice {
         let members = members.filter { !excluded.contains($0.number) && $0.has(model) != false }
         let known = members.map { ($0.number, $0.findings.isHealthy, $0.breaker.admission) }
         return state.withLock { state in
@@ -62,7 +65,7 @@ final class InstancePool: Sendable {
                     admission: admission
                 )
             }
-            let choice = InstanceChoice.among(candidates, turn: state.turn)
+            let choice = InstanceChoice.among(candidates, turn: state.turn, preferred: preferred)
             state.turn += 1
             if case .use(let number) = choice { state.outstanding[number] += 1 }
             return choice

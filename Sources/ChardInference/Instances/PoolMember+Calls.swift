@@ -8,19 +8,43 @@ extension PoolMember: ModelServer {
 
     func complete(
         _ request: ModelRequest,
-        onText: @escaping @Sendable (String) -> Void
+        onPiece: @escaping @Sendable (ModelPiece) -> Void
     ) async throws -> ModelCompletion {
         try await whileAlive { call in
-            try await self.server.complete(request) { text in
-                // From now on its answer tells whether it is alive.
-                self.forget(call)
-                onText(text)
+            try await self.whenReady(for: request.model) { name in
+                var named = request
+                named.model = name
+                return try await self.findingCause(named) { piece in
+                    // From now on its answer tells whether it is alive, unless it may pause for a tool call.
+                    if request.tools.isEmpty { self.forget(call) }
+                    onPiece(piece)
+                }
             }
         }
     }
 
     func embed(_ texts: [String], model: String) async throws -> ModelEmbeddings {
-        try await whileAlive { _ in try await self.server.embed(texts, model: model) }
+        try await whileAlive { _ in
+            try await self.whenReady(for: model) { try await self.server.embed(texts, model: $0) }
+        }
+    }
+
+    /// Some requests make a healthy server fail: a bad pattern in a schema crashes Ollama's model runner, for example.
+    /// A control request shows whether the failure should count against the server.
+    private func findingCause(
+        _ request: ModelRequest,
+        onPiece: @escaping @Sendable (ModelPiece) -> Void
+    ) async throws -> ModelCompletion {
+        do {
+            return try await server.complete(request, onPiece: onPiece)
+        } catch let error as ModelServerError {
+            guard case .failed(let status, let message, _) = error, status == 500 || status == 200,
+                let control = request.control
+            else { throw error }
+            let isHealthy = (try? await server.complete(control) { _ in }) != nil
+            try Task.checkCancellation()
+            throw isHealthy ? ModelServerError.failedOnRequest(message) : error
+        }
     }
 
     private func whileAlive<Answer: Sendable>(

@@ -9,14 +9,18 @@ final class PoolMember: Sendable {
         var isHealthy: Bool?
         /// When the last check ended.
         var checked: MonotonicTime?
-        /// With their tags; nil: not known yet.
-        var models: Set<String>?
-        /// With their tags: what it said since the last check that it has not.
+        /// The names that it lists, by `ModelName.key`; nil: not known yet.
+        var models: [String: [String]]?
+        /// By `ModelName.key`: what it said since the last check that it has not.
         var lacking: Set<String> = []
         /// Why the last check failed.
         var problem: String?
         /// Checks in a row to which it said nothing in time.
         var silences = 0
+        /// Whether it has last reported that it is loading its model.
+        var isLoading = false
+
+        var names: [String] { (models ?? [:]).values.joined().map(ModelName.short) }
     }
 
     /// Calls whose answers have not begun, and what ends them.
@@ -31,10 +35,13 @@ final class PoolMember: Sendable {
     let number: Int
     let server: any ModelServer
     let breaker: SharedBreaker
+    /// How long a call waits while the instance loads its model.
+    let loadTimeout: Duration
     private let state = Mutex(Findings())
     private let waiting = Mutex(Waiting())
 
-    init(number: Int, server: any ModelServer, breaker: SharedBreaker) {
+    init(number: Int, server: any ModelServer, breaker: SharedBreaker, loadTimeout: Duration = .zero) {
+        self.loadTimeout = loadTimeout
         self.number = number
         self.server = server
         self.breaker = breaker
@@ -44,14 +51,16 @@ final class PoolMember: Sendable {
 
     /// Whether it has the model; nil: not known.
     func has(_ model: String) -> Bool? {
-        let name = ModelName.full(model)
-        return state.withLock { $0.lacking.contains(name) ? false : $0.models?.contains(name) }
+        let name = ModelName.key(model)
+        return state.withLock { $0.lacking.contains(name) ? false : $0.models?.keys.contains(name) }
     }
 
     /// It said that it does not have the model after all.
     func lacks(_ model: String) {
-        state.withLock { _ = $0.lacking.insert(ModelName.full(model)) }
+        state.withLock { _ = $0.lacking.insert(ModelName.key(model)) }
     }
+
+    func noteLoading() { state.withLock { $0.isLoading = true } }
 
     /// Asks it for its models.
     ///
@@ -61,7 +70,7 @@ final class PoolMember: Sendable {
         do {
             let models = try await server.models()
             state.withLock {
-                $0 = Findings(isHealthy: true, checked: .now, models: Set(models.map(ModelName.full)))
+                $0 = Findings(isHealthy: true, checked: .now, models: Dictionary(grouping: models, by: ModelName.key))
             }
         } catch is CancellationError {
             return
@@ -72,6 +81,7 @@ final class PoolMember: Sendable {
                 $0.isHealthy = false
                 $0.checked = .now
                 $0.problem = "\(error)"
+                $0.isLoading = error as? ModelServerError == .loading
                 $0.silences = isSilent ? $0.silences + 1 : 0
                 return $0.silences
             }

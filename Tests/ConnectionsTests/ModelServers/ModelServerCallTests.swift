@@ -48,7 +48,7 @@ struct ModelServerCallTests {
         let (requests, answer) = try await ask { _ in Self.chat() }
         #expect(answer == .success("4") && requests.count == 1)
         #expect(requests[0].hasPrefix("/chat/completions ") && requests[0].contains(#""max_tokens":9"#))
-        #expect(requests[0].contains(#""messages":[{"content":"2 + 2?","role":"user"}]"#))
+        #expect(requests[0].contains(#""messages":[{"role":"user","content":"2 + 2?"}]"#))
     }
 
     @Test func newerModelsGetTheLimitByItsNewName() async throws {

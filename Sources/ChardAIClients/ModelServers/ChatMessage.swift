@@ -1,0 +1,60 @@
+/// One message of a conversation, independent of the server's API.
+package struct ChatMessage: Sendable, Hashable {
+    package enum Role: String, Sendable, CaseIterable {
+        case system, user, assistant, tool
+    }
+
+    package var role: Role
+    package var content: String
+    /// The reasoning that preceded an assistant's message.
+    package var thinking = ""
+    package var toolCalls: [ToolCall] = []
+    /// The call whose result a tool message holds.
+    package var toolCallID: String?
+    package var toolName: String?
+    /// In Base64.
+    package var images: [String] = []
+    /// Members that Chard does not know. The server gets them unchanged.
+    package var others: [OrderedJSON.Member] = []
+
+    package init(_ role: Role, _ content: String) {
+        self.role = role
+        self.content = content
+    }
+
+    /// The form of Chard's results and stored conversations, which is also Ollama's.
+    package var json: OrderedJSON {
+        let known: OrderedJSON = [
+            "role": .string(role.rawValue), "content": .string(content),
+            "thinking": thinking.isEmpty ? nil : .string(thinking),
+            "tool_calls": toolCalls.isEmpty ? nil : .array(toolCalls.map(\.json)),
+            "tool_call_id": toolCallID.map(OrderedJSON.string), "tool_name": toolName.map(OrderedJSON.string),
+            "images": images.isEmpty ? nil : .array(images.map(OrderedJSON.string)),
+        ]
+        return .object((known.members ?? []) + others)
+    }
+}
+
+extension [ChatMessage] {
+    /// Gives each tool result both the ID of its call, which OpenAI needs, and the tool's name, which Ollama needs.
+    /// A result with neither belongs to the first call that has no result yet.
+    func linkingToolResults() -> [ChatMessage] {
+        var open: [ToolCall] = []
+        return enumerated().map { number, message in
+            var message = message
+            for index in message.toolCalls.indices where message.toolCalls[index].id.isEmpty {
+                message.toolCalls[index].id = "call_\(number)_\(index)"
+            }
+            if message.role == .assistant { open = message.toolCalls }
+            guard message.role == .tool else { return message }
+            let index = open.firstIndex { call in
+                if let id = message.toolCallID { call.id == id } else { call.name == message.toolName ?? call.name }
+            }
+            if let index {
+                let call = open.remove(at: index)
+                (message.toolCallID, message.toolName) = (call.id, call.name)
+            }
+            return message
+        }
+    }
+}

@@ -1,0 +1,94 @@
+import ChardHTTP
+import Foundation
+
+/// A completion request in OpenAI's API. Servers differ in what they accept, so it can adapt to a rejection.
+struct OpenAIRequest {
+    private(set) var path = "/chat/completions"
+    private(set) var body: OrderedJSON
+    private let request: ModelRequest
+
+    /// llama.cpp and vLLM each ignore the other's name for the repeat penalty.
+    private static let names = [
+        "num_predict": ["max_tokens"], "num_keep": ["n_keep"],
+        "repeat_penalty": ["repeat_penalty", "repetition_penalty"],
+    ]
+    private static let jsonObject: OrderedJSON = ["type": "json_object"]
+
+    init(_ request: ModelRequest) {
+        self.request = request
+        let messages =
+            switch request.input {
+            case .prompt(let text, let system):
+                (system.map { [ChatMessage(.system, $0)] } ?? []) + [ChatMessage(.user, text)]
+            case .messages(let messages): messages.linkingToolResults()
+            }
+        body = [
+            "model": .string(request.model), "stream": .bool(true), "stream_options": ["include_usage": .bool(true)],
+            "messages": .array(messages.map(Self.json)), "response_format": request.format.map(Self.responseFormat),
+            "tools": request.tools.isEmpty ? nil : .array(request.tools),
+        ]
+        for (name, value) in request.options.sorted(by: { $0.key < $1.key }) {
+            // Ollama's negative limit means none.
+            if name == "num_predict", case .integer(..<0) = value { continue }
+            for name in Self.names[name] ?? [name] { body[name] = OrderedJSON(value) }
+        }
+        if let think = request.think {
+            let effort = think.effort.map(OrderedJSON.string)
+            body["chat_template_kwargs"] = ["enable_thinking": .bool(think != .off), "reasoning_effort": effort]
+            body["reasoning_effort"] = effort
+        }
+    }
+
+    /// Rephrases the request after the server has rejected it with this message.
+    ///
+    /// - Returns: False if no other phrasing is left to try.
+    mutating func adapt(to message: String) -> Bool {
+        if message.contains("max_completion_tokens"), let limit = body["max_tokens"] {
+            // OpenAI's newer models know no other name for it, other servers only the old one.
+            body["max_tokens"] = nil
+            body["max_completion_tokens"] = limit
+        } else if message.contains("chat_template_kwargs"), body["chat_template_kwargs"] != nil {
+            body["chat_template_kwargs"] = nil
+            body["reasoning_effort"] = .string(request.think?.effort ?? (request.think == .off ? "none" : "medium"))
+        } else if message.contains("response_format") || message.contains("json_schema"),
+            request.format?.string != nil, body["response_format"] != Self.jsonObject
+        {
+            body["response_format"] = Self.jsonObject
+        } else if message.contains("chat template"), body["prompt"] == nil,
+            case .prompt(let prompt, nil) = request.input
+        {
+            // A model that was not trained for conversations can continue a text.
+            path = "/completions"
+            body["messages"] = nil
+            body["prompt"] = .string(prompt)
+        } else {
+            return false
+        }
+        return true
+    }
+
+    /// "json" is sent as the schema of any object, because llama.cpp ignores `json_object`.
+    private static func responseFormat(_ format: OrderedJSON) -> OrderedJSON {
+        let schema: OrderedJSON = format.members == nil ? ["type": "object"] : format
+        return ["type": "json_schema", "json_schema": ["name": "answer", "schema": schema]]
+    }
+
+    private static func json(_ message: ChatMessage) -> OrderedJSON {
+        let calls = message.toolCalls.map { $0.json(arguments: .string($0.arguments.text)) }
+        let text: OrderedJSON = ["type": "text", "text": .string(message.content)]
+        let known: OrderedJSON = [
+            "role": .string(message.role.rawValue),
+            "content": message.images.isEmpty ? .string(message.content) : .array([text] + message.images.map(image)),
+            "reasoning_content": message.thinking.isEmpty ? nil : .string(message.thinking),
+            "tool_calls": calls.isEmpty ? nil : .array(calls),
+            "tool_call_id": message.toolCallID.map(OrderedJSON.string),
+        ]
+        return .object((known.members ?? []) + message.others)
+    }
+
+    private static func image(_ base64: String) -> OrderedJSON {
+        let signatures = ["iVBOR": "png", "R0lGO": "gif", "UklGR": "webp"]
+        let type = signatures[String(base64.prefix(5))] ?? "jpeg"
+        return ["type": "image_url", "image_url": ["url": .string("data:image/\(type);base64,\(base64)")]]
+    }
+}

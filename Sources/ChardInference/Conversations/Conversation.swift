@@ -1,0 +1,113 @@
+import ChardAIClients
+
+/// The history of a chat, which is kept between tasks and trimmed to a token budget.
+package struct Conversation: Sendable, Hashable {
+    /// The messages that one task added, ending with the model's reply.
+    package struct Exchange: Sendable, Hashable {
+        package var taskID: String
+        package var messages: [ChatMessage]
+        /// How much of the budget it uses.
+        package var tokens: Int
+        package var finishReason: String
+
+        /// Otherwise it holds tool results, which make no sense without the exchange before it.
+        var startsTurn: Bool { messages.first?.role != .tool }
+    }
+
+    /// The instructions, which are sent first and never dropped.
+    package var system: [ChatMessage] = []
+    package var exchanges: [Exchange] = []
+    /// The instance that generated the last reply, and so has the conversation in its prompt cache.
+    package var instance: String?
+
+    package init() {}
+
+    package var tokens: Int { exchanges.reduce(0) { $0 + $1.tokens } }
+    package var messages: [ChatMessage] { exchanges.flatMap(\.messages) }
+
+    /// Takes the system messages at the start of `new` as the instructions, if there are any, and returns the rest.
+    mutating func takeInstructions(from new: [ChatMessage]) -> [ChatMessage] {
+        let instructions = new.prefix { $0.role == .system }
+        if !instructions.isEmpty { system = Array(instructions) }
+        return Array(new.dropFirst(instructions.count))
+    }
+
+    /// Drops the oldest turns if the history exceeds the budget.
+    ///
+    /// It frees a quarter of the budget, because each drop invalidates the server's prompt cache.
+    mutating func fit(_ budget: Int, before new: [ChatMessage]) {
+        guard tokens > budget else { return }
+        drop(downTo: budget - budget / 4, before: new)
+    }
+
+    /// Drops whole turns, oldest first. The turn that `new` continues with tool results always stays.
+    ///
+    /// - Returns: Whether any was dropped.
+    @discardableResult
+    mutating func drop(downTo limit: Int, before new: [ChatMessage]) -> Bool {
+        var cuts = exchanges.indices.filter { exchanges[$0].startsTurn }
+        if new.first?.role != .tool { cuts.append(exchanges.count) }
+        var (cut, rest) = (0, tokens)
+        for next in cuts where rest > limit {
+            rest -= exchanges[cut..<next].reduce(0) { $0 + $1.tokens }
+            cut = next
+        }
+        exchanges.removeFirst(cut)
+        return cut > 0
+    }
+
+    /// The exchange for new messages and the reply that the model gave after this history.
+    ///
+    /// A server counts only the whole prompt. The tokens that the history does not account for are divided by size
+    /// between the new messages on one side, and the instructions and tools on the other.
+    func exchange(
+        taskID: String,
+        new: [ChatMessage],
+        tools: [OrderedJSON],
+        completion: ModelCompletion
+    ) -> Exchange {
+        var reply = completion.message
+        // A model needs its reasoning again only to continue after a tool call.
+        if reply.toolCalls.isEmpty { reply.thinking = "" }
+        let newSize = Self.size(of: new)
+        let fixedSize = Self.size(of: system) + tools.reduce(0) { $0 + $1.bytes.count }
+        let asked = Self.share(of: completion.promptTokens.map { $0 - tokens }, newSize, in: newSize + fixedSize)
+        let answered = Self.share(
+            of: completion.answerTokens,
+            Self.size(of: [reply]),
+            in: Self.size(of: [completion.message])
+        )
+        return Exchange(
+            taskID: taskID,
+            messages: new + [reply],
+            tokens: asked + answered,
+            finishReason: completion.finishReason
+        )
+    }
+
+    /// Without a plausible count from the server, it assumes three bytes per token, which is rather too many tokens.
+    private static func share(of tokens: Int?, _ size: Int, in total: Int) -> Int {
+        guard let tokens, (1...Int(Int32.max)).contains(tokens), total > 0 else { return (size + 2) / 3 }
+        return (tokens * size + total - 1) / total
+    }
+
+    /// In bytes. The JSON around a message stands for the markers of the chat template.
+    private static func size(of messages: [ChatMessage]) -> Int { messages.reduce(0) { $0 + $1.json.bytes.count } }
+}
+
+extension Conversation {
+    /// The recorded reply of an exchange, as an answer that came from Redis.
+    package func answer(at index: Int, model: String) -> InferenceAnswer {
+        let reply = exchanges[index].messages.last ?? ChatMessage(.assistant, "")
+        var completion = ModelCompletion(text: reply.content, finishReason: exchanges[index].finishReason)
+        (completion.thinking, completion.toolCalls) = (reply.thinking, reply.toolCalls)
+        return InferenceAnswer(
+            model: model,
+            completion: completion,
+            instance: instance ?? "",
+            cached: .redis,
+            isShared: false,
+            upstream: .zero
+        )
+    }
+}

@@ -1,0 +1,34 @@
+import ChardAIClients
+import ChardIO
+
+extension PoolMember {
+    private static let pollInterval = Duration.milliseconds(250)
+
+    /// Makes a call once the instance has finished loading and has listed its models.
+    ///
+    /// llama.cpp answers with its one model whatever name a request has, so the list must be known first.
+    ///
+    /// - Parameter call: Gets the model's name as the instance spells it.
+    func whenReady<Answer>(for model: String, _ call: (String) async throws -> Answer) async throws -> Answer {
+        let deadline = MonotonicTime.now.advanced(by: loadTimeout)
+        while true {
+            if findings.checked == nil || findings.isLoading { await check(ifOlderThan: Self.pollInterval) }
+            try Task.checkCancellation()
+            if !findings.isLoading {
+                guard has(model) != false else { throw ModelServerError.unknownModel("\(model) is not in its list") }
+                do {
+                    return try await call(spelling(of: model))
+                } catch ModelServerError.loading {
+                    noteLoading()
+                }
+            }
+            guard MonotonicTime.now < deadline else { throw ModelServerError.loading }
+            try await Task.sleep(for: Self.pollInterval)
+        }
+    }
+
+    private func spelling(of model: String) -> String {
+        let listed = findings.models?[ModelName.key(model)] ?? []
+        return listed.first { ModelName.full($0) == ModelName.full(model) } ?? listed.first ?? model
+    }
+}

@@ -1,0 +1,117 @@
+import ChardAIClients
+import Testing
+
+@testable import ChardInference
+
+@Suite struct ConversationTests {
+    /// Runs one task against a model for which every message has 10 tokens.
+    @discardableResult
+    private func say(
+        _ new: [ChatMessage],
+        in conversation: inout Conversation,
+        budget: Int = 1000,
+        context: Int = .max,
+        callsTool: Bool = false
+    ) async throws -> (step: ConversationStep, sent: [String]) {
+        var sent: [String] = []
+        let preferred = conversation.instance
+        let request = ModelRequest(model: "m", input: .messages(new))
+        let step = try await ConversationStep(request, after: conversation, budget: budget, taskID: "t") { request in
+            guard case .messages(let messages) = request.input, messages.count * 10 <= context else {
+                throw InferenceError.refused(instance: "i", message: "the input length exceeds the context length")
+            }
+            #expect(request.preferredInstance == preferred)
+            sent = messages.map(\.content)
+            var completion = ModelCompletion(
+                text: "re \(sent.last ?? "")",
+                finishReason: "stop",
+                promptTokens: messages.count * 10,
+                answerTokens: 10
+            )
+            if callsTool { completion.toolCalls = [ToolCall(id: "c", name: "f", arguments: ["b": "1", "a": "2"])] }
+            return KeptCompletion(completion: completion, instance: "i", upstreamMicroseconds: 0)
+                .answer("m", isShared: false)
+        }
+        step.apply(to: &conversation)
+        return (step, sent)
+    }
+
+    private func user(_ text: String) -> [ChatMessage] { [ChatMessage(.user, text)] }
+
+    @Test func theHistoryIsSentAndCountedAsTheServerCountsIt() async throws {
+        var conversation = Conversation()
+        try await say(user("a"), in: &conversation)
+        #expect(try await say(user("b"), in: &conversation).sent == ["a", "re a", "b"])
+        #expect(conversation.exchanges.map(\.tokens) == [20, 20])
+        #expect(conversation.instance == "i")
+    }
+
+    @Test func theHistoryNeverExceedsTheBudgetAndIsNotTrimmedAtEveryTurn() async throws {
+        var conversation = Conversation()
+        var dropped: [Int] = []
+        for number in 0..<9 {
+            let (step, sent) = try await say(user("\(number)"), in: &conversation, budget: 80)
+            #expect((sent.count - 1) * 10 <= 80 && step.sent.tokens == (sent.count - 1) * 10)
+            dropped.append(step.droppedMessages)
+        }
+        #expect(dropped == [0, 0, 0, 0, 0, 4, 0, 4, 0])
+    }
+
+    @Test func instructionsStayUntilTheyAreReplaced() async throws {
+        var conversation = Conversation()
+        try await say([ChatMessage(.system, "old")] + user("a"), in: &conversation)
+        #expect(try await say(user("b"), in: &conversation, budget: 0).sent == ["old", "b"])
+        let sent = try await say([ChatMessage(.system, "new")] + user("c"), in: &conversation).sent
+        #expect(sent == ["new", "b", "re b", "c"])
+        await #expect(throws: InferenceError.self) { try await say([ChatMessage(.system, "x")], in: &conversation) }
+    }
+
+    @Test func aToolResultIsNeverSeparatedFromItsCall() async throws {
+        var conversation = Conversation()
+        try await say(user("a"), in: &conversation)
+        try await say(user("b"), in: &conversation, callsTool: true)
+        #expect(try await say([ChatMessage(.tool, "5")], in: &conversation, budget: 0).sent == ["b", "re b", "5"])
+        #expect(try await say(user("c"), in: &conversation, budget: 39).sent == ["c"])
+    }
+
+    @Test func aSmallContextDropsMoreButAnOversizedMessageChangesNothing() async throws {
+        var conversation = Conversation()
+        for text in ["a", "b", "c", "d"] { try await say(user(text), in: &conversation) }
+        let before = conversation
+        await #expect(throws: InferenceError.self) { try await say(user("e"), in: &conversation, context: 5) }
+        #expect(conversation == before)
+        let (step, sent) = try await say(user("e"), in: &conversation, context: 30)
+        #expect(sent == ["d", "re d", "e"] && step.droppedMessages == 6)
+    }
+
+    @Test func concurrentStepsAreBothRecorded() async throws {
+        var (first, second) = (Conversation(), Conversation())
+        try await say(user("a"), in: &first)
+        try await say(user("b"), in: &second).step.apply(to: &first)
+        #expect(first.messages.map(\.content) == ["a", "re a", "b", "re b"])
+    }
+
+    @Test func itSurvivesStorage() async throws {
+        var conversation = Conversation()
+        try await say([ChatMessage(.system, "s")] + user("a"), in: &conversation, callsTool: true)
+        let stored = try Conversation(OrderedJSON(parsing: conversation.json.bytes))
+        #expect(stored == conversation)
+        #expect(stored.answer(at: 0, model: "m").completion.message == conversation.messages.last)
+    }
+
+    @Test(arguments: [
+        "1", "{}", #"{"exchanges": [1]}"#, #"{"exchanges": [{"tokens": 9223372036854775807, "messages": []}]}"#,
+    ])
+    func otherDataIsRejected(text: String) {
+        #expect(throws: InferenceError.self) { try Conversation(OrderedJSON(parsing: Array(text.utf8))) }
+    }
+
+    @Test(arguments: [(4, true, 1), (5, true, 0), (0, false, 0)])
+    func theInstanceWithTheConversationIsPreferredWithinLimits(outstanding: Int, isHealthy: Bool, chosen: Int) {
+        let candidates: [InstanceChoice.Candidate] = [
+            .init(number: 0, outstanding: 0, isHealthy: true, admission: .allowed),
+            .init(number: 1, outstanding: outstanding, isHealthy: isHealthy, admission: .allowed),
+        ]
+        #expect(InstanceChoice.among(candidates, turn: 0, preferred: 1) == .use(chosen))
+    }
+}

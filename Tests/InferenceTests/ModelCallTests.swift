@@ -1,0 +1,109 @@
+import ChardAIClients
+import ChardHTTP
+import Logging
+import Synchronization
+import Testing
+
+@testable import ChardInference
+
+/// A server that loads for a number of checks, and fails on requests with a format.
+private final class ScriptedServer: ModelServer {
+    let address = "http://scripted"
+    let checksWhileLoading = Mutex(0)
+    let isBroken = Atomic(false)
+    let asked = Mutex<[String]>([])
+
+    func models() async throws -> [String] {
+        let left = checksWhileLoading.withLock { left in
+            defer { left -= 1 }
+            return left
+        }
+        if left > 0 { throw ModelServerError.loading }
+        return ["Org/Model"]
+    }
+
+    func complete(
+        _ request: ModelRequest,
+        onPiece: @escaping @Sendable (ModelPiece) -> Void
+    ) async throws -> ModelCompletion {
+        asked.withLock { $0.append(request.model) }
+        if isBroken.load(ordering: .relaxed) || request.format != nil {
+            throw ModelServerError.failed(status: 500, message: "crashed")
+        }
+        return ModelCompletion(text: "ok", finishReason: "stop")
+    }
+
+    func embed(_ texts: [String], model: String) async throws -> ModelEmbeddings { ModelEmbeddings(vectors: []) }
+}
+
+@Suite(.timeLimit(.minutes(5))) struct ModelCallTests {
+    private let server = ScriptedServer()
+
+    private func error(
+        model: String = "org/model",
+        format: OrderedJSON? = nil,
+        loadTimeout: Duration = .seconds(300)
+    ) async -> ModelServerError? {
+        let breaker = SharedBreaker(name: "b", store: nil, settings: BreakerSettings(), logger: Logger(label: "test"))
+        let member = PoolMember(number: 0, server: server, breaker: breaker, loadTimeout: loadTimeout)
+        do {
+            _ = try await member.complete(ModelRequest(model: model, input: .prompt("x", system: nil), format: format))
+            {
+                _ in
+            }
+            return nil
+        } catch {
+            return error as? ModelServerError
+        }
+    }
+
+    @Test func aCallWaitsForLoadingAndUsesTheServersSpelling() async {
+        server.checksWhileLoading.withLock { $0 = 1 }
+        #expect(await error() == nil)
+        #expect(server.asked.withLock { $0 } == ["Org/Model"])
+    }
+
+    @Test func theWaitForLoadingIsBounded() async {
+        server.checksWhileLoading.withLock { $0 = .max }
+        #expect(await error(loadTimeout: .milliseconds(1)) == .loading)
+    }
+
+    @Test func aServerIsNotAskedForAModelThatItDoesNotList() async {
+        #expect(await error(model: "other") == .unknownModel("other is not in its list"))
+        #expect(server.asked.withLock { $0.isEmpty })
+    }
+
+    @Test func aFailureCountsOnlyIfTheControlRequestFailsToo() async {
+        #expect(await error(format: "json")?.countsAgainstServer == false)
+        server.isBroken.store(true, ordering: .relaxed)
+        #expect(await error(format: "json")?.countsAgainstServer == true)
+    }
+
+    @Test(
+        arguments: [
+            ([:], false), (["temperature": .number(1.5)], false), (["seed": .integer(-1)], false),
+            (["temperature": .integer(0)], true), (["temperature": .number(0)], true), (["top_k": .integer(1)], true),
+            (["temperature": .number(1.5), "seed": .integer(7)], true),
+        ] as [([String: JSONValue], Bool)]
+    )
+    func determinism(options: [String: JSONValue], expected: Bool) {
+        let request = ModelRequest(model: "m", input: .prompt("x", system: nil), options: options)
+        #expect(request.isDeterministic == expected)
+    }
+
+    @Test func anIgnoredFormatIsReported() {
+        let request = ModelRequest(model: "m", input: .prompt("x", system: nil), format: "json")
+        #expect(request.problem(with: ModelCompletion(text: "Hello", finishReason: "stop")) != nil)
+        #expect(request.problem(with: ModelCompletion(text: " {}\n", finishReason: "stop")) == nil)
+        #expect(request.problem(with: ModelCompletion(text: "{", finishReason: "length")) == nil)
+    }
+
+    @Test func toolsThinkingAndTheOrderOfASchemaArePartOfTheCacheKey() {
+        var requests = Array(repeating: ModelRequest(model: "m", input: .prompt("x", system: nil)), count: 5)
+        requests[1].format = ["a": "1", "b": "2"]
+        requests[2].format = ["b": "2", "a": "1"]
+        requests[3].think = .off
+        requests[4].tools = [["type": "function"]]
+        #expect(Set(requests.map(CacheKey.completion)).count == requests.count)
+    }
+}
