@@ -5,11 +5,11 @@
 help: ## List these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-run: ## Start RabbitMQ, Redis and a worker, send tasks from Python, and keep running until Ctrl-C
-	@scripts/run
+run: ## Start RabbitMQ, Redis and a worker, send tasks from Python, and keep running until Ctrl-C (options: MODEL=real)
+	@scripts/run $(if $(MODEL),--model=$(MODEL))
 
 demo: ## Like run, but exit afterwards, with status 0 if every result is correct
-	@scripts/run --demo
+	@scripts/run --demo $(if $(MODEL),--model=$(MODEL))
 
 test: ## Run the main test suite, or only tests whose names contain a word (options: TESTS='retry revoke')
 	@scripts/test $(if $(TESTS),named $(TESTS))
@@ -20,7 +20,7 @@ lint: ## Check the style of files added since the first release, and type-check 
 test-cluster: ## Run the slow tests, in which cluster nodes fail under load (options: CLUSTER='-k rabbitmq')
 	@scripts/test cluster $(CLUSTER)
 
-test-versions: ## Run the compatibility tests against the servers of Debian 12 and 13, and against Valkey
+test-versions: ## Run the compatibility tests against the servers of Debian 12 and 13, Valkey, Ollama and llama.cpp
 	@scripts/test versions
 
 soak: ## Run all task types while workers and servers fail, then verify every outcome (options: MINUTES=30 SOAK='--help')

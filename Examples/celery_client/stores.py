@@ -6,6 +6,7 @@
 
 Broker and result backend come from CELERY_BROKER_URL and CELERY_RESULT_BACKEND.
 """
+import os
 import sys
 import time
 import uuid
@@ -53,7 +54,8 @@ def stores():
     call("data.processing.query", tenant_id=7, contains={"collection": notes},
          shows=lambda result: f"{len(result['rows'])} rows", expected=lambda result: len(result["rows"]) == 3)
     context = found["matches"][0]["document"] if found else ""
-    call("ai.inference.generate", model="chard-test", prompt=f"Answer from this: {context}\nWhat grows in the cold?",
+    call("ai.inference.generate", model=os.environ.get("CHAT_MODEL", "chard-test"), options={"num_predict": 40},
+         prompt=f"Answer from this: {context}\nWhat grows in the cold?",
          expected=lambda result: bool(result["text"]))
     for tenant in TENANTS:
         call("data.processing.delete_tenant", tenant_id=tenant,

@@ -120,6 +120,11 @@ WRONG = [
     ("chat", {"model": "chard-test", "messages": "hello"}, "messages must be a list"),
     ("chat", {"model": "chard-test", "messages": [{"role": "boss", "content": "x"}]}, r"messages\[0\].role must be"),
     ("chat", {"model": "chard-test", "messages": [{"role": "user"}]}, r"messages\[0\].content must be a string"),
+    ("chat", {"model": "chard-test", "messages": [{"role": "assistant", "tool_calls": [1]}]}, r"\[0\].tool_calls must be a list"),
+    ("chat", {"model": "chard-test", "messages": [{"role": "user", "content": "x"}], "tools": [{}]}, r"tools\[0\] must be"),
+    ("chat", {"model": "chard-test", "messages": [], "history_tokens": 5}, "history_tokens needs a session_id"),
+    ("chat", {"model": "chard-test", "messages": [], "session_id": ["x"]}, "session_id must be a string"),
+    ("generate", {"model": "chard-test", "prompt": "x", "think": "off"}, "think must be true, false"),
     ("embed", {"model": "all-minilm", "texts": []}, "texts must not be empty"),
     ("embed", {"model": "all-minilm", "texts": ["x", ""]}, r"texts\[1\] must not be empty"),
     ("embed", {"model": "all-minilm", "texts": ["x"] * 6}, "6 texts are more than the 5 that max_texts allows"),
@@ -216,7 +221,7 @@ def test_hits_are_counted_as_metrics(start, send, redis):
         return {metric: total(metric) for metric in ("requests", "local_hits", "redis_hits", "upstream_calls")}
 
     worker, before = start(), counted()
-    arguments = {"model": "chard-test", "prompt": text()}
+    arguments = {"model": "chard-test", "prompt": text(), "cache": True}
     for _ in range(4):
         send(worker, "generate", **arguments).get(timeout=WAIT)
     wanted = {"requests": 4, "local_hits": 3, "redis_hits": 0, "upstream_calls": 1}
@@ -248,7 +253,7 @@ def test_vectors_are_kept_text_by_text(start, send, models, new_queue):
 
 def test_kept_answers_end_with_their_time(start, send, models):
     worker = start(cache={"local_ttl": "100ms", "redis_ttl": "700ms"})
-    arguments = {"model": "chard-test", "prompt": text()}
+    arguments = {"model": "chard-test", "prompt": text(), "cache": True}
     assert send(worker, "generate", **arguments).get(timeout=WAIT)["cached"] is None
     found = eventually(lambda: (answer := send(worker, "generate", **arguments).get(timeout=WAIT))["cached"] != "local"
                        and answer, what="an answer that is not from the worker's memory")
@@ -261,7 +266,7 @@ def test_equal_requests_at_once_are_one_call(start, send, models):
     for server in models:
         server.change(delay=0.3)
     worker = start()
-    arguments = {"model": "chard-test", "prompt": text()}
+    arguments = {"model": "chard-test", "prompt": text(), "cache": True}
     results = [send(worker, "generate", **arguments) for _ in range(100)]
     answers = [result.get(timeout=WAIT) for result in results]
     assert len({one["text"] for one in answers}) == 1
@@ -278,6 +283,44 @@ def test_embeddings_of_many_tasks_go_together_and_each_gets_its_own(start, send,
     assert sum(batches) == 100 and len(batches) <= 20, batches
     direct = models[0].embedded(texts)
     assert all(close_to(one["embeddings"][0], vector) for one, vector in zip(found, direct))
+
+
+# --- conversations ------------------------------------------------------------------------------------------------------
+
+def test_a_conversation_stays_with_its_instance_and_a_redelivery_adds_nothing(start, make_app, models, redis):
+    worker, session = start(env={"CHARD_STATE_COMPRESS_ABOVE": "1MiB"}), f"chat-{uuid.uuid4().hex}"
+    app, key = make_app(), f"session:{session}:data"
+    redis.set(key, '1 plain 0000000000000000\n{"user": "ada"}', ex=600)
+
+    def say(words, **options):
+        arguments = {"model": "chard-test", "session_id": session, "messages": [{"role": "user", "content": words}]}
+        return app.send_task("ai.inference.chat", kwargs=arguments, queue=worker.queue, **options)
+
+    def stored():
+        return json.loads(redis.get(key).partition("\n")[2])
+
+    answers = [say(words).get(timeout=WAIT) for words in ("one", "two")]
+    last = say("three")
+    answers.append(last.get(timeout=WAIT))
+    assert len({answer["instance"] for answer in answers}) == 1
+    before = stored()
+    assert before["user"] == "ada"
+    assert [exchange["messages"][-1] for exchange in before["chat"]["exchanges"]] == [one["message"] for one in answers]
+
+    # As if the worker had died between writing the session and storing the result.
+    worker.stop()
+    redis.delete(f"celery-task-meta-{last.id}")
+    say("three", task_id=last.id)
+    with app.connection_for_read() as connection:
+        eventually(lambda: connection.default_channel.basic_get(worker.queue), what="the message")
+    worker = start()
+    again = make_app().AsyncResult(last.id).get(timeout=WAIT)
+    assert (again["message"], again["history"]) == (answers[2]["message"], answers[2]["history"])
+    assert stored() == before and sum(one.calls() for one in models) == 3
+
+    redis.set(key, '9 plain 0000000000000000\n{"chat": "mine"}', ex=600)
+    with pytest.raises(ValueError, match="is not a conversation"):
+        say("four").get(timeout=WAIT)
 
 
 # --- instances that fail -------------------------------------------------------------------------------------------------
@@ -334,6 +377,16 @@ def test_a_broken_instance_costs_nobody_an_answer(start, send, models, fault, to
         assert answer["text"] == models[1].generated(prompt) and answer["instance"] == models[1].url
     for prompt, result in zip(prompts, results[6:]):
         assert close_to(result.get(timeout=WAIT)["embeddings"][0], models[1].embedded([prompt])[0])
+
+
+def test_a_loading_instance_is_waited_for(start, send, models):
+    worker = start(instances=[{"url": models[0].url + "/v1", "api": "openai"}], retry={"max_retries": 0}, health_interval="1h")
+    send(worker, "generate", model="chard-test", prompt=text()).get(timeout=WAIT)
+    models[0].change(loading=True)
+    result = send(worker, "generate", model="chard-test", prompt=text())
+    eventually(lambda: models[0].calls() >= 2, what="the call that finds it loading")
+    models[0].change(loading=False)
+    assert result.get(timeout=WAIT)["text"]
 
 
 def test_a_frozen_instance_is_left_after_its_time(start, send, models):

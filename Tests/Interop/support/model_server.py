@@ -8,7 +8,8 @@ stores puts it into .run/models):
     hf download sentence-transformers/all-MiniLM-L6-v2 model.safetensors vocab.txt --local-dir FOLDER
 
 Models: `all-minilm` embeds (the real all-MiniLM-L6-v2: 384 numbers, cut at 256 tokens), `chard-test` generates and chats;
-what it says is computed from model, prompt and seed. Fields and errors are Ollama 0.5's (docs/api.md, api/types.go).
+what it says is computed from model, prompt and seed. Fields and errors are Ollama 0.24's, and llama.cpp's under /v1;
+test_model_servers.py holds it against both.
 
 For tests: GET /_control tells settings and counts (requests by path, sizes of batches embedded, most requests at once,
 answers whose client went away), PUT /_control changes settings (models/faults.py lists them), DELETE /_control restores

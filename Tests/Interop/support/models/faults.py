@@ -10,6 +10,7 @@ DEFAULTS = {
     "after_tokens": 3,       # modes cut, garbage and hang: so many tokens of a stream come first
     "times": None,           # the mode holds for so many requests, then "ok" (None: until told otherwise)
     "models": ["all-minilm:latest", "chard-test:latest"],
+    "loading": False,        # /v1 responds with 503, as llama.cpp does until its model is loaded
     "api_key": None,         # /v1 asks for "Authorization: Bearer <this>"
     "context": 8192,         # tokens of a prompt before it is too long
 }

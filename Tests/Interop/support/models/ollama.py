@@ -4,7 +4,7 @@ import json
 import time
 from datetime import datetime, timezone
 
-from . import engine
+from . import engine, replies
 from .engine import Refused
 
 
@@ -41,21 +41,38 @@ def timings(begin, prompt, answer):
 def speak(handler, body, behaviour, prompt, wrap, more):
     """Answers in one piece or line by line. `wrap` makes the part of a line that holds text."""
     begin = time.perf_counter_ns()
-    tokens, reason, size = engine.said(body.get("model"), prompt, body.get("options") or {}, behaviour)
+    model, schema = body.get("model"), body.get("format")
+    engine.known(model, behaviour)
+    if body.get("think") and not replies.can_think(model):
+        raise Refused(400, f'"{model}" does not support thinking')
+    if body.get("truncate", True) and len(prompt.split()) > behaviour["context"]:
+        prompt = " ".join(prompt.split()[-behaviour["context"]:])
+    try:
+        reply = replies.reply(model, prompt, body.get("options") or {}, behaviour, tools=replies.usable_tools(body),
+                              schema={"type": "object"} if schema == "json" else schema, think=body.get("think"))
+    except replies.BadSchema:
+        raise Refused(500, "invalid JSON schema in format") from None
+    tokens = reply.content
+    calls = [{"function": {"name": name, "arguments": arguments}} for name, arguments in reply.calls]
     streamed = body.get("stream", True)
     if handler.misbehave(behaviour, stream_begins=streamed):
         return
     head = {"model": body["model"]}
 
     def end():
-        return {"done": True, "done_reason": reason, **more, **timings(begin, size, len(tokens))}
+        return {"done": True, "done_reason": reply.reason, **more, **timings(begin, reply.prompt_tokens, reply.tokens)}
 
     if not streamed:
         for _ in tokens:
             time.sleep(behaviour["token_delay"])
-        return handler.send_json(200, {**head, "created_at": now(), **wrap("".join(tokens)), **end()})
+        others = {name: value for name, value in (("thinking", "".join(reply.thinking)), ("tool_calls", calls)) if value}
+        return handler.send_json(200, {**head, "created_at": now(), **wrap("".join(tokens), **others), **end()})
 
     def lines():
+        for token in reply.thinking:
+            yield {**head, "created_at": now(), **wrap("", thinking=token), "done": False}
+        if calls:
+            yield {**head, "created_at": now(), **wrap("", tool_calls=calls), "done": False}
         for token in tokens:
             yield {**head, "created_at": now(), **wrap(token), "done": False}
         yield {**head, "created_at": now(), **wrap(""), **end()}
@@ -72,7 +89,7 @@ def generate(handler, body, behaviour):
         engine.known(body.get("model"), behaviour)
         return handler.send_json(200, {"model": body["model"], "created_at": now(), "response": "", "done": True,
                                        "done_reason": "load"})
-    speak(handler, body, behaviour, (body.get("system") or "") + prompt, lambda text: {"response": text},
+    speak(handler, body, behaviour, (body.get("system") or "") + prompt, lambda text, **more: {"response": text, **more},
           {"context": [1, 2, 3]})
 
 
@@ -82,7 +99,9 @@ def chat(handler, body, behaviour):
     if not isinstance(messages, list) or not all(isinstance(one, dict) and "role" in one for one in messages):
         raise Refused(400, "invalid message format")
     said = "\n".join(f"{one['role']}: {one.get('content', '')}" for one in messages)
-    speak(handler, body, behaviour, said, lambda text: {"message": {"role": "assistant", "content": text}}, {})
+    if any(not isinstance(call["function"]["arguments"], dict) for one in messages for call in one.get("tool_calls", [])):
+        raise Refused(400, "json: cannot unmarshal string into Go struct field ChatRequest.messages.tool_calls.function.arguments")
+    speak(handler, body, behaviour, said, lambda text, **more: {"message": {"role": "assistant", "content": text, **more}}, {})
 
 
 @model_call
@@ -114,7 +133,7 @@ def running(handler):
 
 
 def version(handler):
-    handler.send_json(200, {"version": "0.5.7"})
+    handler.send_json(200, {"version": "0.24.0"})
 
 
 ROUTES = {("POST", "/api/generate"): generate, ("POST", "/api/chat"): chat, ("POST", "/api/embed"): embed,

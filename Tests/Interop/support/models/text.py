@@ -9,7 +9,8 @@ MOST = 40
 
 def tokens(model, prompt, options):
     """The words of the answer, each with its leading space as models have it, and why it ended: "stop" or "length"."""
-    seed = hashlib.sha256(json.dumps([model, prompt, options.get("seed", 0)]).encode()).digest()
+    penalty = [options["repeat_penalty"]] if "repeat_penalty" in options else []
+    seed = hashlib.sha256(json.dumps([model, prompt, options.get("seed", 0), *penalty]).encode()).digest()
     wanted = 8 + seed[0] % (MOST - 8)
     found = [WORDS[hashlib.sha256(seed + bytes([index])).digest()[0] % len(WORDS)] for index in range(wanted)]
     found = [word if index == 0 else " " + word for index, word in enumerate(found)]
