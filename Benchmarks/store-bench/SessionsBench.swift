@@ -1,82 +1,54 @@
 import ArgumentParser
+import CeleryWorker
 import ChardChildProcesses
-import ChardRedis
-import ChardState
-import ChardTenantStore
-import Logging
 
-/// Session creations a second on one Redis: in pipelined batches, and one by one from many tasks.
+/// One round of session creations through the public API. `Benchmarks/sessions.py` compares it with `redis-benchmark`.
 struct SessionsBench: AsyncParsableCommand {
     static let configuration = CommandConfiguration(commandName: "sessions", abstract: "Session creations a second.")
 
-    @Option(help: "The Redis; what is made there disappears after a minute.") var url = "redis://127.0.0.1:6379/0"
-    @Option(help: "Sessions of each round.") var sessions = 200_000
-    @Option(help: "Bytes of a session's data.") var bytes = 200
-    @Option(help: "Sessions of one call of createMany.") var batch = 10_000
-    @Option(help: "Tasks that create one by one.") var tasks = 512
-    @Option(help: "Rounds of each kind.") var rounds = 9
+    @Option(help: "The Redis. The sessions expire after a minute.") var url = "redis://127.0.0.1:6379/0"
+    @Option(help: "Sessions to create.") var sessions = 200_000
+    @Option(help: "Bytes of a session's JSON.") var bytes = 200
+    @Option(help: "Sessions per call; 1 creates them one by one, from many tasks.") var batch = 50_000
+    @Option(help: "Tasks that create sessions one by one.") var tasks = 512
+
+    private struct Visit: Encodable {
+        var user: Int
+        var note: String
+    }
+
+    func validate() throws {
+        guard sessions > 0, batch > 0, tasks > 0 else { throw ValidationError("the numbers must be positive") }
+    }
 
     func run() async throws {
-        let store = StateStore(url: try RedisURL(url), node: "bench", logger: Logger(label: "bench"))
-        try await store.ping()
-        var pipelined: [Sample] = []
-        var single: [Sample] = []
-        for round in 0..<rounds {
-            pipelined.append(try await measure { try await createMany(store, round) })
-            single.append(try await measure { try await createEach(store, round) })
-        }
-        report("createMany, \(batch) a call", pipelined)
-        report("create, \(tasks) tasks", single)
-        await store.close()
-    }
+        let celery = Celery(configuration: try WorkerConfiguration.parse(nil, environment: ["CHARD_STATE_URL": url]))
+        defer { celery.close() }
+        let run = String(UInt32.random(in: .min ... .max), radix: 16)
+        let note = String(repeating: "x", count: max(0, bytes - #"{"user":100000,"note":""}"#.count))
+        let all = (0..<sessions).map { (id: "\(run)-\($0)", value: Visit(user: $0, note: note)) }
+        let batches = batch == 1 ? [] : stride(from: 0, to: sessions, by: batch).map { Array(all[$0...].prefix(batch)) }
+        _ = try await celery.sessions.timeToLive(run)
 
-    /// One round: sessions and microseconds of this process's processor a second.
-    private struct Sample {
-        var rate: Double
-        var cost: Double
-    }
-
-    private func measure(_ body: () async throws -> Void) async throws -> Sample {
         let before = ProcessUsage.processorSeconds
-        let time = try await ContinuousClock().measure { try await body() }
-        let count = Double(sessions)
-        return Sample(rate: count / (time / .seconds(1)), cost: (ProcessUsage.processorSeconds - before) / count * 1e6)
-    }
-
-    private func report(_ what: String, _ samples: [Sample]) {
-        let rates = samples.map(\.rate).sorted()
-        let costs = samples.map(\.cost).sorted()
-        let middle = rates.count / 2
-        print(
-            "sessions: \(what), \(bytes) bytes: median \(Int(rates[middle]))/s, lowest \(Int(rates[0])), "
-                + "highest \(Int(rates[rates.count - 1])), \((costs[middle] * 100).rounded() / 100) µs of CPU each"
-        )
-    }
-
-    // MARK: Creating
-
-    /// Ids as clients make them: no two alike, of the length of a UUID.
-    private func id(_ kind: String, _ round: Int, _ number: Int) -> String {
-        let digits = String(UInt64.random(in: .min ... .max), radix: 16)
-        return "\(kind)\(round)-\(number)-\(digits)"
-    }
-
-    private func createMany(_ store: StateStore, _ round: Int) async throws {
-        let data = [UInt8](repeating: 120, count: bytes)
-        for start in stride(from: 0, to: sessions, by: batch) {
-            let part = (start..<min(sessions, start + batch)).map { (name: id("m", round, $0), data: data) }
-            let existing = try await store.sessions.createMany(part, ttl: .seconds(60))
-            guard existing.isEmpty else { throw ValidationError("\(existing.count) sessions existed already") }
+        let time = try await ContinuousClock().measure {
+            if batch == 1 { try await createEach(all, celery.sessions) }
+            for batch in batches {
+                let existing = try await celery.sessions.create(batch, ttl: .after(.seconds(60)))
+                guard existing.isEmpty else { throw ValidationError("\(existing.count) sessions existed already") }
+            }
         }
+        let cost = (ProcessUsage.processorSeconds - before) / Double(sessions) * 1e6
+        let rate = Int(Double(sessions) / (time / .seconds(1)))
+        print("sessions: \(rate)/s, \((cost * 100).rounded() / 100) µs of CPU each")
     }
 
-    private func createEach(_ store: StateStore, _ round: Int) async throws {
-        let data = [UInt8](repeating: 120, count: bytes)
+    private func createEach(_ all: [(id: String, value: Visit)], _ store: DocumentStore) async throws {
         try await withThrowingTaskGroup(of: Void.self) { group in
             for task in 0..<tasks {
                 group.addTask {
-                    for number in stride(from: task, to: sessions, by: tasks) {
-                        try await store.sessions.create(id("s", round, number), data, ttl: .seconds(60))
+                    for index in stride(from: task, to: all.count, by: tasks) {
+                        try await store.create(all[index].id, all[index].value, ttl: .after(.seconds(60)))
                     }
                 }
             }

@@ -29,6 +29,8 @@ struct ExampleWorker {
             celery.register(Abortable.self)
             celery.register(Resumable.self)
             celery.register(Charge.self)
+            celery.register(Count.self)
+            celery.register(Peek.self)
             // A closure can bring along what a task needs, such as a connection. The task itself then has no `run`.
             let files = LineFiles()
             celery.register(Append.self) { task, _ in try files.append(task.line, to: task.path) }

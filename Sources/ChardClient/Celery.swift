@@ -131,6 +131,7 @@ public final class Celery: Sendable {
             box = nil
         }
         results?.close()
+        disconnectState()
     }
 
     func draft(
@@ -153,6 +154,7 @@ public final class Celery: Sendable {
         if let agent = options.agentID, let partitions = configuration.catalogue.partitions {
             draft.headers[partitions.agentKey] = .string(agent)
         }
+        if let session = options.sessionID { draft.headers[StateSettings.sessionKey] = .string(session) }
         draft.contentType = options.serializer
         draft.shadow = options.shadow
         draft.priority = options.priority
@@ -208,6 +210,7 @@ public final class Celery: Sendable {
             ofTask: task,
             queue: options.queue,
             agent: options.agentID,
+            session: options.sessionID,
             headers: draft.headers,
             kwargs: draft.arguments.keywords
         )

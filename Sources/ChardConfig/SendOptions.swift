@@ -10,6 +10,9 @@ public struct SendOptions: Sendable {
     /// Whose task it is: it goes to the partition of that agent (``PartitionSettings``), after those sent before it,
     /// whatever `queue` and the routes say. It travels in the header that `partitions.agent` names.
     public var agentID: String?
+    /// The task's session, which travels in the header `session_id`. If partitions are configured, the task goes to the
+    /// session's partition, whatever `queue` and the routes say. An `agentID` takes precedence for that choice.
+    public var sessionID: String?
     /// Not before that much time has passed.
     public var countdown: Duration?
     /// Not before this time; wins over `countdown`.
@@ -40,6 +43,9 @@ public struct SendOptions: Sendable {
 
     /// For a task of an agent, which keeps its order among the agent's others.
     public init(agent: String) { agentID = agent }
+
+    /// For a task of a session.
+    public init(session: String) { sessionID = session }
 
     /// - Parameter inheritsPriority: Whether it has the parent's unless it has one of its own.
     package func asChild(of message: TaskMessage, inheritsPriority: Bool = false) -> SendOptions {

@@ -67,6 +67,15 @@ package final class RedisClient: Sendable {
         return try await call(name, Self.join(commands), replies: commands.count, timeout: timeout)
     }
 
+    /// Like `pipeline`, for `count` commands that ``RESPWriter`` has written into one buffer.
+    package func pipeline(
+        encoded bytes: [UInt8],
+        count: Int,
+        timeout: Duration? = nil
+    ) async throws(RedisError) -> [RedisValue] {
+        count == 0 ? [] : try await call("\(count) commands", bytes, replies: count, timeout: timeout)
+    }
+
     /// Sends commands between MULTI and EXEC: all are carried out, with nothing in between, or none. In a cluster their
     /// keys must be in one slot.
     ///

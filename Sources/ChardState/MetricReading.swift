@@ -8,6 +8,11 @@ package struct MetricReading: Sendable, Hashable {
     /// did not are one part.
     package var nodes: [String: Int] = [:]
 
+    package init(total: Int, nodes: [String: Int]) {
+        self.total = total
+        self.nodes = nodes
+    }
+
     /// Reads the fields and values of a metric's hash. Sums stop at the ends of `Int`.
     ///
     /// - Throws: `StateError.wrongData`.

@@ -2,7 +2,7 @@ import ChardRedis
 
 /// The scripts by which a node's counts get into the hash of a metric and out of it.
 enum MetricScripts {
-    static let all = [merge, retire]
+    static let all = [merge, retire, delete]
 
     /// The fields of nodes that have ended.
     static let retired = "retired"
@@ -24,6 +24,14 @@ enum MetricScripts {
           end
         end
         if changed then redis.call('PUBLISH', KEYS[1], ARGV[#ARGV]) end
+        return 1
+        """
+    )
+
+    static let delete = RedisScript(
+        """
+        if redis.call('UNLINK', KEYS[1]) == 0 then return 0 end
+        redis.call('PUBLISH', KEYS[1], '{"change": "deleted"}')
         return 1
         """
     )

@@ -20,13 +20,13 @@ extension Metrics {
             values = try await client.pipeline(commands, timeout: options.timeout)
             try await repeatUnknown(waiting, &values)
         } catch {
-            let failure = StateError.from(error, key: waiting[0].0.name.key)
+            let failure = StateError.from(error, key: key(of: waiting[0].0.name))
             if failure.isUncertain { state.withLock { $0.hasStrays = true } }
             throw failure
         }
         var problem: StateError?
         for ((counter, totals), value) in zip(waiting, values) {
-            if let failure = failure(in: value, key: counter.name.key) {
+            if let failure = failure(in: value, key: key(of: counter.name)) {
                 problem = problem ?? failure
             } else {
                 state.withLock { if $0.connections == connection { counter.confirm(totals) } }
@@ -82,7 +82,7 @@ extension Metrics {
 
     /// Folds this node's counts into those of the ended nodes.
     func retire(_ counter: MetricCounter) async throws(StateError) {
-        let key = counter.name.key
+        let key = self.key(of: counter.name)
         let arguments = [node, MetricScripts.addedSuffix, MetricScripts.takenSuffix]
         do throws(RedisError) {
             let script = MetricScripts.retire
@@ -100,7 +100,7 @@ extension Metrics {
     }
 
     private func mergeCommand(_ counter: MetricCounter, _ totals: MetricCounter.Totals) -> RedisCommand {
-        RedisCommand(evaluate: MetricScripts.merge, keys: [counter.name.key], arguments: arguments(totals))
+        RedisCommand(evaluate: MetricScripts.merge, keys: [key(of: counter.name)], arguments: arguments(totals))
     }
 
     /// A server that was told to forget its scripts is given the source.
@@ -112,7 +112,7 @@ extension Metrics {
             let (counter, totals) = waiting[index]
             let command = RedisCommand(
                 evaluateSource: MetricScripts.merge,
-                keys: [counter.name.key],
+                keys: [key(of: counter.name)],
                 arguments: arguments(totals)
             )
             values[index] = try await client.pipeline([command], timeout: options.timeout)[0]

@@ -13,7 +13,7 @@ import Synchronization
 ///
 /// What a process that is killed has gathered and not written is lost. Its fields stay; a process that ends in order
 /// (``close()``) folds its own into those of the ended nodes, so that a hash does not grow with each start.
-package final class Metrics: Sendable {
+package final class Metrics: MetricStorage {
     struct State {
         var counters: [MetricName: MetricCounter] = [:]
         var isClosed = false
@@ -67,12 +67,29 @@ package final class Metrics: Sendable {
     package func read(_ name: MetricName) async throws(StateError) -> MetricReading {
         let value: RedisValue
         do throws(RedisError) {
-            value = try await client.send(RedisCommand("HGETALL", key: name.key), timeout: options.timeout)
+            value = try await client.send(RedisCommand("HGETALL", key: key(of: name)), timeout: options.timeout)
         } catch {
-            throw StateError.from(error, key: name.key)
+            throw StateError.from(error, key: key(of: name))
         }
-        return try MetricReading(value, key: name.key)
+        return try MetricReading(value, key: key(of: name))
     }
+
+    /// Removes the metric. A node that still counts writes its whole total again with its next change.
+    ///
+    /// - Returns: Whether it existed.
+    package func delete(_ name: MetricName) async throws(StateError) -> Bool {
+        let key = key(of: name)
+        do throws(RedisError) {
+            return try await client.evaluate(MetricScripts.delete, keys: [key], timeout: options.timeout).integer == 1
+        } catch {
+            throw StateError.from(error, key: key)
+        }
+    }
+
+    func key(of name: MetricName) -> String { options.keyPrefix + name.key }
+
+    /// Stops writing in the background. What has not been written is lost.
+    func stop() { state.withLock { $0.isClosed = true } }
 
     /// Writes what was gathered, folds the node's counts into those of the ended nodes and stops. Later additions are
     /// lost.

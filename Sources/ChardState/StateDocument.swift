@@ -5,4 +5,10 @@ package struct StateDocument: Sendable, Hashable {
     package var version: Int
     /// As it was given, uncompressed; by convention JSON.
     package var data: [UInt8]
+
+    package init(name: String, version: Int, data: [UInt8]) {
+        self.name = name
+        self.version = version
+        self.data = data
+    }
 }

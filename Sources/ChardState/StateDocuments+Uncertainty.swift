@@ -55,10 +55,4 @@ extension StateDocuments {
         guard let bytes = value.bytes, !bytes.isEmpty else { return nil }
         return try StateEnvelope.parse(bytes[...], key: key).0
     }
-
-    /// Gives others a moment, longer from time to time, so that many writers do not keep overtaking each other.
-    static func pause(after attempt: Int) async {
-        let longest = 250 << min(attempt, 7)
-        try? await Task.sleep(for: .microseconds(Int.random(in: 0...longest)))
-    }
 }

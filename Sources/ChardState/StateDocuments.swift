@@ -1,13 +1,13 @@
 import ChardIO
 import ChardRedis
 
-/// Documents of one kind in Redis: created once, changed by version, announced. ``Sessions`` and ``Agents`` are made of
-/// it.
+/// Documents of one kind in Redis: created once, changed by version, announced. Sessions and agents' states are such
+/// documents.
 ///
 /// Methods may be called from any task; calls of many tasks share one connection and are pipelined. A write whose answer
 /// is lost is looked up and repeated where that is safe; where nobody can know, it throws `.redis` with
 /// `isUncertain`.
-struct StateDocuments: Sendable {
+package struct StateDocuments: DocumentStorage {
     let kind: StateKind
     let client: RedisClient
     let options: StateOptions
@@ -17,11 +17,16 @@ struct StateDocuments: Sendable {
     // MARK: One document
 
     /// - Throws: `exists` when there is one of that name.
-    func create(_ name: String, _ data: [UInt8], ttl: Duration?) async throws(StateError) -> StateDocument {
-        let key = try kind.key(name)
+    @discardableResult
+    package func create(
+        _ name: String,
+        _ data: [UInt8],
+        ttl: Lifetime = .standard
+    ) async throws(StateError) -> StateDocument {
+        let key = try key(name)
         let writer = StateEnvelope.newWriter()
         let arguments =
-            [try tail(data, writer, key), Self.milliseconds(ttl ?? self.ttl), writer] as [any RedisArgument]
+            [try tail(data, writer, key), milliseconds(ttl), writer] as [any RedisArgument]
         switch try await repeated(StateScripts.create, key: key, arguments) {
         case .done(let version): return StateDocument(name: name, version: version, data: data)
         case .refused, .missing: throw .exists(key: key)
@@ -29,27 +34,36 @@ struct StateDocuments: Sendable {
     }
 
     /// Creates or replaces, whatever is there. Not repeated by itself when the answer is lost.
-    func put(_ name: String, _ data: [UInt8], ttl: Duration?) async throws(StateError) -> StateDocument {
-        let key = try kind.key(name)
+    @discardableResult
+    package func put(
+        _ name: String,
+        _ data: [UInt8],
+        ttl: Lifetime = .standard
+    ) async throws(StateError) -> StateDocument {
+        let key = try key(name)
         let content = try tail(data, StateEnvelope.newWriter(), key)
-        let reply = try await evaluate(StateScripts.put, key: key, [content, Self.milliseconds(ttl ?? self.ttl)])
+        let reply = try await evaluate(StateScripts.put, key: key, [content, milliseconds(ttl)])
         guard case .done(let version) = reply else { throw .missing(key: key) }
         return StateDocument(name: name, version: version, data: data)
     }
 
-    /// - Parameter extending: The time to live begins anew, where the kind has one.
-    func read(_ name: String, extending: Bool) async throws(StateError) -> StateDocument? {
-        let key = try kind.key(name)
-        return try document(name, key: key, try await send(readCommand(key, extending), key: key))
+    package func read(_ name: String) async throws(StateError) -> StateDocument? {
+        let key = try key(name)
+        return try document(name, key: key, try await send(RedisCommand("GET", key: key), key: key))
     }
 
     /// Replaces the version that the caller has read.
     ///
     /// - Throws: `conflict` when it has another one by now, `missing`.
-    func replace(_ read: StateDocument, with data: [UInt8]) async throws(StateError) -> StateDocument {
-        let key = try kind.key(read.name)
+    @discardableResult
+    package func replace(
+        _ read: StateDocument,
+        with data: [UInt8],
+        ttl: Lifetime = .standard
+    ) async throws(StateError) -> StateDocument {
+        let key = try key(read.name)
         let writer = StateEnvelope.newWriter()
-        let arguments = [try tail(data, writer, key), timeToLive, String(read.version)] as [any RedisArgument]
+        let arguments = [try tail(data, writer, key), milliseconds(ttl), String(read.version)] as [any RedisArgument]
         let reply: StateReply
         do throws(StateError) {
             reply = try await evaluate(StateScripts.update, key: key, arguments)
@@ -63,28 +77,11 @@ struct StateDocuments: Sendable {
         }
     }
 
-    /// Reads, changes and writes, anew until nobody was faster: no change of two writers is lost.
-    func update(
-        _ name: String,
-        _ change: @Sendable (StateDocument) throws(StateError) -> [UInt8]
-    ) async throws(StateError) -> StateDocument {
-        let key = try kind.key(name)
-        for attempt in 1...max(1, options.maxUpdateAttempts) {
-            guard let read = try await read(name, extending: false) else { throw .missing(key: key) }
-            let data = try change(read)
-            do throws(StateError) {
-                return try await replace(read, with: data)
-            } catch .conflict {
-                await Self.pause(after: attempt)
-            }
-        }
-        throw .contended(key: key, attempts: options.maxUpdateAttempts)
-    }
-
     /// - Parameter version: Only this one; nil for any.
     /// - Returns: Whether there was one.
-    func delete(_ name: String, version: Int?) async throws(StateError) -> Bool {
-        let key = try kind.key(name)
+    @discardableResult
+    package func delete(_ name: String, version: Int? = nil) async throws(StateError) -> Bool {
+        let key = try key(name)
         switch try await repeated(StateScripts.delete, key: key, [version.map { String($0) } ?? "any"]) {
         case .done: return true
         case .missing: return false
@@ -92,9 +89,21 @@ struct StateDocuments: Sendable {
         }
     }
 
+    package func expire(_ name: String, _ ttl: Lifetime) async throws(StateError) -> Bool {
+        try await repeated(StateScripts.expire, key: try key(name), [milliseconds(ttl)]) != .missing
+    }
+
+    package func timeToLive(_ name: String) async throws(StateError) -> Duration? {
+        let key = try key(name)
+        let value = try await send(RedisCommand("PTTL", key: key), key: key)
+        return value.integer.flatMap { $0 < 0 ? nil : .milliseconds($0) }
+    }
+
     // MARK: Commands
 
-    var timeToLive: String { Self.milliseconds(ttl) }
+    package func key(_ name: String) throws(StateError) -> String { options.keyPrefix + (try kind.key(name)) }
+
+    func milliseconds(_ lifetime: Lifetime) -> String { Self.milliseconds(lifetime.resolved(standard: ttl)) }
 
     static func milliseconds(_ ttl: Duration?) -> String {
         guard let ttl else { return "0" }
@@ -106,11 +115,6 @@ struct StateDocuments: Sendable {
             throw .tooLarge(key: key, bytes: data.count, limit: options.maxDocumentBytes)
         }
         return StateEnvelope.tail(of: data, writer: writer, compressAbove: options.compressAbove)
-    }
-
-    func readCommand(_ key: String, _ extending: Bool) -> RedisCommand {
-        extending && ttl != nil
-            ? RedisCommand("GETEX", key: key, "PX", timeToLive) : RedisCommand("GET", key: key)
     }
 
     func document(_ name: String, key: String, _ value: RedisValue) throws(StateError) -> StateDocument? {

@@ -14,6 +14,8 @@ package enum StateError: Error, Sendable, Hashable {
     case contended(key: String, attempts: Int)
     /// What is stored is not what Chard stores there.
     case wrongData(key: String, reason: String)
+    /// The value cannot be stored.
+    case badValue(key: String, reason: String)
     case tooLarge(key: String, bytes: Int, limit: Int)
     /// Redis did not do it, or nobody knows whether it did (`.lost`, `.timedOut`).
     case redis(key: String, RedisError)
@@ -33,6 +35,7 @@ extension StateError: CustomStringConvertible {
             "can't update \(key): all \(attempts) attempts conflicted with other writes; try again later"
         case .wrongData(let key, let reason):
             "\(key) contains unexpected data: \(reason); delete the key, or use another database"
+        case .badValue(let key, let reason): "can't store \(key): \(reason)"
         case .tooLarge(let key, let bytes, let limit):
             "can't store \(key): its \(bytes) bytes exceed the limit of \(limit)"
         case .redis(let key, let error): "can't reach \(key): \(error)"

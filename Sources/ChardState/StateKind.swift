@@ -6,7 +6,7 @@ package enum StateKind: String, Sendable, Hashable, CaseIterable {
     case agent, session, model, metric
 
     /// What stands before and after the name in the key.
-    private var frame: (prefix: String, suffix: String) {
+    var frame: (prefix: String, suffix: String) {
         switch self {
         case .agent: ("agent:", ":state")
         case .session: ("session:", ":data")
@@ -19,16 +19,24 @@ package enum StateKind: String, Sendable, Hashable, CaseIterable {
     ///
     /// - Throws: `StateError.badName`.
     package func key(_ name: String) throws(StateError) -> String {
-        if let reason = Self.problem(with: name) { throw .badName(self, name: name, reason: reason) }
+        try check(name)
         return frame.prefix + name + frame.suffix
     }
 
+    func check(_ name: String) throws(StateError) {
+        if let reason = Self.problem(with: name) { throw .badName(self, name: name, reason: reason) }
+    }
+
+    /// The channel that announces documents that were created in bulk.
+    var bulkChannel: String { frame.prefix + "created" }
+
     /// The name in a key; nil if the key is of another kind.
     package func name(inKey key: String) -> String? {
-        guard key.hasPrefix(frame.prefix), key.hasSuffix(frame.suffix),
-            key.utf8.count > frame.prefix.utf8.count + frame.suffix.utf8.count
+        let (bytes, prefix, suffix) = (key.utf8, frame.prefix.utf8, frame.suffix.utf8)
+        guard bytes.count > prefix.count + suffix.count, bytes.starts(with: prefix),
+            bytes.suffix(suffix.count).elementsEqual(suffix)
         else { return nil }
-        return String(key.dropFirst(frame.prefix.count).dropLast(frame.suffix.count))
+        return String(decoding: bytes.dropFirst(prefix.count).dropLast(suffix.count), as: UTF8.self)
     }
 
     /// All keys of the kind, as a pattern of Redis (`SCAN … MATCH`, `PSUBSCRIBE`).
@@ -40,9 +48,9 @@ package enum StateKind: String, Sendable, Hashable, CaseIterable {
     private static func problem(with name: String) -> String? {
         if name.isEmpty { return "it is empty" }
         if name.utf8.count > maxNameBytes { return "it is longer than \(maxNameBytes) bytes" }
-        if name.utf8.contains(where: { $0 < 0x20 || $0 == 0x7F }) { return "it contains a control character" }
-        if name.utf8.contains(where: { $0 == UInt8(ascii: "{") || $0 == UInt8(ascii: "}") }) {
-            return "it contains a brace"
+        for byte in name.utf8 {
+            if byte < 0x20 || byte == 0x7F { return "it contains a control character" }
+            if byte == UInt8(ascii: "{") || byte == UInt8(ascii: "}") { return "it contains a brace" }
         }
         return nil
     }

@@ -1,6 +1,8 @@
 /// How shared state is stored.
 package struct StateOptions: Sendable {
-    /// How long a session lives after its last change or touch; nil for ever. Default one day.
+    /// Precedes every key and channel. It must not contain braces or pattern characters.
+    package var keyPrefix = ""
+    /// How long a session lives after its last change; nil for ever. Default one day.
     package var sessionTTL: Duration? = .seconds(86_400)
     /// Sessions and agents' states of more bytes are compressed (zstd). Default 1,024.
     package var compressAbove = 1_024
@@ -10,8 +12,6 @@ package struct StateOptions: Sendable {
     package var maxModelBytes = 256 << 20
     /// How long counts are gathered in the process before they go to Redis. Default 1 s.
     package var metricsInterval: Duration = .seconds(1)
-    /// How often an update begins anew because somebody else was faster. Default 100.
-    package var maxUpdateAttempts = 100
     /// How long one call may take in all. Default 10 s.
     package var timeout: Duration = .seconds(10)
 

@@ -6,10 +6,10 @@ import Synchronization
 ///
 /// One object serves a process. Connections are made when they are needed and made again when they break; calls that wait
 /// meanwhile do so for ``StateOptions/timeout`` at most.
-package final class StateStore: Sendable {
+package final class StateStore: StateStorage {
     package let url: RedisURL
-    package let sessions: Sessions
-    package let agents: Agents
+    package let sessions: StateDocuments
+    package let agents: StateDocuments
     package let metrics: Metrics
     private let client: RedisClient
     private let options: StateOptions
@@ -22,10 +22,8 @@ package final class StateStore: Sendable {
         let onReady = ReadyHook()
         client = RedisClient(url: url, options: Self.clientOptions(options, hook: onReady))
         self.options = options
-        sessions = Sessions(
-            documents: StateDocuments(kind: .session, client: client, options: options, ttl: options.sessionTTL)
-        )
-        agents = Agents(documents: StateDocuments(kind: .agent, client: client, options: options, ttl: nil))
+        sessions = StateDocuments(kind: .session, client: client, options: options, ttl: options.sessionTTL)
+        agents = StateDocuments(kind: .agent, client: client, options: options, ttl: nil)
         metrics = Metrics(node: node, client: client, options: options, logger: logger)
         onReady.set { [weak metrics] in metrics?.redisRestarted() }
     }
@@ -42,6 +40,10 @@ package final class StateStore: Sendable {
         return ModelCache(client: client, options: options)
     }
 
+    package func documents(_ kind: StateKind) -> any DocumentStorage { kind == .agent ? agents : sessions }
+    package var weights: any WeightStorage { models }
+    package var counters: any MetricStorage { metrics }
+
     /// Whether Redis answers, within 3 s: for health checks.
     package func ping() async throws(RedisError) {
         _ = try await client.send(RedisCommand("PING"), timeout: .seconds(3))
@@ -50,6 +52,12 @@ package final class StateStore: Sendable {
     /// Brings the counts to Redis, as far as it answers, and ends the connections.
     package func close() async {
         try? await metrics.close()
+        disconnect()
+    }
+
+    /// Ends the connections at once.
+    package func disconnect() {
+        metrics.stop()
         client.close()
         bulkClient.withLock { $0?.close() }
         subscriber.withLock { $0?.close() }
@@ -58,25 +66,26 @@ package final class StateStore: Sendable {
     /// Follows the changes of one thing, from the moment of return: what is read after that is not older than what the
     /// stream begins with.
     ///
-    /// - Parameter name: Of a metric `{service}:{metric_name}`.
-    package func watch(_ kind: StateKind, _ name: String) async throws(StateError) -> StateWatch {
-        let key = try kind.key(name)
+    /// - Parameter name: Of a metric `{service}:{metric_name}`; nil for all of the kind.
+    package func watch(_ kind: StateKind, _ name: String?) async throws(StateError) -> StateWatch {
+        let prefix = options.keyPrefix
+        // An ACL permits only the very patterns that it lists, so this is the one that the manual gives.
+        var channel = kind.frame.prefix + "*"
+        if let name { channel = try kind.key(name) }
+        var subscriptions: [RedisSubscription] = []
         do throws(RedisError) {
-            return StateWatch(kind, try await listener().subscribe(key))
+            if name == nil {
+                subscriptions = [try await listener().subscribe(pattern: prefix + channel, buffering: .max)]
+            } else {
+                for channel in [channel] + (kind == .session || kind == .agent ? [kind.bulkChannel] : []) {
+                    subscriptions.append(try await listener().subscribe(prefix + channel, buffering: .max))
+                }
+            }
         } catch {
-            throw StateError.from(error, key: key)
+            for subscription in subscriptions { subscription.cancel() }
+            throw StateError.from(error, key: prefix + channel)
         }
-    }
-
-    /// Follows the changes of all things of a kind, from the moment of return.
-    ///
-    /// - Parameter buffering: How many changes are kept for a slow reader; beyond it the oldest are lost.
-    package func watchAll(_ kind: StateKind, buffering: Int = 4_096) async throws(StateError) -> StateWatch {
-        do throws(RedisError) {
-            return StateWatch(kind, try await listener().subscribe(pattern: kind.pattern, buffering: buffering))
-        } catch {
-            throw StateError.from(error, key: kind.pattern)
-        }
+        return StateWatch(kind, name: name, keyPrefix: prefix, subscriptions)
     }
 
     private func listener() -> RedisSubscriber {

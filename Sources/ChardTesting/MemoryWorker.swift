@@ -14,7 +14,8 @@ final class MemoryWorker: Sendable {
         let limits = DecodingLimits(maxBodyBytes: configuration.worker.maxBodySize)
         let broker = MemoryBroker { (message) throws(AMQPError) in try Self.decode(message, accept, limits) }
         servers = MemoryServers(clock: clock, broker: broker)
-        let stores = MemoryLink(to: servers).stores(withHolds: flowControl)
+        var stores = MemoryLink(to: servers).stores(withHolds: flowControl)
+        stores.state = MemoryState(clock: clock, sessionTTL: configuration.state.sessionTTL)
         celery = Celery(configuration: configuration, logger: logger, stores: stores)
     }
 

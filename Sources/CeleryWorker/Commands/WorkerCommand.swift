@@ -144,6 +144,7 @@ public struct WorkerCommand: AsyncParsableCommand {
         beat?.stop()
         await beating.value
         await companion?.end()
+        await celery.closeState()
         await celery.flushTraces()
         let (restarts, exitCode) = decisions.value.withLock { ($0.restarts, $0.exitCode) }
         if restarts { await celery.restartProgram() }

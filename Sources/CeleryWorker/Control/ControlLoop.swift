@@ -129,10 +129,11 @@ final class ControlLoop: ReactorSource {
 
     private var heartbeat: CeleryMap {
         let processed = core.celery.registry.all.reduce(0) { $0 + $1.acceptedCount.load(ordering: .relaxed) }
-        let fields: CeleryMap = [
+        var fields: CeleryMap = [
             "freq": .double(core.configuration.worker.heartbeatInterval.secondsValue),
             "active": .int(core.runs.running.count), "processed": .int(processed), "loadavg": Machine.loadAverage,
         ]
+        fields["sessions"] = core.cachedSessions
         return fields.merging(SoftwareInfo.fields) { $1 }
     }
 

@@ -20,6 +20,7 @@ struct StatsCommand: ControlCommand {
         stats["broker"] = .map(BrokerStats.value(core))
         stats["prefetch_count"] = .int(Self.prefetch(core))
         stats["rusage"] = ProcessUsage.current.map { .map(Self.usage($0)) } ?? "N/A"
+        stats["sessions"] = core.sessionStats
         stats["chard"] = .map(Self.own(core))
         return .map(stats)
     }

@@ -1,5 +1,6 @@
 import ChardIO
 import ChardRedis
+import ChardState
 import Logging
 import Synchronization
 
@@ -105,7 +106,9 @@ final class PartitionMember: Sendable {
                     log(assignment, over: view)
                 }
                 state.withLock { $0.known = (assignment, version) }
-                return serve(assignment.partitions(of: name))
+                let own = assignment.partitions(of: name)
+                pool.celery.sessionHost.confirm(own, at: view.time)
+                return serve(own)
             }
         } catch {
             missed(error)
@@ -185,6 +188,7 @@ final class PartitionMember: Sendable {
 
     private func serve(_ partitions: Set<Int>) {
         servePartitions(partitions)
+        pool.celery.sessionCache?.retain(partitions: partitions)
         let isNews = state.withLock { state in
             defer { state.serves = partitions }
             return state.serves != partitions

@@ -49,20 +49,26 @@ final class PoolServer: Sendable {
     }
 
     private func end() -> Never {
-        flushTraces()
+        flush()
         core.celery.close()
         socket.flushStandardOutput()
         socket.exit(0)
     }
 
     /// The worker gives a child three seconds to end.
-    private func flushTraces() {
+    private func flush() {
         let isDone = DispatchSemaphore(value: 0)
         Task.detached { [core] in
             await core.celery.flushTraces(within: .seconds(1))
             isDone.signal()
         }
+        let isWritten = DispatchSemaphore(value: 0)
+        Task.detached { [core] in
+            await core.celery.closeState()
+            isWritten.signal()
+        }
         isDone.wait()
+        _ = isWritten.wait(timeout: .now() + 1)
     }
 
     private func obey(_ frame: [UInt8]) {

@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardInference
+import ChardState
 import ChardTenantStore
 import Synchronization
 
@@ -19,7 +20,7 @@ final class Stores: Sendable {
         layout = configuration.section(ShardSettings.self).layout
         // Throws only when no store is named.
         shards = try? configuration.vectors(logger: celery.logger)
-        state = StateSettings.store(configuration, node: celery.nodename, logger: celery.logger)
+        state = celery.stateStore
         inference = InferenceTasks(celery, metrics: state?.metrics)
     }
 

@@ -60,9 +60,9 @@ struct SignatureMessage {
         if let partitions = catalogue.partitions,
             queue == partitions.exchange || queue == nil && catalogue.isPartitioned(task)
         {
-            let key = partitions.agentKey
+            let headers = if case .map(let headers) = options["headers"] { headers } else { CeleryMap() }
             // What follows in a workflow may know no agent, and nobody is there to be told of an error.
-            let agent = AgentID.text(options["headers"]?[key]) ?? AgentID.text(signature.kwargs[key]) ?? fallbackAgent
+            let agent = partitions.orderingKey(headers: headers, kwargs: signature.kwargs) ?? fallbackAgent
             return ("", partitions.name(partitions.partition(of: agent)))
         }
         if let queue { return ("", queue) }

@@ -15,6 +15,8 @@ package struct PartitionTable: Sendable {
         /// The partitions that each worker said it serves, with those that it is handing over.
         package var serving: [String: [Int]] = [:]
         package var version = 0
+        /// Redis's clock, in microseconds.
+        package var time = 0
 
         package init() {}
     }
@@ -33,7 +35,8 @@ package struct PartitionTable: Sendable {
         local now = time[1] * 1000 + math.floor(time[2] / 1000)
         local function view()
           return {redis.call('ZRANGEBYSCORE', KEYS[1], now, '+inf'), redis.call('HGETALL', KEYS[2]),
-                  redis.call('HGETALL', KEYS[3]), tonumber(redis.call('GET', KEYS[4]) or '0')}
+                  redis.call('HGETALL', KEYS[3]), tonumber(redis.call('GET', KEYS[4]) or '0'),
+                  time[1] * 1000000 + time[2]}
         end
 
         """
@@ -113,7 +116,7 @@ extension PartitionTable.View {
     fileprivate init(_ reply: RedisValue) {
         self.init()
         let parts = reply.array ?? []
-        guard parts.count == 4 else { return }
+        guard parts.count == 5 else { return }
         members = (parts[0].array ?? []).compactMap(\.text)
         for (partition, owner) in parts[1].pairs {
             if let number = Int(partition) { assignment.owners[number] = owner }
@@ -122,5 +125,6 @@ extension PartitionTable.View {
             serving[worker] = list.split(separator: ",").compactMap { Int($0) }
         }
         version = parts[3].integer ?? 0
+        time = parts[4].integer ?? 0
     }
 }

@@ -1,3 +1,5 @@
+import ChardState
+
 /// Everything outside the process that sending and running tasks depend on. `ChardTesting` supplies these in memory.
 package struct Stores: Sendable {
     package var publisher: any TaskPublisher
@@ -6,6 +8,8 @@ package struct Stores: Sendable {
     /// Without it, flow control is not enforced.
     package var holds: (any HoldStore)?
     package var clock: any EngineClock
+    /// Sessions and other shared state.
+    package var state: (any StateStorage)?
 
     package init(
         publisher: any TaskPublisher,

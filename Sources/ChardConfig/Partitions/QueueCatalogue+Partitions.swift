@@ -19,12 +19,14 @@ extension QueueCatalogue {
     /// - Parameters:
     ///   - queue: What its sender chose; the exchange of the partitions stands for that of the agent.
     ///   - agent: Whose task it is, when the sender says so; it then goes to its partition in any case.
+    ///   - session: The same for a session, except that it needs no partitions.
     ///   - headers: Custom headers of the message, where the agent may stand.
     /// - Throws: `CeleryError.noAgent` when it is to go to a partition and nothing says to which.
     package func destination(
         ofTask task: String,
         queue: String?,
         agent: String?,
+        session: String? = nil,
         headers: CeleryMap,
         kwargs: @autoclosure () -> CeleryMap
     ) throws(CeleryError) -> String {
@@ -34,18 +36,27 @@ extension QueueCatalogue {
             }
             return queue ?? self.queue(forTask: task).name
         }
-        if let agent { return partitions.name(partitions.partition(of: agent)) }
+        if let agent = agent ?? session { return partitions.name(partitions.partition(of: agent)) }
         guard queue == partitions.exchange || queue == nil && isPartitioned(task) else {
             return queue ?? self.queue(forTask: task).name
         }
         let key = partitions.agentKey
-        guard let agent = AgentID.text(headers[key]) ?? AgentID.text(kwargs()[key]) else {
+        guard let agent = partitions.orderingKey(headers: headers, kwargs: kwargs()) else {
             throw .noAgent(
                 "cannot send \(task): it is routed by agent ID, but has none; pass a string or an integer in the "
-                    + "keyword argument or header \(key), or send it with an explicit agent ID"
+                    + "keyword argument or header \(key), or send it with an explicit agent ID or a session_id"
             )
         }
         return partitions.name(partitions.partition(of: agent))
+    }
+}
+
+extension PartitionSettings {
+    /// What decides a message's partition: its agent ID, or else its session ID. A header wins over an argument.
+    package func orderingKey(headers: CeleryMap, kwargs: @autoclosure () -> CeleryMap) -> String? {
+        if let agent = AgentID.text(headers[agentKey]) { return agent }
+        let (kwargs, session) = (kwargs(), StateSettings.sessionKey)
+        return AgentID.text(kwargs[agentKey]) ?? AgentID.text(headers[session]) ?? AgentID.text(kwargs[session])
     }
 }
 

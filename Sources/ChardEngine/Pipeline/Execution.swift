@@ -28,6 +28,8 @@ package enum Execution {
         switch error {
         case _ where stop == .shutdown: return .interrupted
         case let rejected as TaskRejected: return .rejected(rejected)
+        case let error as SharedStateError where error.kind == .staleOwner && run.known.rules.delivery != .atMostOnce:
+            return .rejected(TaskRejected(error.description, requeue: true))
         case is TaskIgnored: return .ignored
         case let replaced as TaskReplaced: return .replaced(replaced.signature)
         case let retry as TaskRetry: return outcome(of: retry, run)

@@ -38,6 +38,10 @@ package final class TaskRun: Sendable {
         var process: (any RunProcess)?
         /// What its program said last, for the traceback.
         var lastErrors: [String] = []
+        /// How many writes the run has made to each session, by key and step.
+        var stateWrites: [String: Int] = [:]
+        /// Identifies these writes; nil before the first.
+        var stateWriter: String?
         /// Nil when nothing is traced.
         var span: RunSpan?
     }

@@ -50,12 +50,11 @@ struct RedisFailureTests {
         var uncertain: Set<String> { state.withLock { $0.uncertain } }
         var count: Int { state.withLock { $0.done.count + $0.uncertain.count } }
 
-        func write(_ entry: String, by agents: Agents) async throws {
+        func write(_ entry: String, by agents: StateDocuments) async throws {
             do {
                 try await agents.update("a") { $0.data + .text("\(entry);") }
                 state.withLock { _ = $0.done.insert(entry) }
-            } catch {
-                guard error.isUncertain else { throw error }
+            } catch let error as StateError where error.isUncertain {
                 state.withLock { _ = $0.uncertain.insert(entry) }
             }
         }

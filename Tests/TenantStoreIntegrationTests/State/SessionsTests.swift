@@ -93,13 +93,13 @@ struct SessionsTests {
             $0.sessionTTL = .seconds(1000)
         } _: { store async throws in
             let (lasting, short) = (StateUnderTest.name("lasting"), StateUnderTest.name("short"))
-            let read = try await store.sessions.create(lasting, .text("1"), ttl: .seconds(60))
+            let read = try await store.sessions.create(lasting, .text("1"), ttl: .after(.seconds(60)))
             #expect(try #require(await store.sessions.timeToLive(lasting)) <= .seconds(60))
             _ = try await store.sessions.read(lasting)
             #expect(try #require(await store.sessions.timeToLive(lasting)) <= .seconds(60))
-            _ = try await store.sessions.read(lasting, touching: true)
+            #expect(try await store.sessions.expire(lasting, .standard))
             #expect(try #require(await store.sessions.timeToLive(lasting)) > .seconds(500))
-            try await store.sessions.create(short, .text("1"), ttl: .milliseconds(30))
+            try await store.sessions.create(short, .text("1"), ttl: .after(.milliseconds(30)))
             let end = ContinuousClock.now + .seconds(10)
             while try await store.sessions.read(short) != nil { try #require(ContinuousClock.now < end) }
             await #expect(throws: StateError.missing(key: "session:\(short):data")) {

@@ -13,7 +13,7 @@ struct StateInClusterTests {
 
     @Test func sessionsAreMadeChangedAndWatched() async throws {
         try await store { store async throws in
-            let watch = try await store.watchAll(.session)
+            let watch = try await store.watch(.session, nil)
             var events = watch.events.makeAsyncIterator()
             for number in 0..<20 {
                 let id = StateUnderTest.name("\(number)")
@@ -21,10 +21,26 @@ struct StateInClusterTests {
                 let changed = try await store.sessions.replace(made, with: .text(#"{"n": 1}"#))
                 #expect(try await store.sessions.read(id) == changed)
                 #expect(try await store.sessions.delete(id))
-                for _ in 0..<3 {
-                    guard case .changed(let change) = try await watch.next(&events) else { continue }
-                    #expect(change.name == id)
+                // Other tests write sessions at the same time.
+                var changes: [StateChange.Kind] = []
+                while changes.count < 3 {
+                    guard case .changed(let change) = try await watch.next(&events), change.name == id else { continue }
+                    changes.append(change.change)
                 }
+                #expect(changes == [.created, .updated, .deleted])
+            }
+        }
+    }
+
+    @Test func bulkCreationsAndTaskWritesReachEveryNode() async throws {
+        try await store { store async throws in
+            let many = (0..<30).map { (name: StateUnderTest.name("\($0)"), data: [UInt8].text("1")) }
+            #expect(try await store.sessions.createMany(many).isEmpty)
+            let identity = TaskWrite.Identity(writer: "task", step: "", number: 0, isRepeat: true)
+            for (name, _) in many {
+                _ = try await store.sessions.commit(name, TaskWrite(.delete, if: .any, ttl: .standard, identity: identity))
+                let loaded = try await store.sessions.load(name, checking: identity)
+                #expect(loaded.isApplied && loaded.document == nil)
             }
         }
     }

@@ -28,7 +28,7 @@ struct StateWatchTests {
     func oneWatcherHearsAllOfAKind() async throws {
         try await StateUnderTest.store { store async throws in
             let prefix = StateUnderTest.name()
-            let watch = try await store.watchAll(.agent)
+            let watch = try await store.watch(.agent, nil)
             try await store.sessions.create(prefix, .text("not an agent"))
             for number in 0..<50 { try await store.agents.put("\(prefix)-\(number)", .text("x")) }
             try await store.agents.put("\(prefix)-0", .text("y"))
@@ -71,7 +71,7 @@ struct StateWatchTests {
                 $0.timeout = .seconds(20)
             } _: { store async throws in
                 let one = try await store.watch(.agent, "a")
-                let all = try await store.watchAll(.agent)
+                let all = try await store.watch(.agent, nil)
                 server.kill()
                 try server.start()
                 for watch in [one, all] {

@@ -52,7 +52,17 @@ extension StateWatch {
         try #require(await iterator.next())
     }
 
-    typealias AsyncIterator = AsyncCompactMapSequence<AsyncStream<RedisSubscriptionEvent>, Event>.Iterator
+    typealias AsyncIterator = AsyncStream<Event>.Iterator
+}
+
+extension DocumentStorage {
+    @discardableResult
+    func createMany(_ documents: [(name: String, data: [UInt8])]) async throws(StateError) -> [String] {
+        try await createMany(count: documents.count, ttl: .standard) { index, data in
+            data += documents[index].data
+            return documents[index].name
+        }
+    }
 }
 
 extension [UInt8] {

@@ -1,7 +1,5 @@
-import CeleryWorker
-
 extension ConfigKeys {
-    enum State {
+    package enum State {
         static let url = ConfigKey("url", "The Redis URL for shared state. Default: result_backend.url.")
         static let sessionTTL = ConfigKey(
             "session_ttl",
@@ -11,6 +9,14 @@ extension ConfigKeys {
             "compress_above",
             "Size in bytes above which sessions and agent states are compressed. Default: 1024."
         )
-        static let all = [url, sessionTTL, compressAbove]
+        static let cacheSize = ConfigKey(
+            "cache_size",
+            "Maximum memory for the sessions that a worker caches, or 0 to turn the cache off. Default: 64MiB."
+        )
+        static let cacheMaxAge = ConfigKey(
+            "cache_max_age",
+            "How long a worker uses a cached session before it reads it from Redis again, 1s to 1d. Default: 5m."
+        )
+        package static let all = [url, sessionTTL, compressAbove, cacheSize, cacheMaxAge]
     }
 }

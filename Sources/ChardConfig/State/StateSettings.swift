@@ -1,0 +1,57 @@
+import ChardIO
+import ChardRedis
+
+/// Where sessions and other shared state are kept (`state:` in queues.yaml).
+public struct StateSettings: Sendable {
+    /// Nil: the result backend's Redis.
+    package var url: RedisURL?
+    /// Precedes every key and channel.
+    package var keyPrefix = ""
+    /// How long a session is kept after its last write; nil for no limit.
+    public var sessionTTL: Duration? = .seconds(86_400)
+    /// Sessions and agent states of more bytes are compressed.
+    public var compressAbove = 1_024
+    /// The most memory for a worker's cached sessions, in bytes. 0 turns the cache off.
+    public var cacheSize = 64 << 20
+    /// How long a worker uses a cached session before it reads it from Redis again.
+    public var cacheMaxAge = Duration.seconds(300)
+
+    /// The header or keyword argument that contains a task's session ID.
+    package static let sessionKey = "session_id"
+}
+
+extension StateSettings: SettingsSection {
+    package static let key = ConfigKey("state", "Sessions, agents, models and metrics in Redis.", isScalar: false)
+    package static let known: [ConfigKey]? = ConfigKeys.State.all
+
+    package init(reading reader: SettingsReader) {
+        let keys = ConfigKeys.State.self
+        url = Self.url(reader)
+        keyPrefix = reader.context.deployment.keyPrefix
+        if let ttl = reader.optionalDuration(keys.sessionTTL, in: .seconds(1) ... .seconds(315_360_000)) {
+            sessionTTL = ttl.value
+        }
+        compressAbove = reader.size(keys.compressAbove, in: 0...(1 << 30)) ?? compressAbove
+        cacheSize = reader.size(keys.cacheSize, in: 0...(1 << 40)) ?? cacheSize
+        cacheMaxAge = reader.duration(keys.cacheMaxAge, in: .seconds(1) ... .seconds(86_400)) ?? cacheMaxAge
+    }
+
+    private static func url(_ reader: SettingsReader) -> RedisURL? {
+        let key = ConfigKeys.State.url
+        guard let value = reader.text(key) else { return nil }
+        do {
+            return try RedisURL(value.text)
+        } catch {
+            reader.problem(error.description, key, at: value)
+            return nil
+        }
+    }
+}
+
+extension WorkerConfiguration {
+    /// The settings for sessions and other shared state.
+    public var state: StateSettings {
+        get { section(StateSettings.self) }
+        set { sections[StateSettings.key.name] = newValue }
+    }
+}

@@ -1,0 +1,177 @@
+import ChardState
+
+/// A session or an agent's state, as a task uses it.
+///
+/// ```swift
+/// let visits = try await context.session.update(default: 0) { $0 += 1 }.value
+/// ```
+///
+/// Each write is applied once per message. If the message is redelivered, the task's first write is skipped if its first
+/// write was applied before, and so on. A task that chooses between writes must therefore give each one a `step` name:
+/// writes are counted separately for each step. A retry is a new message, and writes again.
+///
+/// Writes go to Redis before they return, and wait while Redis is unavailable. Reads come from the worker's cache if the
+/// task came through the session's partition. All methods throw ``SharedStateError``.
+public struct TaskSession: Sendable {
+    /// Nil if the task has no session ID.
+    public let id: String?
+    let kind: StateKind
+    let context: TaskContext
+
+    /// - Parameters:
+    ///   - type: The type of the value.
+    ///   - fresh: Reads from Redis even if the session is cached. The cache learns of a client's write a moment later.
+    /// - Returns: Nil if there is no such session.
+    public func read<Value: Decodable>(
+        as type: Value.Type = Value.self,
+        fresh: Bool = false
+    ) async throws -> Versioned<Value>? {
+        try await using { access in
+            var document = fresh ? nil : access.cached()
+            if document == nil { document = try await access.load().document }
+            return try document.map { try Versioned(decoding: $0, in: access.storage) }
+        }
+    }
+
+    /// Changes the value without losing the changes of concurrent writers.
+    ///
+    /// - Parameters:
+    ///   - initial: The value to change if none is stored.
+    ///   - ttl: How long the value is kept from now.
+    ///   - step: Names this write among the task's others.
+    ///   - change: Called again after a conflict, so it must have no side effects. If it throws, nothing is written.
+    /// - Returns: The new value. If an earlier delivery has applied this write, the current value.
+    @discardableResult
+    public func update<Value: Codable>(
+        default initial: Value,
+        ttl: Expiry = .default,
+        step: String = "",
+        _ change: (inout Value) throws -> Void
+    ) async throws -> Versioned<Value> {
+        try await writing(step) { access, identity in
+            func decoded(_ document: StateDocument?) throws -> Versioned<Value> {
+                try document.map { try Versioned(decoding: $0, in: access.storage) }
+                    ?? Versioned(value: initial, version: 0)
+            }
+            var cached = identity.delivery == .first ? access.cached() : nil
+            for attempt in 1...Conflicts.maxAttempts {
+                defer { cached = nil }
+                var document = cached
+                if cached == nil {
+                    let loaded = try await access.load(checking: identity)
+                    if loaded.isApplied { return try decoded(access.skipped(loaded.document)) }
+                    document = loaded.document
+                }
+                var value: Value
+                do {
+                    value = try decoded(document).value
+                    try change(&value)
+                } catch {
+                    // Only the current value may cause a failure.
+                    guard let cached, try await access.load().document?.version != cached.version else { throw error }
+                    continue
+                }
+                let data = try access.storage.json(value, of: access.id)
+                let condition: TaskWrite.Condition = document.map { .version($0.version) } ?? .absent
+                let write = TaskWrite(.write(data), if: condition, ttl: try ttl.lifetime, identity: identity)
+                switch try await access.commit(write) {
+                case .applied(let version, _): return Versioned(value: value, version: version)
+                case .duplicate: return try decoded(try await access.load().document)
+                case .refused, .missing, .stale: await Conflicts.pause(after: attempt)
+                }
+            }
+            throw StateError.contended(key: access.key, attempts: Conflicts.maxAttempts)
+        }
+    }
+
+    /// Stores a new value.
+    ///
+    /// - Returns: Its version.
+    /// - Throws: `exists` if the session exists.
+    @discardableResult
+    public func create(_ value: some Encodable, ttl: Expiry = .default, step: String = "") async throws -> Int {
+        try await store(value, if: .absent, ttl, step)
+    }
+
+    /// Stores a value.
+    ///
+    /// - Parameters:
+    ///   - value: The new value.
+    ///   - version: The version to replace. Nil creates the value or replaces any version.
+    ///   - ttl: How long the value is kept from now.
+    ///   - step: Names this write among the task's others.
+    /// - Returns: The new version.
+    /// - Throws: `conflict` if another version is stored, and `missing` if none is.
+    @discardableResult
+    public func write(
+        _ value: some Encodable,
+        ifVersion version: Int? = nil,
+        ttl: Expiry = .default,
+        step: String = ""
+    ) async throws -> Int {
+        try await store(value, if: version.map { .version($0) } ?? .any, ttl, step)
+    }
+
+    /// - Returns: Whether the session existed.
+    /// - Throws: `conflict` if `version` is given and another one is stored.
+    @discardableResult
+    public func delete(ifVersion version: Int? = nil, step: String = "") async throws -> Bool {
+        try await writing(step) { access, identity in
+            let write = TaskWrite(.delete, if: version.map { .version($0) } ?? .any, ttl: .standard, identity: identity)
+            return try await access.apply(write) != nil
+        }
+    }
+
+    /// Sets how long the session is kept from now. Its version stays the same.
+    ///
+    /// - Returns: Whether the session exists.
+    @discardableResult
+    public func expire(_ ttl: Expiry, step: String = "") async throws -> Bool {
+        try await writing(step) { access, identity in
+            try await access.apply(TaskWrite(.expire, if: .any, ttl: try ttl.lifetime, identity: identity)) != nil
+        }
+    }
+
+    /// Whether an earlier delivery of this message has applied the step's next write. Use it to skip expensive work.
+    public func isApplied(step: String = "") async throws -> Bool {
+        try await using { access in
+            let identity = context.run.nextWrite(to: access.key, step: step)
+            guard identity.delivery == .repeat else { return false }
+            return try await access.load(checking: identity).isApplied
+        }
+    }
+
+    private func store(
+        _ value: some Encodable,
+        if condition: TaskWrite.Condition,
+        _ ttl: Expiry,
+        _ step: String
+    ) async throws -> Int {
+        try await writing(step) { access, identity in
+            let data = try access.storage.json(value, of: access.id)
+            let write = TaskWrite(.write(data), if: condition, ttl: try ttl.lifetime, identity: identity)
+            guard let version = try await access.apply(write) else { throw StateError.missing(key: access.key) }
+            return version
+        }
+    }
+
+    private func writing<Result>(
+        _ step: String,
+        _ body: (SessionAccess, TaskWrite.Identity) async throws -> Result
+    ) async throws -> Result {
+        try await using { access in
+            try await context.run.numberingWrite(to: access.key, step: step) { try await body(access, $0) }
+        }
+    }
+
+    private func using<Result>(_ body: (SessionAccess) async throws -> Result) async throws -> Result {
+        guard let id else {
+            throw SharedStateError(
+                .noSession,
+                "task \(context.message.name) has no session ID; pass a string or an integer in the keyword argument "
+                    + "or header \(StateSettings.sessionKey)"
+            )
+        }
+        return try await SharedStateError.converting { try await body(try SessionAccess(id, kind, context)) }
+    }
+}

@@ -1,0 +1,152 @@
+import ChardState
+
+/// The counterpart of `StateScripts`.
+struct MemoryDocuments: DocumentStorage {
+    struct WriteLog {
+        var fence = 0
+        var entries: Set<String> = []
+
+        func contains(_ write: TaskWrite.Identity) -> Bool {
+            entries.contains(write.id + "r") || write.delivery != .first && entries.contains(write.id + "f")
+        }
+    }
+
+    let state: MemoryState
+    let kind: StateKind
+    let standardTTL: Duration?
+
+    func key(_ name: String) throws(StateError) -> String { try kind.key(name) }
+
+    func create(_ name: String, _ data: [UInt8], ttl: Lifetime) throws(StateError) -> StateDocument {
+        try store(name, data, if: .absent, ttl)
+    }
+
+    func createMany(count: Int, ttl: Lifetime, _ source: @escaping Source) throws(StateError) -> [String] {
+        var existing: [String] = []
+        for index in 0..<count {
+            var data: [UInt8] = []
+            let name = try source(index, &data)
+            if case .refused = try apply(name, .write(data), if: .absent, ttl) { existing.append(name) }
+        }
+        return existing
+    }
+
+    func put(_ name: String, _ data: [UInt8], ttl: Lifetime) throws(StateError) -> StateDocument {
+        try store(name, data, if: .any, ttl)
+    }
+
+    func read(_ name: String) throws(StateError) -> StateDocument? { try load(name, checking: nil).document }
+
+    func readMany(_ names: [String]) throws(StateError) -> [StateDocument] { try names.map(read).compactMap { $0 } }
+
+    func replace(_ read: StateDocument, with data: [UInt8], ttl: Lifetime) throws(StateError) -> StateDocument {
+        try store(read.name, data, if: .version(read.version), ttl)
+    }
+
+    func delete(_ name: String, version: Int?) throws(StateError) -> Bool {
+        let outcome = try apply(name, .delete, if: version.map { .version($0) } ?? .any, .standard)
+        if case .refused(let found) = outcome {
+            throw .conflict(key: try key(name), expected: version ?? 0, found: found)
+        }
+        return outcome != .missing
+    }
+
+    func expire(_ name: String, _ ttl: Lifetime) throws(StateError) -> Bool {
+        try apply(name, .expire, if: .any, ttl) != .missing
+    }
+
+    func timeToLive(_ name: String) throws(StateError) -> Duration? { try load(name, checking: nil).timeToLive }
+
+    func load(_ name: String, checking write: TaskWrite.Identity?) throws(StateError) -> LoadedDocument {
+        let key = try key(name)
+        return state.perform { contents in
+            let (entry, log, now) = (contents[key], contents.logs[key] ?? WriteLog(), contents.now)
+            return LoadedDocument(
+                document: entry.map { StateDocument(name: name, version: $0.version, data: $0.data) },
+                timeToLive: entry?.expiry.map { .microseconds($0 - now) },
+                isApplied: write.map(log.contains) ?? false
+            )
+        }
+    }
+
+    func commit(_ name: String, _ write: TaskWrite) throws(StateError) -> TaskWrite.Outcome {
+        let key = try checkedKey(name, write.action)
+        return state.perform { contents in
+            var log = contents.logs[key] ?? WriteLog()
+            let (id, version) = (write.identity.id, contents[key]?.version ?? 0)
+            if write.fence != 0, write.fence < log.fence { return .stale(fence: log.fence) }
+            if log.contains(write.identity) {
+                let isOtherWrite = write.condition == .absent && !log.entries.contains(id + "c")
+                return isOtherWrite ? .refused(version: version) : .duplicate(version: version)
+            }
+            let outcome = apply(name, key, write.action, if: write.condition, write.ttl, to: &contents)
+            switch (outcome, write.action) {
+            case (.refused, _), (.missing, .write): return outcome
+            default: break
+            }
+            log.fence = max(log.fence, write.fence)
+            log.entries.insert(id + (write.identity.delivery == .repeat ? "r" : "f"))
+            if write.condition == .absent { log.entries.insert(id + "c") }
+            contents.logs[key] = log
+            return outcome
+        }
+    }
+
+    private func store(
+        _ name: String,
+        _ data: [UInt8],
+        if condition: TaskWrite.Condition,
+        _ ttl: Lifetime
+    ) throws(StateError) -> StateDocument {
+        switch (try apply(name, .write(data), if: condition, ttl), condition) {
+        case (.applied(let version, _), _): return StateDocument(name: name, version: version, data: data)
+        case (.refused(let found), .version(let expected)):
+            throw .conflict(key: try key(name), expected: expected, found: found)
+        case (.refused, _): throw .exists(key: try key(name))
+        default: throw .missing(key: try key(name))
+        }
+    }
+
+    private func checkedKey(_ name: String, _ action: TaskWrite.Action) throws(StateError) -> String {
+        let (key, limit) = (try key(name), StateOptions().maxDocumentBytes)
+        if case .write(let data) = action, data.count > limit {
+            throw .tooLarge(key: key, bytes: data.count, limit: limit)
+        }
+        return key
+    }
+
+    private func apply(
+        _ name: String,
+        _ action: TaskWrite.Action,
+        if condition: TaskWrite.Condition,
+        _ ttl: Lifetime
+    ) throws(StateError) -> TaskWrite.Outcome {
+        let key = try checkedKey(name, action)
+        return state.perform { apply(name, key, action, if: condition, ttl, to: &$0) }
+    }
+
+    private func apply(
+        _ name: String,
+        _ key: String,
+        _ action: TaskWrite.Action,
+        if condition: TaskWrite.Condition,
+        _ lifetime: Lifetime,
+        to contents: inout MemoryState.Contents
+    ) -> TaskWrite.Outcome {
+        let (stored, ttl) = (contents[key]?.version, lifetime.resolved(standard: standardTTL))
+        if let stored, condition != .any, condition != .version(stored) { return .refused(version: stored) }
+        if case .version = condition, stored == nil { return .missing }
+        if case .write(let data) = action {
+            return .applied(version: contents.write(kind, name, key: key, data, ttl: ttl), timeToLive: ttl)
+        }
+        guard let stored else { return .missing }
+        if case .delete = action {
+            _ = contents.delete(kind, name, key: key)
+        } else {
+            let expiry = contents.expiry(after: ttl)
+            contents.entries[key]?.expiry = expiry
+            contents.changes.append(StateChange(kind: kind, name: name, change: .expiry, version: stored))
+        }
+        return .applied(version: stored, timeToLive: ttl)
+    }
+}

@@ -1,0 +1,98 @@
+import ChardRedis
+import Synchronization
+
+/// The sessions that a worker has used recently, bounded by size.
+///
+/// The cache subscribes to a session's channel before it reads the session, so it learns of every later write. It is
+/// emptied when that connection is lost. Writes never rely on it, because Redis checks their version.
+package final class SessionCache: Sendable {
+    /// One period in which the worker consumes a partition. Copies from an earlier period are not used.
+    package struct Scope: Sendable, Hashable {
+        package var partition: Int
+        package var epoch: Int
+
+        package init(partition: Int, epoch: Int) {
+            self.partition = partition
+            self.epoch = epoch
+        }
+    }
+
+    /// Taken before a request to Redis, to find out afterwards whether its result is still current.
+    package struct Ticket: Sendable {
+        let name: [UInt8]
+        let slot: Int
+        let generation: Int
+        let time: ContinuousClock.Instant
+    }
+
+    /// Shared with the subscriber's callbacks.
+    private final class State: Sendable {
+        let slots: Mutex<SessionSlots>
+        let isDisconnected = Atomic<Bool>(false)
+
+        init(_ slots: SessionSlots) { self.slots = Mutex(slots) }
+    }
+
+    private let state: State
+    private let subscriber: RedisSubscriber
+    private let keyPrefix: String
+
+    package init(url: RedisURL, keyPrefix: String, maxBytes: Int, maxAge: Duration) {
+        let state = State(SessionSlots(maxBytes: maxBytes, maxAge: maxAge))
+        var options = RedisClientOptions(connection: .init(clientName: "chard-sessions"), timeout: .seconds(1))
+        options.onStateChange = { connection in
+            guard case .down = connection else { return state.isDisconnected.store(false, ordering: .relaxed) }
+            state.isDisconnected.store(true, ordering: .relaxed)
+            state.slots.withLock { $0.retain(partitions: [], now: .now) }
+        }
+        self.state = state
+        self.keyPrefix = keyPrefix
+        subscriber = RedisSubscriber(url: url, options: options)
+    }
+
+    package var size: (sessions: Int, bytes: Int) { state.slots.withLock { ($0.documents, $0.bytes) } }
+
+    /// The cached copy, without any network call.
+    package func document(_ name: String, in scope: Scope) -> StateDocument? {
+        state.slots.withLock { $0.document(Array(name.utf8), in: scope, now: .now) }
+    }
+
+    /// - Returns: Nil if the session cannot be cached at the moment.
+    package func ticket(_ name: String, in scope: Scope) async -> Ticket? {
+        guard !state.isDisconnected.load(ordering: .relaxed) else { return nil }
+        switch state.slots.withLock({ $0.open(Array(name.utf8), in: scope, now: .now) }) {
+        case .ready(let ticket): return ticket
+        case .pending: return nil
+        case .new(let ticket):
+            // The newest announcement is enough, because it has the highest version.
+            guard let key = try? StateKind.session.key(name),
+                let subscription = try? await subscriber.subscribe(keyPrefix + key, buffering: 1)
+            else {
+                state.slots.withLock { $0.close(ticket) }
+                return nil
+            }
+            state.slots.withLock { $0.subscribed(ticket) { subscription.cancel() } }
+            Task.detached { [state] in
+                for await event in subscription.events {
+                    guard case .message(let payload) = event else { break }
+                    let change = StateChange(kind: .session, channel: key, payload: payload)
+                    let version = change?.change == .created || change?.change == .updated ? change?.version : nil
+                    state.slots.withLock { $0.invalidate(ticket.name, writtenVersion: version) }
+                }
+                state.slots.withLock { $0.close(ticket) }
+            }
+            return ticket
+        }
+    }
+
+    package func store(_ document: StateDocument, timeToLive: Duration?, _ ticket: Ticket) {
+        state.slots.withLock { $0.store(document, timeToLive: timeToLive, ticket) }
+    }
+
+    package func invalidate(_ name: String) { state.slots.withLock { $0.invalidate(Array(name.utf8)) } }
+
+    /// Removes idle sessions, and those of all other partitions.
+    package func retain(partitions: Set<Int>) { state.slots.withLock { $0.retain(partitions: partitions, now: .now) } }
+
+    package func close() { subscriber.close() }
+}

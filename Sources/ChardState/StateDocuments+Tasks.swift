@@ -1,0 +1,64 @@
+import ChardRedis
+
+extension StateDocuments {
+    package func load(_ name: String, checking write: TaskWrite.Identity?) async throws(StateError) -> LoadedDocument {
+        let key = try key(name)
+        let reply = try await evaluateWithLog(
+            StateScripts.load,
+            key,
+            [write?.id ?? "", write?.delivery.rawValue ?? ""]
+        )
+        guard let parts = reply.array, parts.count == 3, let milliseconds = parts[1].integer else {
+            throw .wrongData(key: key, reason: "the script's reply does not have three parts")
+        }
+        return LoadedDocument(
+            document: try document(name, key: key, parts[0]),
+            timeToLive: milliseconds < 0 ? nil : .milliseconds(milliseconds),
+            isApplied: parts[2].integer == 1
+        )
+    }
+
+    package func commit(_ name: String, _ write: TaskWrite) async throws(StateError) -> TaskWrite.Outcome {
+        let key = try key(name)
+        var content: [UInt8] = []
+        let action: String
+        switch write.action {
+        case .write(let data): (action, content) = ("write", try tail(data, StateEnvelope.newWriter(), key))
+        case .delete: action = "delete"
+        case .expire: action = "expire"
+        }
+        let expected =
+            switch write.condition {
+            case .any: "any"
+            case .absent: "none"
+            case .version(let version): String(version)
+            }
+        let arguments: [any RedisArgument] = [
+            action, content, milliseconds(write.ttl), expected, write.identity.id, write.identity.delivery.rawValue,
+            write.fence,
+        ]
+        let reply = try await evaluateWithLog(StateScripts.commit, key, arguments)
+        let numbers = reply.array?.compactMap(\.integer) ?? []
+        if numbers.count == 2, numbers[0] == 2 { return .duplicate(version: numbers[1]) }
+        if numbers.count == 2, numbers[0] == 3 { return .stale(fence: numbers[1]) }
+        switch try StateReply(reply, key: key) {
+        case .done(let version): return .applied(version: version, timeToLive: write.ttl.resolved(standard: ttl))
+        case .refused(let version): return .refused(version: version)
+        case .missing: return .missing
+        }
+    }
+
+    /// The hash tag puts the log into the document's cluster slot, and the prefix keeps it within the same ACL pattern.
+    private func evaluateWithLog(
+        _ script: RedisScript,
+        _ key: String,
+        _ arguments: [any RedisArgument]
+    ) async throws(StateError) -> RedisValue {
+        let log = "\(options.keyPrefix)\(kind.frame.prefix){\(key)}:writes"
+        do throws(RedisError) {
+            return try await client.evaluate(script, keys: [key, log], arguments: arguments, timeout: options.timeout)
+        } catch {
+            throw StateError.from(error, key: key)
+        }
+    }
+}
