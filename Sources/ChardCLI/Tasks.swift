@@ -6,6 +6,8 @@ enum Tasks {
         celery.register(EchoTask.self)
         stores.inference.register(in: celery)
 
+        StateTasks.register(in: celery)
+
         celery.register(ChecksumTask.self)
         celery.register(IngestTask.self) { try await $0.run(stores, $1) }
         celery.register(QueryTask.self) { try await $0.run(stores, $1) }

@@ -35,6 +35,9 @@ struct CallCommand: AsyncParsableCommand {
     @Option(name: .long, help: "The agent ID (ordering key). The task goes to that agent's partition.")
     var agent: String?
 
+    @Option(name: .long, help: "The session ID. With partitions, the task goes to that session's partition.")
+    var session: String?
+
     @Option(name: .long, help: "Delay before the task can run, in seconds or as 5m, 2h.")
     var countdown: Seconds?
 
@@ -75,6 +78,7 @@ struct CallCommand: AsyncParsableCommand {
     private func doubt(_ configuration: WorkerConfiguration) -> String? {
         let catalogue = configuration.catalogue
         guard let file = configuration.file, agent == nil, !catalogue.isPartitioned(name) else { return nil }
+        if session != nil, queue == nil, catalogue.partitions != nil { return nil }
         let target = queue ?? catalogue.queue(forTask: name).name
         guard catalogue[target] == nil, target != QueueCatalogue.processQueue else { return nil }
         let why =
@@ -114,6 +118,7 @@ struct CallCommand: AsyncParsableCommand {
             throw ValidationError("--agent selects the queue and cannot be used with --queue")
         }
         options.agentID = agent
+        options.sessionID = session
         options.id = taskID
         options.serializer = type
         options.ignoreResult = ignoreResult ? true : nil

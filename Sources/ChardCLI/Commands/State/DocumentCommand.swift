@@ -1,0 +1,146 @@
+import ArgumentParser
+import CeleryWorker
+
+/// `chard session` and `chard agent`.
+struct DocumentCommand<Kind: DocumentKind>: AsyncParsableCommand {
+    static var configuration: CommandConfiguration {
+        CommandConfiguration(
+            commandName: Kind.name,
+            abstract: "Create, read, write, delete, expire and watch \(Kind.noun)s.",
+            discussion:
+                "They are JSON documents with a version, stored in the Redis of state.url or the result backend.",
+            subcommands: [Create.self, Read.self, Write.self, Delete.self, Expire.self, Watch.self]
+        )
+    }
+
+    private static var ttlHelp: ArgumentHelp {
+        ArgumentHelp("The time to live, such as 30m or 7d, or never. Default: \(Kind.defaultTTL).")
+    }
+
+    struct Create: StateSubcommand {
+        static var configuration: CommandConfiguration {
+            CommandConfiguration(
+                commandName: "create",
+                abstract: "Store new data and print its version. Fails if the ID exists."
+            )
+        }
+
+        @OptionGroup var settings: SettingsOptions
+        @OptionGroup var output: JSONOption
+        @Argument(help: "The ID.") var id: String
+        @Argument(help: "The data as JSON, or - to read it from standard input.") var data = "{}"
+        @Option(help: ttlHelp) var ttl: TimeToLive?
+
+        func run(_ celery: Celery) async throws {
+            let value = try StateInput.json(data)
+            let version = try await celery.audited("\(Kind.name)-create", id) {
+                try await Kind.store(celery).create(id, value, ttl: ttl?.expiry ?? .default)
+            }
+            show(StateValues.written(id, version: version), or: "\(version)")
+        }
+    }
+
+    struct Read: StateSubcommand {
+        static var configuration: CommandConfiguration {
+            CommandConfiguration(
+                commandName: "read",
+                abstract: "Print the version, the time to live and the data. Exits with 1 if the ID does not exist.",
+                aliases: ["get"]
+            )
+        }
+
+        @OptionGroup var settings: SettingsOptions
+        @OptionGroup var output: JSONOption
+        @Argument(help: "The ID.") var id: String
+
+        func run(_ celery: Celery) async throws {
+            let store = Kind.store(celery)
+            guard let document = try await store.read(id, as: CeleryValue.self) else {
+                throw StateMissing(noun: Kind.noun, id: id)
+            }
+            let ttl = try await store.timeToLive(id)
+            let expiry = ttl.map { "expires in \(Int($0.secondsValue.rounded(.up))) s" } ?? "never expires"
+            show(
+                StateValues.document(id, document, ttl: ttl),
+                or: "version \(document.version), \(expiry)\n\(ReplyText.json(document.value))"
+            )
+        }
+    }
+
+    struct Write: StateSubcommand {
+        static var configuration: CommandConfiguration {
+            CommandConfiguration(
+                commandName: "write",
+                abstract: "Create or replace the data, restart its time to live, and print the new version.",
+                aliases: ["set"]
+            )
+        }
+
+        @OptionGroup var settings: SettingsOptions
+        @OptionGroup var output: JSONOption
+        @Argument(help: "The ID.") var id: String
+        @Argument(help: "The data as JSON, or - to read it from standard input.") var data: String
+        @Option(help: "Fail unless this version is stored.") var ifVersion: Int?
+        @Option(help: ttlHelp) var ttl: TimeToLive?
+
+        func run(_ celery: Celery) async throws {
+            let value = try StateInput.json(data)
+            let version = try await celery.audited("\(Kind.name)-write", id) {
+                try await Kind.store(celery).write(id, value, ifVersion: ifVersion, ttl: ttl?.expiry ?? .default)
+            }
+            show(StateValues.written(id, version: version), or: "\(version)")
+        }
+    }
+
+    struct Delete: StateSubcommand {
+        static var configuration: CommandConfiguration {
+            CommandConfiguration(commandName: "delete", abstract: "Delete the data. This cannot be undone.")
+        }
+
+        @OptionGroup var settings: SettingsOptions
+        @OptionGroup var output: JSONOption
+        @Argument(help: "The ID.") var id: String
+        @Option(help: "Fail unless this version is stored.") var ifVersion: Int?
+
+        func run(_ celery: Celery) async throws {
+            try await delete(Kind.noun, id, as: "\(Kind.name)-delete", celery) {
+                try await Kind.store(celery).delete(id, ifVersion: ifVersion)
+            }
+        }
+    }
+
+    struct Expire: StateSubcommand {
+        static var configuration: CommandConfiguration {
+            CommandConfiguration(commandName: "expire", abstract: "Set the time to live until the next write.")
+        }
+
+        @OptionGroup var settings: SettingsOptions
+        @OptionGroup var output: JSONOption
+        @Argument(help: "The ID.") var id: String
+        @Argument(help: "The time to live, such as 30m or 7d, or never.") var ttl: TimeToLive
+
+        func run(_ celery: Celery) async throws {
+            try await celery.audited("\(Kind.name)-expire", id, details: ttl.text) {
+                guard try await Kind.store(celery).expire(id, ttl.expiry) else {
+                    throw StateMissing(noun: Kind.noun, id: id)
+                }
+            }
+            show(
+                ["id": .string(id), "ttl": ttl.duration.map { .double($0.secondsValue) } ?? .null],
+                or: "The \(Kind.noun) \(id) " + (ttl.duration == nil ? "never expires." : "expires in \(ttl.text).")
+            )
+        }
+    }
+
+    struct Watch: StateSubcommand {
+        static var configuration: CommandConfiguration {
+            CommandConfiguration(commandName: "watch", abstract: "Print each change as it happens.")
+        }
+
+        @OptionGroup var settings: SettingsOptions
+        @OptionGroup var output: JSONOption
+        @Argument(help: "The ID. Default: all.") var id: String?
+
+        func run(_ celery: Celery) async throws { await follow(try await Kind.store(celery).watch(id)) }
+    }
+}

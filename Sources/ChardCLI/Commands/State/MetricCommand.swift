@@ -1,0 +1,86 @@
+import ArgumentParser
+import CeleryWorker
+
+/// `chard metric`.
+struct MetricCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "metric",
+        abstract: "Increment, read, delete and watch the counters that workers share in Redis.",
+        subcommands: [Increment.self, Read.self, Delete.self, Watch.self]
+    )
+
+    struct Increment: StateSubcommand {
+        static let configuration = CommandConfiguration(abstract: "Add to a counter and print its total.")
+
+        @OptionGroup var settings: SettingsOptions
+        @OptionGroup var output: JSONOption
+        @Argument(help: "The service that the counter belongs to.") var service: String
+        @Argument(help: "The name of the counter.") var name: String
+        @Option(parsing: .unconditional, help: "The amount, which may be negative.") var by = 1
+
+        func run(_ celery: Celery) async throws {
+            try await celery.audited("metric-increment", "\(service):\(name)", details: "by \(by)") {
+                try celery.metrics.increment(service: service, name: name, by: by)
+                try await celery.metrics.flush()
+            }
+            try await show(metric: name, of: service, celery)
+        }
+    }
+
+    struct Read: StateSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Print a counter's total, and with --json each node's share.",
+            aliases: ["get"]
+        )
+
+        @OptionGroup var settings: SettingsOptions
+        @OptionGroup var output: JSONOption
+        @Argument(help: "The service that the counter belongs to.") var service: String
+        @Argument(help: "The name of the counter.") var name: String
+
+        func run(_ celery: Celery) async throws { try await show(metric: name, of: service, celery) }
+    }
+
+    struct Delete: StateSubcommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Delete a counter.",
+            discussion: "A running worker that has added to it restores its own share with its next increment."
+        )
+
+        @OptionGroup var settings: SettingsOptions
+        @OptionGroup var output: JSONOption
+        @Argument(help: "The service that the counter belongs to.") var service: String
+        @Argument(help: "The name of the counter.") var name: String
+
+        func run(_ celery: Celery) async throws {
+            try await delete("metric", "\(service):\(name)", as: "metric-delete", celery) {
+                try await celery.metrics.delete(service: service, name: name)
+            }
+        }
+    }
+
+    struct Watch: StateSubcommand {
+        static let configuration = CommandConfiguration(abstract: "Print each change as it happens.")
+
+        @OptionGroup var settings: SettingsOptions
+        @OptionGroup var output: JSONOption
+        @Argument(help: "The service that the counter belongs to. Default: all counters.") var service: String?
+        @Argument(help: "The name of the counter.") var name: String?
+
+        func validate() throws {
+            if service != nil, name == nil { throw ValidationError("pass both a service and a name, or neither") }
+        }
+
+        func run(_ celery: Celery) async throws {
+            guard let service, let name else { return await follow(try await celery.metrics.watch()) }
+            await follow(try await celery.metrics.watch(service: service, name: name))
+        }
+    }
+}
+
+extension StateSubcommand {
+    fileprivate func show(metric name: String, of service: String, _ celery: Celery) async throws {
+        let reading = try await celery.metrics.read(service: service, name: name)
+        show(StateValues.metric(total: reading.total, nodes: reading.nodes), or: "\(reading.total)")
+    }
+}

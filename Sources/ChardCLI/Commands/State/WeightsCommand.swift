@@ -1,0 +1,91 @@
+import ArgumentParser
+import CeleryWorker
+import ChardState
+import Foundation
+
+/// `chard weights`.
+struct WeightsCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "weights",
+        abstract: "Store, load, delete and watch the model weights that workers share in Redis.",
+        subcommands: [Store.self, Load.self, Info.self, Delete.self, Watch.self]
+    )
+
+    private static let noun = "model"
+
+    struct Store: StateSubcommand {
+        static let configuration = CommandConfiguration(abstract: "Store a file as a model's new version.")
+
+        @OptionGroup var settings: SettingsOptions
+        @OptionGroup var output: JSONOption
+        @Argument(help: "The name of the model.") var name: String
+        @Argument(help: "The file to read, or - for standard input.") var file: String
+        @Option(help: "The time to live, such as 30m or 7d. Default: never.") var ttl: TimeToLive?
+
+        func run(_ celery: Celery) async throws {
+            let bytes = try StateInput.bytes(ofFile: file, limit: StateOptions().maxModelBytes)
+            let info = try await celery.audited("weights-store", name, details: "\(bytes.count) bytes") {
+                try await celery.models.store(name, bytes, ttl: ttl?.duration)
+            }
+            show(weights: name, version: info.version, size: info.size)
+        }
+    }
+
+    struct Load: StateSubcommand {
+        static let configuration = CommandConfiguration(abstract: "Write a model's weights to a file.")
+
+        @OptionGroup var settings: SettingsOptions
+        @OptionGroup var output: JSONOption
+        @Argument(help: "The name of the model.") var name: String
+        @Argument(help: "The file to create or replace.") var file: String
+
+        func run(_ celery: Celery) async throws {
+            guard let weights = try await celery.models.load(name) else { throw StateMissing(noun: noun, id: name) }
+            do { try Data(weights.value).write(to: URL(fileURLWithPath: file)) } catch {
+                throw CeleryError.notRunning("cannot write \(file): \(error.localizedDescription)")
+            }
+            show(weights: name, version: weights.version, size: weights.value.count)
+        }
+    }
+
+    struct Info: StateSubcommand {
+        static let configuration = CommandConfiguration(abstract: "Print the version and size of a model's weights.")
+
+        @OptionGroup var settings: SettingsOptions
+        @OptionGroup var output: JSONOption
+        @Argument(help: "The name of the model.") var name: String
+
+        func run(_ celery: Celery) async throws {
+            guard let info = try await celery.models.info(name) else { throw StateMissing(noun: noun, id: name) }
+            show(weights: name, version: info.version, size: info.size)
+        }
+    }
+
+    struct Delete: StateSubcommand {
+        static let configuration = CommandConfiguration(abstract: "Delete a model's weights. This cannot be undone.")
+
+        @OptionGroup var settings: SettingsOptions
+        @OptionGroup var output: JSONOption
+        @Argument(help: "The name of the model.") var name: String
+
+        func run(_ celery: Celery) async throws {
+            try await delete(noun, name, as: "weights-delete", celery) { try await celery.models.delete(name) }
+        }
+    }
+
+    struct Watch: StateSubcommand {
+        static let configuration = CommandConfiguration(abstract: "Print each change as it happens.")
+
+        @OptionGroup var settings: SettingsOptions
+        @OptionGroup var output: JSONOption
+        @Argument(help: "The name of the model. Default: all.") var name: String?
+
+        func run(_ celery: Celery) async throws { await follow(try await celery.models.watch(name)) }
+    }
+}
+
+extension StateSubcommand {
+    fileprivate func show(weights name: String, version: Int, size: Int) {
+        show(.map(StateValues.weights(name, version: version, size: size)), or: "version \(version), \(size) bytes")
+    }
+}
