@@ -14,7 +14,7 @@ from .job import Stopped, current_job
 T = TypeVar("T")
 
 _MONTH = timedelta(days=30)
-_ids = itertools.count(1)
+call_ids = itertools.count(1)
 
 
 class ChardError(Exception):
@@ -27,12 +27,12 @@ class InDoubt(ChardError):
 
 def checkpoint(value: Any) -> None:
     """Stores the task's progress, which must be serializable as JSON. It is deleted when the task succeeds."""
-    _call(next(_ids), name="checkpoint", json=json.dumps(value))
+    _call(next(call_ids), name="checkpoint", json=json.dumps(value))
 
 
 def last_checkpoint(default: Any = None) -> Any:
     """The task's last checkpoint, from this run or an earlier one."""
-    text = _call(next(_ids), name="last_checkpoint")["value"]
+    text = _call(next(call_ids), name="last_checkpoint")["value"]
     return default if text is None else json.loads(text)
 
 
@@ -85,7 +85,7 @@ class _Step:
     """The exchange with the worker, which says which of the caller's functions to run next."""
 
     def __init__(self, name: str, can_check: bool, lifetime: timedelta) -> None:
-        self._id = next(_ids)
+        self._id = next(call_ids)
         self._fields = {"step": name, "in_doubt": can_check, "lifetime": lifetime.total_seconds()}
         self._has_worked = False
         self.function: str | None = None

@@ -3,7 +3,7 @@ import Logging
 import OrderedCollections
 import Synchronization
 
-/// Serves what one running Python task asks of Chard: checkpoints, `once`, and log lines for the monitor.
+/// Serves what one running Python task asks of Chard: checkpoints, `once`, sessions, and log lines for the monitor.
 ///
 /// A call is `{"name", "id", …}`. Its reply is `{"id"}` with `value`, with `error` and `text`, or with `do`.
 final class PythonCalls: Sendable {
@@ -13,6 +13,7 @@ final class PythonCalls: Sendable {
         var tasks: [Int: Task<Void, Never>] = [:]
         /// For each open `once`, where the results of its steps arrive.
         var steps: [Int: AsyncStream<CeleryValue>.Continuation] = [:]
+        var takeover: SharedStateError?
     }
 
     /// The step raised an exception, which Python raises again.
@@ -22,6 +23,9 @@ final class PythonCalls: Sendable {
     private let state = Mutex(State())
 
     init(_ context: TaskContext) { self.context = context }
+
+    /// Why the task was stopped, if another worker has taken over its session.
+    var takeover: SharedStateError? { state.withLock { $0.takeover } }
 
     func handle(_ call: CeleryValue, reply: @escaping Reply) {
         let id = call["id"]?.intValue ?? 0
@@ -37,6 +41,12 @@ final class PythonCalls: Sendable {
                     var fields: CeleryMap = ["id": .int(id)]
                     do {
                         fields["value"] = try await perform(name, call, id: id, reply: reply)
+                    } catch let error as SharedStateError {
+                        let calls = PythonStateCalls(context: context)
+                        if calls.requeues(after: error) { self.state.withLock { $0.takeover = error } }
+                        fields["error"] = .string(calls.kind(of: error))
+                        fields["text"] = .string(error.description)
+                        fields["version"] = error.currentVersion.map { .int($0) }
                     } catch {
                         fields["error"] = .string(Self.kind(of: error))
                         fields["text"] = .string("\(error)")
@@ -66,6 +76,7 @@ final class PythonCalls: Sendable {
             return .null
         case "last_checkpoint":
             return try await context.lastCheckpointBytes().map { .string(String(decoding: $0, as: UTF8.self)) } ?? .null
+        case "state": return try await PythonStateCalls(context: context).perform(call)
         case "once": return try await once(call, id: id, reply: reply)
         default: throw CeleryError.notRunning("unknown call \(name ?? "")")
         }

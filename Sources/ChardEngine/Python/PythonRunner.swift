@@ -53,8 +53,11 @@ final class PythonRunner: WorkerPart, PythonJob.Observer {
         } onCancel: {
             interrupt(job, run)
         }
-        job.state.withLock { $0.calls.take() }?.end()
-        return outcome(of: ending, job, run)
+        let calls = job.state.withLock { $0.calls.take() }
+        calls?.end()
+        let outcome = outcome(of: ending, job, run)
+        guard let takeover = calls?.takeover, case .failed = outcome else { return outcome }
+        return .rejected(TaskRejected(takeover.description, requeue: true))
     }
 
     private func flags(of run: TaskRun) -> PythonFrame.Flags {

@@ -8,7 +8,8 @@ from typing import Any
 
 from celery import Celery
 
-from . import backend, broker, coverage, queues, routes, schedule, tasks, worker
+from .. import environment
+from . import backend, broker, coverage, queues, routes, schedule, state, tasks, worker
 from .queues import consumed_queues
 from .report import Report, Unsupported
 
@@ -50,13 +51,15 @@ def translate(app: Celery, *, for_file: bool = False) -> Translation:
     default_queue, queue_entries = queues.translate(app, router.queues, route_lists, report)
     coverage.note_changes(app, report)
 
-    settings = {
+    settings: dict[str, Any] = {
+        "environment": environment.name_of(app),
         "broker": broker_section,
         "result_backend": results.section,
         "worker": worker_section,
         "defaults": ({"queue": default_queue} if default_queue else {}) | defaults,
         "queues": queue_entries,
         "beat": beat,
+        "state": state.translate(app, report),
     }
     if for_file:
         settings["tasks"] = {

@@ -1,0 +1,98 @@
+import CeleryProtocol
+import ChardIO
+import ChardRedis
+import ChardState
+import OrderedCollections
+
+/// Serves a Python task's calls for sessions and agent states, so that it has the guarantees of ``TaskSession``.
+///
+/// `python/chard_worker/state/through_worker.py` is the other side. Times are in milliseconds, with 0 for no limit.
+struct PythonStateCalls {
+    let context: TaskContext
+
+    func perform(_ call: CeleryValue) async throws -> CeleryValue {
+        let id = call["document"]?.stringValue ?? ""
+        let document = call["kind"] == "agent" ? context.agentState(id) : context.session(id)
+        let (step, version) = (call["step"]?.stringValue ?? "", call["expected"]?.intValue)
+        let ttl: Expiry = call["ttl"]?.intValue.map { $0 == 0 ? .never : .after(.milliseconds($0)) } ?? .default
+        switch call["action"]?.stringValue {
+        case "settings": return try settings()
+        case "read":
+            guard let stored = try await document.read(as: CeleryValue.self, fresh: call["fresh"] == true) else {
+                return .null
+            }
+            let json = String(decoding: JSONWriter.bytes(stored.value), as: UTF8.self)
+            return ["value": .string(json), "version": .int(stored.version)]
+        case "is_applied": return .bool(try await document.isApplied(step: step))
+        case "write":
+            let value = try Self.value(call["json"]?.stringValue ?? "")
+            if call["expected"] == "none" { return .int(try await document.create(value, ttl: ttl, step: step)) }
+            return .int(try await document.write(value, ifVersion: version, ttl: ttl, step: step))
+        case "delete": return try await document.delete(ifVersion: version, step: step) ? 1 : 0
+        case "expire": return try await document.expire(ttl) ? 1 : 0
+        case let action: throw CeleryError.notRunning("unknown state call \(action ?? "")")
+        }
+    }
+
+    /// What Python raises for an error.
+    func kind(of error: SharedStateError) -> String {
+        switch error.kind {
+        case .exists: "exists"
+        case .missing: "missing"
+        case .conflict: "conflict"
+        case .unavailable: "unavailable"
+        case .invalidName, .invalidValue, .tooLarge: "invalid"
+        case .notConfigured, .wrongData, .noSession: "failed"
+        case .staleOwner: requeues(after: error) ? "stale_owner" : "failed"
+        }
+    }
+
+    /// A message that was acknowledged early cannot be requeued, so its task fails.
+    func requeues(after error: SharedStateError) -> Bool {
+        error.kind == .staleOwner && context.run.known.rules.delivery != .atMostOnce
+    }
+
+    private static func value(_ json: String) throws -> CeleryValue {
+        do { return try JSONParser.parse(Array(json.utf8)) } catch {
+            throw SharedStateError(.invalidValue, "the value cannot be stored: \(error)")
+        }
+    }
+
+    /// For what Python does on its own connection: watching, weights and metrics.
+    private func settings() throws -> CeleryValue {
+        let (celery, settings) = (context.services.celery, context.services.configuration.state)
+        guard let url = celery.stateStore?.url else {
+            throw SharedStateError(.notConfigured, "shared state needs Redis; set state.url in queues.yaml")
+        }
+        return [
+            "url": .string(Self.text(of: url)), "key_prefix": .string(settings.keyPrefix),
+            "session_ttl": .int(settings.sessionTTL.map { Int($0.secondsValue * 1000) } ?? 0),
+            "compress_above": .int(settings.compressAbove),
+        ]
+    }
+
+    /// The whole URL. It contains passwords, so it must not be logged.
+    static func text(of url: RedisURL) -> String {
+        var query = [("username", url.user), ("password", url.password)]
+        if let tls = url.tls {
+            query += [
+                ("ssl_cert_reqs", tls.verifiesPeer ? "required" : "none"),
+                ("ssl_check_hostname", "\(tls.verifiesHostname)"),
+                ("ssl_ca_certs", tls.authorityPath), ("ssl_certfile", tls.certificatePath),
+                ("ssl_keyfile", tls.keyPath),
+            ]
+        }
+        if case .sentinel(let sentinels) = url.endpoint {
+            query += [
+                ("sentinel_username", sentinels.user), ("sentinel_password", sentinels.password),
+                ("sentinel_ssl", "\(sentinels.tls != nil)"),
+            ]
+        }
+        var bare = url
+        (bare.user, bare.password) = (nil, nil)
+        return query.reduce(bare.description) { text, parameter in
+            guard let value = parameter.1 else { return text }
+            return "\(text)\(text.contains("?") ? "&" : "?")\(parameter.0)=\(URLParts.encode(value))"
+        }
+    }
+}

@@ -1,0 +1,19 @@
+"""The `state` section, from the app's settings `chard_state_url` and `chard_session_ttl`."""
+
+import math
+from typing import Any
+
+from celery import Celery
+
+from .report import Report
+from .values import number, present
+
+
+def translate(app: Celery, report: Report) -> dict[str, Any]:
+    url, ttl = app.conf.get("chard_state_url"), app.conf.get("chard_session_ttl")
+    if url and report.for_file and ("@" in url or "password=" in url):
+        report.note("state.url has a password and is not written down; set CHARD_STATE_URL")
+        url = None
+    if ttl is not None:
+        ttl = "none" if ttl == math.inf else number(ttl) or str(ttl)
+    return present(url=url, session_ttl=ttl)

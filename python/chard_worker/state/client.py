@@ -1,0 +1,104 @@
+"""The entry points of the state API."""
+
+from typing import Any, Literal
+
+from celery import Celery
+from celery._state import get_current_worker_task
+
+from ..job import current_job
+from . import settings
+from .access import Access
+from .connection import Connection
+from .direct import DirectAccess, TaskWrites
+from .document import Document
+from .errors import StateError
+from .metric import Metric
+from .routing import find_id
+from .through_worker import WorkerAccess, settings_of_worker
+from .values import FRAMES, checked_id
+from .watch import Watch
+from .weights import Weights
+
+
+class State:
+    """The shared state. It connects on first use, and can be shared by threads.
+
+    In a task under `chard -A`, it uses the worker's `state` settings. Elsewhere it uses the app's settings
+    `chard_state_url` (default: the result backend) and `chard_session_ttl`. `url` overrides the Redis in both cases.
+    """
+
+    def __init__(self, app: Celery, *, url: str | None = None) -> None:
+        self._app = app
+        self._url = url
+        #: By whether the settings are the worker's.
+        self._connections: dict[bool, Connection] = {}
+
+    def session(self, id: str | int) -> Document:
+        return self._document("session", checked_id(id))
+
+    def agent(self, id: str | int) -> Document:
+        return self._document("agent", checked_id(id))
+
+    def weights(self, name: str) -> Weights:
+        return Weights(checked_id(name), self._connection)
+
+    def metric(self, service: str, name: str) -> Metric:
+        if ":" in checked_id(service):
+            raise ValueError(f"the service name {service!r} must not contain a colon")
+        return Metric(checked_id(f"{service}:{checked_id(name)}"), self._connection)
+
+    def watch(self, kind: Literal["session", "agent", "weights", "metric"]) -> Watch:
+        """Follows the changes of all items of a kind."""
+        if kind not in FRAMES:
+            raise ValueError(f"kind must be one of {', '.join(FRAMES)}, not {kind!r}")
+        return Watch(self._connection(), kind, None)
+
+    def close(self) -> None:
+        for connection in self._connections.values():
+            connection.close()
+
+    def _document(self, kind: str, id: str) -> Document:
+        # Looked up for each call, because a document may outlive the task that made it.
+        def access() -> Access:
+            job, task = current_job.get(), get_current_worker_task()
+            if job and self._url is None:
+                return WorkerAccess(job, kind, id)
+            return DirectAccess(self._connection(), kind, id, TaskWrites.of(task.request) if task else None)
+
+        return Document(kind, id, access, self._connection)
+
+    def _connection(self) -> Connection:
+        job = current_job.get() if self._url is None else None
+        # Threads that a task has started have no job.
+        is_workers = job is not None or True in self._connections
+        if is_workers not in self._connections:
+            found = settings_of_worker(job) if job else settings.of_app(self._app, self._url)
+            self._connections.setdefault(is_workers, Connection(found))
+        return self._connections[is_workers]
+
+
+def current_session() -> Document:
+    """The session of the running task, which its header or argument `session_id` names."""
+    state, id = _current("session_id")
+    return state.session(id)
+
+
+def current_agent_state() -> Document:
+    """The state of the agent that the running task's header or argument `agent_id` names."""
+    state, id = _current("agent_id")
+    return state.agent(id)
+
+
+def _current(name: str) -> tuple[State, str]:
+    task: Any
+    if job := current_job.get():
+        task, id = job.task, find_id(name, job.task, job.request["args"], job.request["kwargs"], job.request)
+    elif task := get_current_worker_task():
+        id = find_id(name, task, task.request.args, task.request.kwargs, task.request.headers)
+    else:
+        raise StateError("no task is running; outside a task, use State(app).session(id) or .agent(id)")
+    if id is None:
+        raise StateError(f"the task {task.name} has no {name}; pass it as an argument or a header")
+    if "_chard_state" not in vars(task.app):
+        task.app._chard_state = State(task.app)
+    return task.app._chard_state, id

@@ -1,0 +1,115 @@
+"""Connects to the Redis that holds the state. URLs have the same forms as in queues.yaml."""
+
+import contextlib
+from collections.abc import Iterator
+from typing import Any
+from urllib.parse import parse_qsl, unquote, urlsplit
+
+from .errors import StateError, Unavailable
+from .settings import CLUSTER_SCHEMES, Settings
+from .values import FRAMES, wrong_data
+
+_SOCKET_SCHEMES = ("redis+socket", "socket", "unix", "redis+unix")
+_TIMEOUT = 10
+
+
+class Connection:
+    """Connects on first use, and can be shared by threads and forked children."""
+
+    def __init__(self, settings: Settings) -> None:
+        self.settings = settings
+        self._client: Any = None
+
+    def key(self, kind: str, name: str) -> str:
+        start, end = FRAMES[kind]
+        return f"{self.settings.key_prefix}{start}{name}{end}"
+
+    def sibling(self, kind: str, key: str, name: str) -> str:
+        """A key in the same cluster slot and the same ACL pattern."""
+        return f"{self.settings.key_prefix}{FRAMES[kind][0]}{{{key}}}:{name}"
+
+    @contextlib.contextmanager
+    def use(self, key: str) -> Iterator[Any]:
+        """Yields the client of redis-py, and translates its exceptions."""
+        try:
+            from redis import exceptions
+        except ImportError:
+            raise StateError("shared state needs redis-py; run `pip install redis`") from None
+        try:
+            if self._client is None:
+                self._client = connect(self.settings.url)
+            yield self._client
+        except (exceptions.RedisError, exceptions.RedisClusterException) as error:
+            if "WRONGTYPE" in str(error):
+                raise wrong_data(key) from error
+            is_transient = isinstance(error, exceptions.ReadOnlyError | exceptions.ClusterError) or not isinstance(
+                error, exceptions.ResponseError | exceptions.AuthenticationError
+            )
+            raise (Unavailable if is_transient else StateError)(f"cannot access {key}: {error}") from error
+
+    def close(self) -> None:
+        if self._client is not None:
+            self._client.close()
+            self._client = None
+
+
+def connect(url: str) -> Any:
+    import redis
+    from redis.backoff import NoBackoff
+    from redis.cluster import ClusterNode
+    from redis.retry import Retry
+
+    scheme, _, rest = url.partition("://")
+    rest, _, query_text = rest.partition("?")
+    query = dict(parse_qsl(query_text))
+    authority, _, path = rest.replace(";sentinel://", ",").partition("/")
+    try:
+        servers = [urlsplit(f"//{one}") for one in authority.split(",")]
+        default_port = 26379 if scheme == "sentinel" else 6379
+        addresses = [(one.hostname or "localhost", one.port or default_port) for one in servers]
+        number = "" if scheme in _SOCKET_SCHEMES else path.strip("/")
+        database = int(number or query.get("virtual_host") or query.get("db") or 0)
+    except ValueError:
+        # The original message may quote a part of the password.
+        raise ValueError("the Redis URL has an invalid port or database; use redis://host:6379/0") from None
+    # A write that redis-py repeats by itself could be applied twice.
+    timing = {"socket_timeout": _TIMEOUT, "socket_connect_timeout": _TIMEOUT, "retry": Retry(NoBackoff(), 0)}
+    login = {
+        "username": unquote(servers[0].username or "") or query.get("username"),
+        "password": unquote(servers[0].password or "") or query.get("password"),
+    }
+    if scheme in _SOCKET_SCHEMES:
+        return redis.Redis(unix_socket_path=f"/{unquote(path)}", db=database, **login, **timing)
+    tls = _tls(scheme, query)
+    options = {**login, **timing, **tls, "socket_keepalive": True}
+    if scheme in ("redis", "rediss"):
+        return redis.Redis(*addresses[0], db=database, **options)
+    if scheme in CLUSTER_SCHEMES:
+        return redis.RedisCluster(startup_nodes=[ClusterNode(*one) for one in addresses], **options)
+    if scheme != "sentinel":
+        raise ValueError(
+            "the Redis URL must start with redis://, rediss://, redis+socket://, sentinel:// or redis+cluster://"
+        )
+    if not query.get("master_name"):
+        raise ValueError("the sentinel URL has no master name; add ?master_name=NAME")
+    own = {"username": query.get("sentinel_username"), "password": query.get("sentinel_password"), **timing}
+    own |= tls if _is_true(query.get("sentinel_ssl", "true")) else {}
+    return redis.Sentinel(addresses, sentinel_kwargs=own).master_for(query["master_name"], db=database, **options)
+
+
+def _tls(scheme: str, query: dict[str, str]) -> dict[str, Any]:
+    if not scheme.startswith("rediss") and not _is_true(query.get("ssl", "false")):
+        if name := next((name for name in query if name.startswith("ssl_")), None):
+            raise ValueError(f"{name} needs TLS; start the Redis URL with rediss, or add ssl=true to sentinel://")
+        return {}
+    verifies = query.get("ssl_cert_reqs", "required").lower() not in ("none", "cert_none")
+    return {
+        "ssl": True,
+        "ssl_cert_reqs": "required" if verifies else "none",
+        "ssl_check_hostname": verifies and _is_true(query.get("ssl_check_hostname", "true")),
+        **{name: query[name] for name in ("ssl_ca_certs", "ssl_certfile", "ssl_keyfile") if query.get(name)},
+    }
+
+
+def _is_true(text: str) -> bool:
+    return text.upper() not in ("0", "F", "FALSE", "N", "NO")

@@ -1,0 +1,111 @@
+"""A session or an agent's state."""
+
+import random
+import time
+from collections.abc import Callable
+from datetime import timedelta
+from typing import Any
+
+from kombu.utils import json
+
+from .access import Access, Expected, Write
+from .connection import Connection
+from .errors import AlreadyExists, NotFound, StateError, VersionConflict
+from .values import MAX_DOCUMENT_BYTES, TimeToLive, Versioned, milliseconds
+from .watch import Watch
+
+_ATTEMPTS = 100
+
+
+class Document:
+    """A JSON value with a version.
+
+    Every write restarts the time to live. Inside a task, a write is applied once even if the message is redelivered.
+    Writes are recognized by their order, so name them with `step` if a second run could make them in another order.
+    """
+
+    def __init__(self, kind: str, id: str, access: Callable[[], Access], connection: Callable[[], Connection]) -> None:
+        self.id = id
+        self._kind = kind
+        self._access = access
+        self._connection = connection
+
+    def read(self, *, fresh: bool = False) -> Versioned[Any] | None:
+        """None if it does not exist. `fresh` bypasses the worker's cache."""
+        stored = self._access().read(fresh)
+        if stored is None:
+            return None
+        try:
+            return Versioned(json.loads(stored.value), stored.version)
+        except (ValueError, RecursionError) as error:
+            raise StateError(f"the {self._kind} {self.id} is not valid JSON; replace or delete it") from error
+
+    def create(self, value: Any, *, ttl: TimeToLive = None, step: str = "") -> int:
+        """Returns the version, or raises `AlreadyExists`."""
+        return self._write(value, "none", ttl, step)
+
+    def write(self, value: Any, *, if_version: int | None = None, ttl: TimeToLive = None, step: str = "") -> int:
+        """Creates or replaces it, and returns the version. `if_version` may raise `VersionConflict` or `NotFound`."""
+        return self._write(value, _expected(if_version), ttl, step)
+
+    def update(
+        self, change: Callable[[Any], Any], *, default: Any = None, ttl: TimeToLive = None, step: str = ""
+    ) -> Versioned[Any]:
+        """Reads, changes and writes it, and starts again after a conflict, so `change` may be called several times.
+
+        `change` returns the new value, or modifies its argument and returns None. If the document does not exist, it
+        gets a copy of `default`. Without a default, that raises `NotFound`.
+        """
+        for attempt in range(_ATTEMPTS):
+            stored = self.read(fresh=attempt > 0)
+            if self._access().is_applied(step):
+                # Only moves on to the task's next write: Redis skips this one, and no document has version 1.
+                self._write(None, 1, ttl, step)
+                return self.read(fresh=True) or Versioned(default, 0)
+            if stored is None and default is None:
+                raise NotFound(f"the {self._kind} {self.id} does not exist; create it, or pass default=")
+            value = stored.value if stored else json.loads(json.dumps(default))
+            try:
+                returned = change(value)
+            except Exception:
+                # Only the current value may cause a failure, and the first read may be from the cache.
+                if attempt or not stored or (now := self.read(fresh=True)) and now.version == stored.version:
+                    raise
+                continue
+            value = value if returned is None else returned
+            try:
+                return Versioned(value, self._write(value, stored.version if stored else "none", ttl, step))
+            except (VersionConflict, AlreadyExists, NotFound):
+                time.sleep(random.uniform(0, 0.0005 * 2 ** min(attempt, 7)))
+        raise VersionConflict(f"cannot update the {self._kind} {self.id}: all {_ATTEMPTS} attempts had conflicts")
+
+    def delete(self, *, if_version: int | None = None, step: str = "") -> bool:
+        """Returns whether it existed."""
+        return self._access().commit(Write("delete", _expected(if_version), step=step)) > 0
+
+    def expire(self, ttl: float | timedelta) -> bool:
+        """Sets the time to live until the next write. Returns whether the document exists."""
+        return self._access().commit(Write("expire", ttl=milliseconds(ttl))) > 0
+
+    def time_to_live(self) -> timedelta | None:
+        """None if it does not exist or never expires."""
+        connection = self._connection()
+        key = connection.key(self._kind, self.id)
+        with connection.use(key) as redis:
+            left = redis.pttl(key)
+        return timedelta(milliseconds=left) if left >= 0 else None
+
+    def watch(self) -> Watch:
+        return Watch(self._connection(), self._kind, self.id)
+
+    def _write(self, value: Any, expected: Expected, ttl: TimeToLive, step: str) -> int:
+        text: str = json.dumps(value)
+        if len(text) > MAX_DOCUMENT_BYTES:
+            raise ValueError(f"cannot store {self.id}: its {len(text)} bytes exceed the limit of {MAX_DOCUMENT_BYTES}")
+        return self._access().commit(Write("write", expected, text, None if ttl is None else milliseconds(ttl), step))
+
+
+def _expected(version: int | None) -> Expected:
+    if version is not None and type(version) is not int:
+        raise TypeError(f"if_version must be an integer, not {type(version).__name__}")
+    return "any" if version is None else version

@@ -1,0 +1,68 @@
+"""A counter that many processes add to. `Sources/ChardState/Metrics.swift` defines the format."""
+
+from collections import Counter
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from .connection import Connection
+from .values import wrong_data
+from .watch import Watch
+
+# All Python processes share one node's fields, so the hash does not grow with each new process.
+_INCREMENT = """
+redis.call('HINCRBY', KEYS[1], ARGV[1], ARGV[2])
+redis.call('PUBLISH', KEYS[1], '{"change": "counted", "node": "python"}')
+"""
+_DELETE = """
+local existed = redis.call('UNLINK', KEYS[1])
+if existed == 1 then redis.call('PUBLISH', KEYS[1], '{"change": "deleted"}') end
+return existed
+"""
+_SIGNS = {b"p": 1, b"n": -1}
+
+
+@dataclass(frozen=True)
+class MetricReading:
+    total: int
+    #: Each node's share.
+    nodes: dict[str, int]
+
+
+class Metric:
+    def __init__(self, name: str, connection: Callable[[], Connection]) -> None:
+        #: `service:name`.
+        self.name = name
+        self._connection = connection
+
+    def increment(self, by: int = 1) -> None:
+        """Adds to the counter at once. A task that runs twice adds twice."""
+        if type(by) is not int:
+            raise TypeError(f"by must be an integer, not {type(by).__name__}")
+        connection, key = self._place()
+        with connection.use(key) as redis:
+            redis.eval(_INCREMENT, 1, key, "python:n" if by < 0 else "python:p", abs(by))
+
+    def read(self) -> MetricReading:
+        connection, key = self._place()
+        with connection.use(key) as redis:
+            fields = redis.hgetall(key)
+        nodes: Counter[str] = Counter()
+        for field, amount in fields.items():
+            node, _, sign = field.rpartition(b":")
+            if sign not in _SIGNS or not amount.isdigit():
+                raise wrong_data(key)
+            nodes[node.partition(b"#")[0].decode(errors="replace")] += _SIGNS[sign] * int(amount)
+        return MetricReading(sum(nodes.values()), dict(nodes))
+
+    def delete(self) -> bool:
+        """Returns whether it existed."""
+        connection, key = self._place()
+        with connection.use(key) as redis:
+            return bool(redis.eval(_DELETE, 1, key))
+
+    def watch(self) -> Watch:
+        return Watch(self._connection(), "metric", self.name)
+
+    def _place(self) -> tuple[Connection, str]:
+        connection = self._connection()
+        return connection, connection.key("metric", self.name)

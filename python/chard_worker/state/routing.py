@@ -1,0 +1,63 @@
+"""Sends all tasks of a session or an agent to the same partition, as Chard's own senders do."""
+
+import hashlib
+import inspect
+from collections.abc import Mapping, Sequence
+from fnmatch import fnmatchcase
+from typing import Any
+
+
+def find_id(name: str, task: Any, args: Sequence[Any] | None, kwargs: Any, headers: Any) -> str | None:
+    """The header with this name, or else the task's argument, whether it is passed by keyword or by position."""
+    for given in (headers, kwargs):
+        if text := _text((given or {}).get(name)):
+            return text
+    if task is None or not args:
+        return None
+    try:
+        return _text(inspect.signature(task.run).bind_partial(*args).arguments.get(name))
+    except (TypeError, ValueError):
+        return None
+
+
+def _text(value: object) -> str | None:
+    return str(value) if isinstance(value, str | int) and not isinstance(value, bool) else None
+
+
+class PartitionRouter:
+    """One of Celery's `task_routes`. Its arguments must match the section `partitions` of queues.yaml."""
+
+    def __init__(self, *routes: str, count: int = 10, exchange: str = "ai.tasks", agent: str = "agent_id") -> None:
+        if not routes or not all(isinstance(route, str) for route in routes):
+            raise TypeError('pass the names or patterns of the ordered tasks, as in PartitionRouter("chat.*")')
+        if count < 1:
+            raise ValueError(f"count must be at least 1, not {count}")
+        self._routes = routes
+        self._count = count
+        self._exchange = exchange
+        self._agent = agent
+
+    def partition(self, id: str | int) -> int:
+        return int(hashlib.md5(str(id).encode(), usedforsecurity=False).hexdigest(), 16) % self._count
+
+    def __call__(
+        self,
+        name: str,
+        args: Sequence[Any] | None,
+        kwargs: Mapping[str, Any] | None,
+        options: Mapping[str, Any] | None,
+        task: Any = None,
+        **_: object,
+    ) -> dict[str, Any] | None:
+        if not any(fnmatchcase(name, route) for route in self._routes):
+            return None
+        headers = (options or {}).get("headers")
+        id = find_id(self._agent, task, args, kwargs, headers) or find_id("session_id", task, args, kwargs, headers)
+        if id is None:
+            raise TypeError(f"{name} is an ordered task and needs the argument or header session_id or {self._agent}")
+        return {
+            "exchange": self._exchange,
+            "routing_key": f"{self._exchange}.{self.partition(id)}",
+            # With confirm_publish, the sender gets an error if the partition does not exist.
+            "mandatory": True,
+        }

@@ -1,0 +1,54 @@
+"""Lets the Chard worker read and write a document for a task, with its cache, its fence and its write log.
+
+`Sources/ChardEngine/Python/PythonStateCalls.swift` is the other side.
+"""
+
+from dataclasses import asdict
+from typing import Any
+
+from ..features import call_ids
+from ..job import Job, Stopped
+from .access import Write
+from .errors import AlreadyExists, NotFound, StateError, Unavailable, VersionConflict
+from .settings import Settings
+from .values import Versioned
+
+_ERRORS: dict[str, type[Exception]] = {
+    "exists": AlreadyExists,
+    "missing": NotFound,
+    "unavailable": Unavailable,
+    "invalid": ValueError,
+}
+
+
+class WorkerAccess:
+    def __init__(self, job: Job, kind: str, id: str) -> None:
+        self._job = job
+        self._document = {"kind": kind, "document": id}
+
+    def read(self, fresh: bool) -> Versioned[str] | None:
+        stored = _call(self._job, action="read", fresh=fresh, **self._document)
+        return None if stored is None else Versioned(**stored)
+
+    def is_applied(self, step: str) -> bool:
+        return bool(_call(self._job, action="is_applied", step=step, **self._document))
+
+    def commit(self, write: Write) -> int:
+        return int(_call(self._job, **asdict(write), **self._document))
+
+
+def settings_of_worker(job: Job) -> Settings:
+    return Settings(**_call(job, action="settings"))
+
+
+def _call(job: Job, **fields: Any) -> Any:
+    reply = job.pool.call(job, {"id": next(call_ids), "name": "state", **fields})
+    error = reply.get("error")
+    if error == "stale_owner":
+        # Not an Exception: a retry would be a second message, and the new owner already has this one.
+        raise Stopped(1)
+    if error == "conflict":
+        raise VersionConflict(reply["text"], reply.get("version"))
+    if error:
+        raise _ERRORS.get(error, StateError)(reply["text"])
+    return reply["value"]

@@ -1,0 +1,104 @@
+"""The keys and values in Redis. `Sources/ChardState` defines them, in `StateKind` and `StateEnvelope`."""
+
+import functools
+import importlib
+import io
+import math
+import re
+import secrets
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import Any, Generic, TypeVar
+
+from .errors import StateError
+
+T = TypeVar("T")
+#: Seconds or a timedelta. None stands for the default.
+TimeToLive = float | timedelta | None
+
+#: As a time to live: keep the value until it is deleted.
+NEVER = math.inf
+MAX_DOCUMENT_BYTES = 16 << 20
+FRAMES = {
+    "session": ("session:", ":data"),
+    "agent": ("agent:", ":state"),
+    "weights": ("model:", ":weights"),
+    "metric": ("metrics:", ""),
+}
+
+_MAX_SECONDS = 315_360_000
+_HEADER = re.compile(rb"(\d{1,19}) (plain|zstd) [0-9a-f]+ *\n")
+
+
+@dataclass(frozen=True)
+class Versioned(Generic[T]):
+    value: T
+    #: Larger after each change.
+    version: int
+
+
+def checked_id(id: object) -> str:
+    if isinstance(id, bool) or not isinstance(id, str | int):
+        raise TypeError(f"an ID must be a string or an integer, not {type(id).__name__}")
+    text = str(id)
+    if not 1 <= len(text.encode()) <= 512 or re.search(r"[\x00-\x1f\x7f{}]", text):
+        raise ValueError(f"{text[:60]!r} is not a valid ID: use 1 to 512 bytes, without braces or control characters")
+    return text
+
+
+def milliseconds(ttl: float | timedelta) -> int:
+    """0 stands for NEVER."""
+    seconds = ttl.total_seconds() if isinstance(ttl, timedelta) else ttl
+    if seconds == NEVER:
+        return 0
+    if not 0.001 <= seconds <= _MAX_SECONDS:
+        raise ValueError(f"a time to live must be from 0.001 to {_MAX_SECONDS} seconds, or NEVER, not {seconds}")
+    return round(seconds * 1000)
+
+
+def new_writer() -> str:
+    return secrets.token_hex(8)
+
+
+def pack(data: bytes, compress_above: int) -> bytes:
+    """Everything after the version, which a script adds. Without a zstd library, the data is stored as it is."""
+    encoding = "plain"
+    if len(data) > compress_above and (zstd := _zstd()) and len(packed := zstd.compress(data)) < len(data):
+        encoding, data = "zstd", packed
+    return f" {encoding} {new_writer()}\n".encode() + data
+
+
+def unpack(stored: bytes, key: str) -> Versioned[bytes]:
+    header = _HEADER.match(stored)
+    if not header:
+        raise wrong_data(key)
+    data = stored[header.end() :]
+    return Versioned(_decompress(data, key) if header[2] == b"zstd" else data, int(header[1]))
+
+
+def wrong_data(key: str) -> StateError:
+    return StateError(f"{key} contains data that Chard did not write; delete the key, or use another database")
+
+
+def _decompress(data: bytes, key: str) -> bytes:
+    zstd = _zstd()
+    if zstd is None:
+        raise StateError(f"cannot read {key}, because it is compressed; run `pip install zstandard`")
+    try:
+        with zstd.open(io.BytesIO(data), "rb") as file:
+            plain: bytes = file.read(MAX_DOCUMENT_BYTES + 1)
+    except (zstd.ZstdError, EOFError) as error:
+        raise wrong_data(key) from error
+    if len(plain) > MAX_DOCUMENT_BYTES:
+        raise wrong_data(key)
+    return plain
+
+
+@functools.cache
+def _zstd() -> Any:
+    for name in ("compression.zstd", "zstandard"):
+        try:
+            return importlib.import_module(name)
+        except ImportError:
+            continue
+    return None

@@ -1,0 +1,110 @@
+"""Follows the changes that writers announce through Redis Pub/Sub."""
+
+import json
+import math
+import time
+from collections import deque
+from dataclasses import dataclass
+from typing import Any
+
+from .connection import Connection
+from .errors import Unavailable
+from .values import FRAMES
+
+
+@dataclass(frozen=True)
+class Change:
+    #: created, updated, deleted, expiry or counted. After gap, changes may be missing, so read the current values.
+    kind: str
+    #: Empty for a gap. For a metric, `service:name`.
+    id: str = ""
+    version: int | None = None
+
+
+class Watch:
+    """An iterator of changes, which is listening once it is created. Close it, or use it in a `with` statement."""
+
+    def __init__(self, connection: Connection, kind: str, id: str | None) -> None:
+        self._connection = connection
+        self._id = id
+        self._start, self._end = connection.settings.key_prefix + FRAMES[kind][0], FRAMES[kind][1]
+        # An ACL allows a pattern only if it has the very same one, such as `session:*`.
+        self._key = f"{self._start}*" if id is None else connection.key(kind, id)
+        # A bulk creation announces its IDs together.
+        self._bulk = [f"{self._start}created"] if kind in ("session", "agent") else []
+        self._pending: deque[Change] = deque()
+        self._is_closed = False
+        self._pubsub: Any = None
+        self._subscribe()
+
+    def poll(self, timeout: float) -> Change | None:
+        """The next change, or None after `timeout` seconds. It reconnects if the connection is lost."""
+        deadline = time.monotonic() + timeout
+        while not self._pending and not self._is_closed:
+            left = max(0, min(deadline - time.monotonic(), 1))
+            try:
+                if self._pubsub is None:
+                    self._subscribe()
+                    return Change("gap")
+                with self._connection.use(self._key):
+                    self._take(self._pubsub.get_message(timeout=left))
+            except Unavailable:
+                self._disconnect()
+                time.sleep(min(left, 0.2))
+            if time.monotonic() >= deadline:
+                break
+        return self._pending.popleft() if self._pending else None
+
+    def close(self) -> None:
+        self._is_closed = True
+        self._disconnect()
+
+    def __iter__(self) -> "Watch":
+        return self
+
+    def __next__(self) -> Change:
+        if change := self.poll(math.inf):
+            return change
+        raise StopIteration
+
+    def __enter__(self) -> "Watch":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _subscribe(self) -> None:
+        with self._connection.use(self._key) as redis:
+            self._pubsub = redis.pubsub()
+            channels = [self._key] if self._id is None else [self._key, *self._bulk]
+            (self._pubsub.psubscribe if self._id is None else self._pubsub.subscribe)(*channels)
+            unconfirmed = len(channels)
+            while unconfirmed:
+                message = self._pubsub.get_message(timeout=10)
+                if message is None:
+                    self._disconnect()
+                    raise Unavailable(f"cannot watch {self._key}: Redis did not confirm the subscription")
+                if message["type"].endswith("subscribe"):
+                    unconfirmed -= 1
+                else:
+                    self._take(message)
+
+    def _disconnect(self) -> None:
+        if self._pubsub is not None:
+            self._pubsub.close()
+            self._pubsub = None
+
+    def _take(self, message: dict[str, Any] | None) -> None:
+        if message is None or message["type"] not in ("message", "pmessage"):
+            return
+        channel = message["channel"].decode(errors="replace")
+        try:
+            if channel in self._bulk:
+                version, *ids = message["data"].decode().split("\n")
+                self._pending += [Change("created", id, int(version)) for id in ids if self._id in (None, id)]
+            elif channel.endswith(self._end):
+                fields = json.loads(message["data"])
+                id = channel.removeprefix(self._start).removesuffix(self._end)
+                self._pending.append(Change(str(fields["change"]), id, fields.get("version")))
+        except (ValueError, KeyError, TypeError):
+            pass  # Another program has published on this channel.

@@ -1,0 +1,93 @@
+"""A model's weights. `Sources/ChardState/ModelCache.swift` defines the format."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from .access import Write
+from .connection import Connection
+from .direct import DirectAccess
+from .errors import Unavailable
+from .values import TimeToLive, Versioned, milliseconds, new_writer, unpack, wrong_data
+from .watch import Watch
+
+_HEADER_BYTES = 64
+_PART_BYTES = 1 << 20
+_MAX_BYTES = 256 << 20
+_STAGING_SECONDS = 600
+# KEYS: the weights and the upload. An upload that expired or was lost midway lacks its blank header.
+_PUBLISH = r"""
+if redis.call('GETRANGE', KEYS[2], 0, 0) ~= ' ' then
+  redis.call('UNLINK', KEYS[2])
+  return {-1, 0}
+end
+local version = string.match(redis.call('GETRANGE', KEYS[1], 0, 63), '^(%d+) plain %x+ *\n')
+if not version and redis.call('EXISTS', KEYS[1]) == 1 then return {-2, 0} end
+local time = redis.call('TIME')
+local number = version and version + 1 or time[1] * 1000000 + time[2]
+local text = string.format('%.0f', number)
+local line = text .. ' plain ' .. ARGV[1]
+local change = version and 'updated' or 'created'
+redis.call('PUBLISH', KEYS[1], '{"change": "' .. change .. '", "version": ' .. text .. '}')
+redis.call('SETRANGE', KEYS[2], 0, line .. string.rep(' ', 63 - #line) .. '\n')
+redis.call('RENAME', KEYS[2], KEYS[1])
+if ARGV[2] == '0' then redis.call('PERSIST', KEYS[1]) else redis.call('PEXPIRE', KEYS[1], ARGV[2]) end
+return {1, number}
+"""
+_INFO = "return {redis.call('GETRANGE', KEYS[1], 0, 63), redis.call('STRLEN', KEYS[1])}"
+
+
+@dataclass(frozen=True)
+class WeightsInfo:
+    version: int
+    size: int
+
+
+class Weights:
+    """Up to 256 MiB. A reader gets all of one version or all of another."""
+
+    def __init__(self, name: str, connection: Callable[[], Connection]) -> None:
+        self.name = name
+        self._connection = connection
+
+    def store(self, data: bytes, *, ttl: TimeToLive = None) -> WeightsInfo:
+        """Replaces the stored weights. By default they never expire."""
+        view, lifetime = memoryview(data).cast("B"), 0 if ttl is None else milliseconds(ttl)
+        if len(view) > _MAX_BYTES:
+            raise ValueError(f"cannot store {self.name}: its {len(view)} bytes exceed the limit of {_MAX_BYTES}")
+        connection, key = self._place()
+        writer = new_writer()
+        upload = connection.sibling("weights", key, writer)
+        with connection.use(key) as redis:
+            redis.set(upload, b" " * _HEADER_BYTES, ex=_STAGING_SECONDS)
+            # In parts, so that Redis serves other clients in between.
+            for start in range(0, len(view), _PART_BYTES):
+                redis.setrange(upload, _HEADER_BYTES + start, view[start : start + _PART_BYTES])
+            status, version = redis.eval(_PUBLISH, 2, key, upload, writer, lifetime)
+        if status == -1:
+            raise Unavailable(f"cannot store {key}: Redis lost a part of the upload; try again")
+        if status != 1:
+            raise wrong_data(key)
+        return WeightsInfo(version, len(view))
+
+    def load(self) -> Versioned[bytes] | None:
+        connection, key = self._place()
+        with connection.use(key) as redis:
+            stored = redis.get(key)
+        return None if stored is None else unpack(stored, key)
+
+    def info(self) -> WeightsInfo | None:
+        connection, key = self._place()
+        with connection.use(key) as redis:
+            header, length = redis.eval(_INFO, 1, key)
+        return WeightsInfo(unpack(header, key).version, length - _HEADER_BYTES) if length else None
+
+    def delete(self) -> bool:
+        """Returns whether they existed."""
+        return DirectAccess(self._connection(), "weights", self.name, None).commit(Write("delete")) > 0
+
+    def watch(self) -> Watch:
+        return Watch(self._connection(), "weights", self.name)
+
+    def _place(self) -> tuple[Connection, str]:
+        connection = self._connection()
+        return connection, connection.key("weights", self.name)
