@@ -17,7 +17,7 @@ ADVICE = {
     "/processes": "processes.url",
     "/dead-letters": "A message is dead-lettered if",
     "/schedules": "beat.entries", "/flow": "No tasks are paused", "/alerts": "Set webhook, slack or email", "/audit": "will appear here",
-    "/shards": "shards.servers", "/services": "consul.url", "/autoscaler": "run chard autoscale",
+    "/sessions": "No worker holds sessions", "/shards": "shards.servers", "/services": "consul.url", "/autoscaler": "run chard autoscale",
 }
 
 

@@ -12,6 +12,7 @@ extension Monitor {
         case .processes, .approvals: processes != nil
         case .services: services.agent != nil
         case .autoscaler: history.hasAutoscaler.load(ordering: .relaxed)
+        case .sessions: celery.stateStore != nil
         case .shards: shards != nil
         // With Redis, the first schedule can be created on the page.
         case .schedules: celery.results?.client != nil || !celery.configuration.beat.entries.isEmpty

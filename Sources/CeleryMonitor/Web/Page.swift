@@ -32,7 +32,7 @@ extension Page {
 /// The entries of the navigation, in order.
 enum Section: String, CaseIterable, Sendable {
     case overview
-    case queues, tasks, failures, workflows, processes, approvals, schedules, flow
+    case queues, tasks, failures, workflows, processes, approvals, schedules, flow, sessions
     case deadLetters = "dead-letters"
     case workers, broker, services, autoscaler, shards
     case alerts, audit
