@@ -41,7 +41,7 @@ extension GatewayPart {
 }
 
 /// What every part is made with.
-struct GatewaySite: Sendable {
+final class GatewaySite: Sendable {
     let settings: GatewaySettings
     /// The gateway's own environment. Its Redis holds the records of all clients.
     let celery: Celery

@@ -1,5 +1,5 @@
 /// One operation of the API. Requests are validated against this declaration, and the OpenAPI document is made from it.
-struct Endpoint: Sendable {
+final class Endpoint: Sendable {
     typealias Handler = @Sendable (GatewayRequest) async throws -> Reply
 
     enum Method: String, Sendable {

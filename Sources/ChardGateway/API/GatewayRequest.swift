@@ -3,7 +3,7 @@ import NIOCore
 import NIOHTTP1
 
 /// A request before its client is known.
-struct RequestHead: Sendable {
+final class RequestHead: Sendable {
     /// The client's `X-Request-ID`, or a new one.
     let id: String
     let method: String
@@ -13,11 +13,18 @@ struct RequestHead: Sendable {
     /// The other end of the connection, which may be a proxy.
     let peer: SocketAddress?
 
+    init(id: String, method: String, path: String, headers: HTTPHeaders, peer: SocketAddress?) {
+        (self.id, self.method, self.path, self.headers, self.peer) = (id, method, path, headers, peer)
+    }
+
     func header(_ name: String) -> String? { headers.first(name: name) }
 }
 
 /// An authenticated request whose parameters and body match the endpoint's declaration.
-struct GatewayRequest: Sendable {
+///
+/// Like the other values that a request passes around, it is a class: each copy of a large struct would stay in the async
+/// frames of a waiting request.
+final class GatewayRequest: Sendable {
     let gateway: Gateway
     let head: RequestHead
     let client: GatewayClient
@@ -26,6 +33,25 @@ struct GatewayRequest: Sendable {
     /// Null if the endpoint takes no body.
     let body: CeleryValue
     let waits: Waits
+
+    init(
+        gateway: Gateway,
+        head: RequestHead,
+        client: GatewayClient,
+        parameters: [String: CeleryValue],
+        body: CeleryValue,
+        waits: Waits
+    ) {
+        (self.gateway, self.head, self.client) = (gateway, head, client)
+        (self.parameters, self.body, self.waits) = (parameters, body, waits)
+    }
+
+    /// Runs `body` in a task of its own if the request may wait afterwards. A task keeps the memory of its deepest call
+    /// until it ends.
+    func beforeWaiting<Value: Sendable>(_ body: @escaping @Sendable () async throws -> Value) async throws -> Value {
+        guard parameters[Parameter.prefer.name] != nil else { return try await body() }
+        return try await Task(executorPreference: waits.executor, operation: body).value
+    }
 
     /// A path parameter.
     subscript(name: String) -> String { parameters[name]?.stringValue ?? "" }

@@ -3,7 +3,7 @@ import NIOCore
 import NIOHTTP1
 
 /// One request and the means to respond to it, for use from any task.
-struct Exchange: Sendable {
+final class Exchange: Sendable {
     let head: RequestHead
     /// Without the `?`, and not decoded.
     let query: Substring

@@ -17,7 +17,7 @@ final class HTTPConnection: ChannelDuplexHandler {
         static let request = TimeAmount.seconds(30)
         static let write = TimeAmount.seconds(120)
         /// Closing with unread input resets the connection, and the client may lose the response.
-        static let linger = TimeAmount.seconds(2)
+        static let linger = TimeAmount.seconds(10)
         static let keepAlive = TimeAmount.seconds(15)
     }
 
@@ -55,7 +55,7 @@ final class HTTPConnection: ChannelDuplexHandler {
     func handlerAdded(context: ChannelHandlerContext) {
         self.context = context
         isOverLimit = !set.insert(self)
-        deadline = context.eventLoop.now + (isOverLimit ? Timeout.linger : Timeout.request)
+        deadline = context.eventLoop.now + (isOverLimit ? .seconds(2) : Timeout.request)
     }
 
     func handlerRemoved(context: ChannelHandlerContext) {
@@ -75,6 +75,8 @@ final class HTTPConnection: ChannelDuplexHandler {
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        // The decoder reports all input that follows an error.
+        if hasBrokenInput, error is ByteToMessageDecoderError { return }
         guard let error = error as? HTTPParserError, error != .invalidEOFState else {
             return context.close(promise: nil)
         }
@@ -238,6 +240,7 @@ final class HTTPConnection: ChannelDuplexHandler {
         guard let context, let ended = request else { return }
         guard ended.isComplete else {
             deadline = context.eventLoop.now + Timeout.linger
+            context.close(mode: .output, promise: nil)
             return resumeReading()
         }
         guard !ended.closes, !hasBrokenInput, !set.isDraining else { return close() }

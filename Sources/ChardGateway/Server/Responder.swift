@@ -3,7 +3,7 @@ import ChardIO
 import ChardWeb
 
 /// The life of a request: route, authenticate, apply limits, validate, handle, respond.
-struct Responder: Sendable {
+final class Responder: Sendable {
     private let gateway: Gateway
     private let health: GatewayHealth
     private let routes = Routes(Endpoints.all)

@@ -9,7 +9,7 @@ final class Waits: Sendable {
         var cancel: (@Sendable () -> Void)?
     }
 
-    private let executor: LoopExecutor
+    let executor: LoopExecutor
     private let state = Mutex(State())
 
     init(on executor: LoopExecutor) { self.executor = executor }

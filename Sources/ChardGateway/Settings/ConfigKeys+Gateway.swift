@@ -15,7 +15,7 @@ extension ConfigKeys {
         static let maxWait = ConfigKey("max_wait", "The longest `Prefer: wait`, 1s to 1h. Default: 1m.")
         static let maxConnections = ConfigKey(
             "max_connections",
-            "The most connections of one replica, 1 to 1000000. Default: 20000."
+            "The most connections of one replica, 1 to 1000000. Default: 16000."
         )
         static let drainDelay = ConfigKey(
             "drain_delay",

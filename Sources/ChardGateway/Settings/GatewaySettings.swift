@@ -4,7 +4,7 @@ import CeleryWorker
 package struct GatewaySettings: SettingsSection {
     package static let key = ConfigKey("gateway", "The HTTP gateway, `chard gateway`.", isScalar: false)
     package static let known: [ConfigKey]? = [
-        ConfigKeys.Gateway.all, AccessSettings.keys, RoutingSettings.keys
+        ConfigKeys.Gateway.all, AccessSettings.keys, RoutingSettings.keys,
     ].flatMap { $0 }
 
     package var address = "127.0.0.1"
@@ -13,7 +13,7 @@ package struct GatewaySettings: SettingsSection {
     var retention = Duration.seconds(86_400)
     var isRetentionSet = false
     var maxWait = Duration.seconds(60)
-    var maxConnections = 20_000
+    var maxConnections = 16_000
     var drainDelay = Duration.zero
     var checksTaskNames = true
     var corsOrigins: [String] = []

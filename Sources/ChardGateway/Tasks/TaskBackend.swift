@@ -18,6 +18,9 @@ final class TaskBackend: Sendable {
     let registered: RegisteredNames?
     private let results: RedisResults
     private let subscriber: RedisSubscriber
+    /// A call blocks its connection's thread while the broker is blocked, so probes have a connection of their own.
+    private let prober: AMQPPublisher
+    private let isCluster: Bool
     private let isOwn: Bool
     private let timeout: Duration
     private let status = Mutex(Status())
@@ -31,12 +34,24 @@ final class TaskBackend: Sendable {
         (name, celery, self.results, self.isOwn) = (environment.name, environment.celery, results, isOwn)
         timeout = site.settings.timeout
         subscriber = RedisSubscriber(url: results.client.url)
+        isCluster = results.client.url.isCluster
+        let configuration = environment.celery.configuration
+        var quiet = site.logger
+        quiet.logLevel = .critical
+        prober = AMQPPublisher(
+            urls: configuration.broker.urls,
+            options: configuration.amqpOptions(name: "chard gateway health"),
+            logger: quiet
+        )
         registered = site.settings.checksTaskNames ? RegisteredNames(environment.celery) : nil
     }
 
     var resultLifetime: Duration? { results.commands.expiry.map { .seconds($0) } }
 
-    func close() { subscriber.close() }
+    func close() {
+        subscriber.close()
+        prober.stop()
+    }
 
     // MARK: Sending
 
@@ -77,25 +92,34 @@ final class TaskBackend: Sendable {
     /// Passes on the current state and later ones, up to a final one. A slow caller skips to the latest.
     ///
     /// - Parameter everyState: False if only the final state matters.
-    func follow(_ id: String, everyState: Bool, _ receive: (ResultMeta?) async throws -> Void) async throws {
-        let subscription = try await subscriber.subscribe(results.commands.key(of: id), buffering: 1, timeout: timeout)
+    func follow(_ record: TaskRecord, everyState: Bool, _ receive: (TaskView) async throws -> Void) async throws {
+        let key = results.commands.key(of: record.id)
+        let subscription = try await subscriber.subscribe(key, buffering: 1, timeout: timeout)
         defer { subscription.cancel() }
         // The nodes of a cluster silently drop what is published while they cannot reach each other.
-        let doubt = results.client.url.isCluster ? Task { await subscription.suspectGaps(every: .seconds(5)) } : nil
+        let doubt = isCluster ? Task { await subscription.suspectGaps(every: .seconds(5)) } : nil
         defer { doubt?.cancel() }
-        var meta = try await states(of: [id])[0]
         var events = subscription.events.makeAsyncIterator()
+        var published: TaskView?
         while true {
-            try await receive(meta)
-            if meta?.status.isReady == true { return }
+            let view = if let published { published } else { try await read(record, at: key) }
+            try await receive(view)
+            if view.hasEnded { return }
             guard let event = await events.next() else { throw CancellationError() }
-            if case .message(let bytes) = event {
-                meta = Self.meta(bytes, of: id)
-                if meta?.status.isReady == true || !everyState { continue }
-            }
+            published = if case .message(let bytes) = event { Self.view(of: record, bytes) } else { nil }
             // A message may be older than the state that was read before it.
-            meta = try await states(of: [id])[0]
+            if everyState, published?.hasEnded == false { published = nil }
         }
+    }
+
+    private func read(_ record: TaskRecord, at key: String) async throws -> TaskView {
+        Self.view(of: record, try await results.client.send(RedisCommand("GET", key: key), timeout: timeout).bytes)
+    }
+
+    /// Not inlined, which keeps the large `ResultMeta` out of the frame of a waiting request.
+    @inline(never)
+    private static func view(of record: TaskRecord, _ bytes: [UInt8]?) -> TaskView {
+        TaskView(record: record, meta: bytes.map { meta($0, of: record.id) })
     }
 
     static func meta(_ bytes: [UInt8], of id: String) -> ResultMeta {
@@ -149,7 +173,7 @@ final class TaskBackend: Sendable {
                 try await celery.publisher.publish(probe, timeout: timeout)
                 status.withLock { $0.broker = nil }
             } else if before.lastConfirm.advanced(by: .seconds(2)) < .now {
-                try await celery.publisher.perform(timeout: timeout) { (_, _) throws(AMQPError) in }
+                try await prober.perform(timeout: timeout) { (_, _) throws(AMQPError) in }
             }
         } catch {
             // A refusal shows that the broker is reading again.

@@ -40,7 +40,8 @@ enum TaskEndpoints {
             parameters: [id, .prefer],
             responses: [.init(200, "The task.", TaskSchemas.task)]
         ) { request in
-            Reply(200, try await waited(for: [find(request)], request)[0].resource)
+            let view = try await request.beforeWaiting { try await find(request) }
+            return Reply(200, try await waited(for: [view], request)[0].resource)
         },
         Endpoint(
             .post,
@@ -70,7 +71,9 @@ enum TaskEndpoints {
 
     @Sendable private static func create(_ request: GatewayRequest) async throws -> Reply {
         let batch = request.body["tasks"]?.arrayValue
-        let sent = try await TaskSender(request).send(batch ?? [request.body], isBatch: batch != nil)
+        let sent = try await request.beforeWaiting {
+            try await TaskSender(request).send(batch ?? [request.body], isBatch: batch != nil)
+        }
         var views = sent.records.map { TaskView(record: $0) }
         // The task is stored, so the client must get its ID even if its state cannot be read.
         if sent.isRepeat { views = (try? await request.gateway.tasks.views(of: sent.records)) ?? views }
@@ -115,8 +118,8 @@ enum TaskEndpoints {
         let backend = try request.gateway.tasks.backend(of: record)
         return Reply { stream in
             var events = TaskEvents(after: last)
-            try await backend.follow(record.id, everyState: true) { meta in
-                for event in events.next(TaskView(record: record, meta: meta)) {
+            try await backend.follow(record, everyState: true) { view in
+                for event in events.next(view) {
                     try await stream.send(event.name, event.data, id: event.id)
                 }
             }
@@ -139,8 +142,8 @@ enum TaskEndpoints {
         let ended = try await request.waiting {
             var views = views
             for index in views.indices where !views[index].hasEnded {
-                let record = views[index].record
-                try await tasks.backend(of: record).follow(record.id, everyState: false) { views[index].meta = $0 }
+                let view = views[index]
+                try await tasks.backend(of: view.record).follow(view.record, everyState: false) { views[index] = $0 }
             }
             return views
         }

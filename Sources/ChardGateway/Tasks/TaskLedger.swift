@@ -3,7 +3,7 @@ import ChardIO
 import ChardRedis
 
 /// The record of each client's tasks and idempotency keys. `TaskScripts` describes the keys.
-struct TaskLedger: Sendable {
+final class TaskLedger: Sendable {
     struct Entry: Sendable {
         var id: String
         var task: String

@@ -49,7 +49,9 @@ final class TaskService: GatewayPart {
         var views = records.filter { (try? backend(of: $0)) != nil }.map { TaskView(record: $0) }
         for (name, places) in Dictionary(grouping: views.indices, by: { views[$0].record.environment }) {
             let states = try await backend(named: name).states(of: places.map { views[$0].record.id })
-            for (place, meta) in zip(places, states) { views[place].meta = meta }
+            for (place, meta) in zip(places, states) {
+                views[place] = TaskView(record: views[place].record, meta: meta)
+            }
         }
         return views
     }
@@ -64,9 +66,10 @@ final class TaskService: GatewayPart {
     func countSent(_ count: Int, by client: String) { sent.withLock { $0[client, default: 0] += count } }
 
     func run(in gateway: Gateway) async {
-        await withDiscardingTaskGroup { group in
-            for backend in backends { group.addTask { await backend.watch() } }
-        }
+        // They are not awaited: a probe of a hanging broker cannot be interrupted, and must not delay the exit.
+        let watches = backends.map { backend in Task { await backend.watch() } }
+        while !Task.isCancelled { try? await Task.sleep(for: .seconds(3600)) }
+        for watch in watches { watch.cancel() }
     }
 
     func checks() -> [ProcessHealth.Check] { backends.flatMap(\.checks) }

@@ -22,10 +22,12 @@ struct TaskRecord: Sendable, Hashable {
 }
 
 /// A task with its state.
-struct TaskView: Sendable {
-    var record: TaskRecord
+final class TaskView: Sendable {
+    let record: TaskRecord
     /// Nil until a worker stores a state.
-    var meta: ResultMeta?
+    let meta: ResultMeta?
+
+    init(record: TaskRecord, meta: ResultMeta? = nil) { (self.record, self.meta) = (record, meta) }
 
     var hasEnded: Bool { meta?.status.isReady == true }
 }
