@@ -1,0 +1,98 @@
+import CeleryWorker
+import NIOHTTP1
+import Testing
+
+@testable import ChardGateway
+
+struct RequestInputTests {
+    private let schema = Schema.oneOf([TaskSchemas.request, TaskSchemas.batchRequest])
+
+    private func problem(_ body: String) -> Problem? {
+        #expect(throws: Problem.self) {
+            let value = try RequestBody.parse(Array(body.utf8), type: "application/json", schema, maxDepth: 4)
+            _ = try TaskSubmission(value, now: Timestamp(microsecondsSince1970: 0))
+        }
+    }
+
+    @Test(arguments: [
+        ("", "task is missing"),
+        ("[]", "the body must be an object"),
+        (#"{"task": "a", "kwarg": {}}"#, #"kwarg is not a known property; did you mean "kwargs"?"#),
+        (#"{"task": "a", "priority": 256}"#, "priority must be an integer from 0 to 255"),
+        (#"{"task": "a", "countdown": NaN}"#, "countdown must be a number"),
+        (#"{"task": "a", "eta": "1970-01-02T00:00:00"}"#, "eta must be a time with a zone"),
+        (#"{"task": "a", "eta": "1972-01-01T00:00:00Z"}"#, "eta is more than a year ahead"),
+        (#"{"task": "a", "eta": "1970-01-02T00:00:00Z", "countdown": 1}"#, "the task has both"),
+        (#"{"task": "a b"}"#, "the task's name contains a space"),
+        (#"{"tasks": []}"#, "tasks must be an array of 1 to 1000 items"),
+        (#"{"tasks": [{"task": "a"}, {"task": 1}]}"#, "tasks.1.task must be a string"),
+    ])
+    func anInvalidBodyIsExplained(_ body: String, _ detail: String) {
+        let problem = problem(body)
+        #expect(problem?.kind == .invalid)
+        #expect(problem?.detail.hasPrefix(detail) == true, "\(problem?.detail ?? "")")
+    }
+
+    @Test func depthIsToldApartFromSyntax() {
+        #expect(problem(#"{"task": "a", "args": [[[[1]]]]}"#)?.kind == .tooLarge)
+        #expect(problem(#"{"task": "\"[[[[[[", }"#)?.kind == .malformed)
+        #expect(problem(#"{"task": "a", "headers": {"a/b": 1}}"#)?.pointer == "/headers/a~1b")
+    }
+
+    @Test func parametersAreDecodedAndTyped() throws {
+        let head = RequestHead(id: "", method: "GET", path: "", headers: [:], peer: nil)
+        guard case .endpoint(let list, _) = Routes(Endpoints.all).match("HEAD", "/v1/tasks"),
+            case .endpoint(let get, let path) = Routes(Endpoints.all).match("GET", "/v1/tasks/a%2Fb")
+        else {
+            Issue.record("no route")
+            return
+        }
+        #expect(try get.values(path: path, query: "", head: head) == ["id": "a/b"])
+        #expect(try list.values(path: [:], query: "limit=7&cursor=a+b", head: head) == ["limit": 7, "cursor": "a b"])
+        for query: Substring in ["limit=0", "limit=x", "limit", "limit=1&limit=2", "=", "cursor=%"] {
+            #expect(throws: Problem.self) { try list.values(path: [:], query: query, head: head) }
+        }
+    }
+
+    @Test(arguments: [("wait=5", 5), ("respond-async, WAIT = \"7\"; x", 7), ("wait=99999999999999999999", 1_000_000)])
+    func aWaitIsRead(_ header: String, _ seconds: Int) { #expect(Preference.wait(in: [header]) == .seconds(seconds)) }
+
+    @Test(arguments: ["wait", "wait=0", "wait=-1", "wait=1.5", "await=3"])
+    func otherPreferencesAreIgnored(_ header: String) { #expect(Preference.wait(in: [header]) == nil) }
+
+    @Test func onlySafeHeadersAreCarriedOn() {
+        #expect(TraceParent.isValid("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"))
+        #expect(!TraceParent.isValid("00-00000000000000000000000000000000-b7ad6b7169203331-01"))
+        #expect(!TraceParent.isValid("00-0af7"))
+        #expect(RequestID.accepted("order-7") == "order-7")
+        #expect(TaskID.isUnique(RequestID.accepted("two words")))
+        #expect(HTTPDate.text(seconds: 784_111_777) == "Sun, 06 Nov 1994 08:49:37 GMT")
+    }
+
+    @Test(arguments: ["a", "ab", "abc", "ü?>~ ÿ"]) func aCursorKeepsItsPosition(_ position: String) throws {
+        #expect(try Cursor.decode(Cursor.encode(position)) == position)
+    }
+
+    @Test func aFingerprintIgnoresOnlyTheOrderOfKeys() {
+        let key = IdempotencyKey("k", body: ["a": [["x": 1, "y": 2]], "b": [1, 2]])
+        #expect(key == IdempotencyKey("k", body: ["b": [1, 2], "a": [["y": 2, "x": 1]]]))
+        #expect(key != IdempotencyKey("k", body: ["a": [["x": 1, "y": 2]], "b": [2, 1]]))
+    }
+
+    @Test func onlyGuardedIDsPayForTheGate() {
+        let id = SendAttempt.makeTaskID()
+        #expect(SendAttempt.guards(id) && TaskID.isUnique(id))
+        #expect(![TaskID.make(), TaskID.named("a"), "8", ""].contains(where: SendAttempt.guards))
+    }
+
+    @Test func operationsHaveUniqueNamesAndDeclareTheirPathParameters() {
+        #expect(Set(Endpoints.all.map(\.id)).count == Endpoints.all.count)
+        for endpoint in Endpoints.all {
+            let named = endpoint.path.split(separator: "/").filter { $0.hasPrefix("{") }.map(String.init)
+            #expect(named == endpoint.parameters.filter { $0.place == .path }.map { "{\($0.name)}" })
+        }
+        let schemas = OpenAPI.document()["components"]?["schemas"]
+        #expect(schemas?["TaskRequest"]?["additionalProperties"] == false)
+        #expect(schemas?["Task"]?["type"] == "object" && schemas?["Task"]?["additionalProperties"] == nil)
+    }
+}

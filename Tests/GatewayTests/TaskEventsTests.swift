@@ -1,0 +1,65 @@
+import CeleryWorker
+import Testing
+
+@testable import ChardGateway
+
+struct TaskEventsTests {
+    private func view(_ status: TaskState?, _ result: CeleryValue = .null) -> TaskView {
+        let record = TaskRecord(id: "id", task: "t", environment: "", created: 0)
+        return TaskView(record: record, meta: status.map { ResultMeta(taskID: "id", status: $0, result: result) })
+    }
+
+    private func generating(_ text: String) -> TaskView { view(.progress, ["text": .string(text), "tokens": 1]) }
+
+    private func words(_ events: [TaskEvents.Event]) -> [String] {
+        events.map { $0.name == "token" ? "+" + ($0.data["text"]?.stringValue ?? "") : $0.name }
+    }
+
+    @Test func onlyChangesAreSent() {
+        var events = TaskEvents(after: nil)
+        #expect(words(events.next(view(nil))) == ["state"])
+        #expect(words(events.next(view(nil))).isEmpty)
+        #expect(words(events.next(view(.progress, ["done": 1]))) == ["state", "progress"])
+        #expect(words(events.next(view(.progress, ["done": 1]))).isEmpty)
+        #expect(words(events.next(view(.progress, ["done": 2]))) == ["progress"])
+        #expect(words(events.next(view(.success, ["text": "no generation"]))) == ["end"])
+    }
+
+    @Test func anotherReplicaResumesFromAnID() {
+        var first = TaskEvents(after: nil)
+        let sent = first.next(generating("Grü"))
+        #expect(words(sent) == ["state", "+Grü"])
+        var second = TaskEvents(after: sent.last?.id)
+        #expect(words(second.next(generating("Grüße"))) == ["state", "+ße"])
+        #expect(words(second.next(view(.success, ["message": ["content": "Grüße!"]]))) == ["+!", "end"])
+    }
+
+    @Test(arguments: ["Hi", "Howdy there"]) func aRestartedGenerationResetsTheText(_ text: String) {
+        var events = TaskEvents(after: nil)
+        _ = events.next(generating("Hello"))
+        #expect(words(events.next(generating(text))) == ["reset", "+" + text])
+    }
+
+    @Test(arguments: ["", "-", "-1-0", "x-y", "99999999999999999999-1"]) func aForeignIDStartsFromTheBeginning(
+        _ id: String
+    ) {
+        var events = TaskEvents(after: id)
+        #expect(words(events.next(generating("Hello"))).last == "+Hello")
+    }
+
+    @Test func aCachedGenerationIsOneToken() {
+        var events = TaskEvents(after: nil)
+        #expect(words(events.next(view(.success, ["text": "Hello", "tokens": [:]]))) == ["+Hello", "end"])
+    }
+
+    @Test func resourcesMatchTheirSchema() {
+        let failure = ExceptionRecord.valueError("no").value
+        let unreadable = TaskBackend.meta([0x80, 4], of: "id")
+        let views = [view(nil), view(.success, 1), view(.failure, failure), view(.revoked), generating("a")]
+        for view in views + [view(unreadable.status, unreadable.result)] {
+            #expect(TaskSchemas.task.violation(in: view.resource) == nil)
+        }
+        #expect(unreadable.exception?.type == "UnreadableResult")
+        #expect(view(.started, ["hostname": "w1"]).resource["progress"] == nil)
+    }
+}
