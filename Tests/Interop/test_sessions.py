@@ -4,12 +4,13 @@ CHARD_TEST_SESSIONS is the number of sessions of the slow test (default 10,000).
 """
 import json
 import os
+import re
 import signal
 import uuid
 
 import pytest
 from support.partitions import PARTITIONS, Partitions, partition
-from support.waiting import eventually
+from support.waiting import eventually, stays
 
 pytestmark = pytest.mark.chard
 SESSIONS, STEPS = int(os.environ.get("CHARD_TEST_SESSIONS", "10000")), 5
@@ -106,6 +107,33 @@ def test_a_frozen_owner_neither_repeats_nor_loses_a_write(counters, redis, tmp_p
     eventually(is_rejected, 60, what="the old owner's write rejected")
     assert [stored(redis, session) for session in (early, late)] == [{"count": 2, "numbers": [0, 1]}] * 2
     assert counters.app.backend.get_task_meta(results[0].id, cache=False)["status"] == "SUCCESS"
+
+
+@pytest.mark.slow
+def test_a_child_process_does_not_repeat_a_write(counters, redis, tmp_path):
+    top = {"tasks": {"agents.count": {"pool": "processes"}}}
+    old, session, gate = counters.start(top=top), uuid.uuid4().hex, tmp_path / "gate"
+    results = [counters.send("count", session, number=0, after=str(gate)), counters.send("count", session, number=1)]
+    eventually(lambda: stored(redis, session), what="the first write")
+    old.kill()
+    counters.start(top=top)
+    gate.touch()
+    assert [result.get(60) for result in results] == [1, 2]
+
+
+@pytest.mark.slow
+def test_writes_wait_in_order_while_redis_is_down(counters, services, redis, alone, tmp_path):
+    worker, session, gate = counters.start(), uuid.uuid4().hex, tmp_path / "gate"
+    counters.send("count", session, number=0, before=str(gate))
+    counters.send("count", session, number=1)
+    services("kill", "redis")
+    try:
+        gate.touch()
+        # Longer than the timeout of one request.
+        stays(lambda: not re.search(r"succeeded|raised", worker.log()), 12, what="both tasks waiting")
+    finally:
+        services("start", "redis")
+    eventually(lambda: stored(redis, session) == {"count": 2, "numbers": [0, 1]}, 60, what="both writes")
 
 
 @pytest.mark.slow
