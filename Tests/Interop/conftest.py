@@ -266,7 +266,8 @@ def merged(first, second):
 def clean_environment():
     """Without the variables that would configure the worker behind the test's back."""
     kept = {key: value for key, value in os.environ.items() if not key.startswith(("CELERY_", "CHARD_"))}
-    return {**kept, "PYTHONDONTWRITEBYTECODE": "1"}
+    # Without XDG_STATE_HOME, a monitor with default settings would write its history outside the checkout.
+    return {**kept, "PYTHONDONTWRITEBYTECODE": "1", "XDG_STATE_HOME": str(ROOT / ".run" / "test-state")}
 
 
 @pytest.fixture
