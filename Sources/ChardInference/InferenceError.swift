@@ -1,4 +1,5 @@
 import ChardAIClients
+import Foundation
 
 /// Why there is no answer. The description is one line for the person who asked.
 package enum InferenceError: Error, Sendable, Hashable {
@@ -8,6 +9,8 @@ package enum InferenceError: Error, Sendable, Hashable {
     case unknownModel(String, known: [String])
     /// The request can't be right: its options, its messages, its size.
     case invalid(String)
+    /// The prompt exceeds `max_prompt`.
+    case promptTooLarge(bytes: Int, limit: Int)
     /// An instance found the request wrong.
     case refused(instance: String, message: String)
     /// Every instance that has the model failed or is given up for a while; another try may succeed.
@@ -26,6 +29,23 @@ extension InferenceError {
     var isTooLong: Bool {
         if case .refused(_, let message) = self { ModelServerError.meansTooLong(message) } else { false }
     }
+
+    /// Starts the message of a rejection with status 413, for which each proxy has its own text.
+    static let bodyTooLarge = "the request is too large"
+
+    /// Whether the request exceeds a limit that a shorter history may stay within.
+    var exceedsLimit: Bool {
+        switch self {
+        case .promptTooLarge: true
+        case .refused(_, let message): isTooLong || Self.otherLimits.contains(where: message.lowercased().contains)
+        default: false
+        }
+    }
+
+    private static let otherLimits = [
+        bodyTooLarge, "prompt is too long", "too many tokens", "too many messages", "too many images",
+        "image(s) may be",
+    ]
 }
 
 extension InferenceError: CustomStringConvertible {
@@ -37,6 +57,8 @@ extension InferenceError: CustomStringConvertible {
             "unknown model \"\(name)\"; "
                 + (known.isEmpty ? "none is available" : "available: \(known.sorted().joined(separator: ", "))")
         case .invalid(let reason): reason
+        case .promptTooLarge(let bytes, let limit):
+            "the prompt has \(bytes) bytes, more than the \(limit) that max_prompt allows"
         case .refused(let instance, let message): "\(instance) rejected the request: \(message)"
         case .unavailable(let model, let reason, _): "no instance can serve model \"\(model)\" now: \(reason)"
         }

@@ -21,7 +21,8 @@ extension InferenceService {
             } catch let error as ModelServerError {
                 if case .unknownModel = error { lease.member.lacks(model) }
                 let address = lease.member.server.address
-                if case .refused(_, let message) = error {
+                if case .refused(let status, var message) = error {
+                    if status == 413 { message = "\(InferenceError.bodyTooLarge): \(message)" }
                     throw InferenceError.refused(instance: address, message: message)
                 }
                 logger.debug("\(address) failed for model \(model): \(error)")

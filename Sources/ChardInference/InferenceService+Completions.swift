@@ -43,6 +43,7 @@ extension InferenceService {
         let begin = MonotonicTime.now
         let made = try await onSomeInstance(request.model, preferring: request.preferredInstance) { server, attempt in
             let address = server.address
+            warnAboutIgnoredOptions(of: request, at: address)
             let progress = Mutex(
                 (news: InferenceProgress(text: "", tokens: 0, instance: address, attempt: attempt), first: Int64?.none)
             )
@@ -84,9 +85,7 @@ extension InferenceService {
             size = try Self.size(of: .array(messages.map(\.json)), "messages") + tools
         }
         guard size <= configuration.maxPrompt else {
-            throw InferenceError.invalid(
-                "the prompt has \(size) bytes, more than the \(configuration.maxPrompt) that max_prompt allows"
-            )
+            throw InferenceError.promptTooLarge(bytes: size, limit: configuration.maxPrompt)
         }
     }
 

@@ -31,6 +31,8 @@ package final class InferenceService: Sendable {
 
     /// Those of the settings, or those that were found since.
     private let instancesInUse: Mutex<[ModelInstance]>
+    /// The instances and options that the log has a warning about.
+    let warnedOptions = Mutex<Set<String>>([])
     private let batchers = Mutex<[String: EmbeddingBatcher]>([:])
 
     /// - Parameters:
@@ -73,6 +75,10 @@ package final class InferenceService: Sendable {
         guard amount > 0 else { return }
         counts.withLock { $0.add(amount, to: what) }
         onCount(what, amount)
+    }
+
+    func api(at address: String) -> ModelInstance.API? {
+        instancesInUse.withLock { $0.first { $0.address == address }?.api }
     }
 
     func started() throws -> Parts {

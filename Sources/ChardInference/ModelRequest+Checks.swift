@@ -4,7 +4,10 @@ import ChardHTTP
 extension ModelRequest {
     /// Whether the options make the model give the same answer each time. By default a model samples at random.
     var isDeterministic: Bool {
-        if case .integer(0...)? = options["seed"] { return true }
+        // Servers use the lower 32 bits, and pick a random seed if all of them are set.
+        if case .integer(let seed)? = options["seed"], seed >= 0, UInt32(truncatingIfNeeded: seed) != .max {
+            return true
+        }
         return options["top_k"] == .integer(1) || [.integer(0), .number(0)].contains(options["temperature"])
     }
 
@@ -16,6 +19,11 @@ extension ModelRequest {
 
     /// Why a completion is not an answer to this request; nil if it is one.
     func problem(with completion: ModelCompletion) -> String? {
+        for call in completion.toolCalls {
+            if let part = call.arguments.unstorablePart() {
+                return "the model called the tool \"\(call.name)\" with arguments that contain \(part)"
+            }
+        }
         guard completion.toolCalls.isEmpty else { return nil }
         let isCutOff = completion.finishReason == "length"
         if completion.text.isEmpty, !completion.thinking.isEmpty {
@@ -30,8 +38,17 @@ extension ModelRequest {
                 : "the model wrote a tool call that the server could not parse; describe the tools more clearly"
         }
         if format != nil, !isCutOff, (try? OrderedJSON(parsing: Array(completion.text.utf8))) == nil {
-            return "the answer is not JSON, so the server did not apply format; simplify the schema, or pass no tools"
+            return "the answer is not JSON; \(adviceOnFormat)"
         }
         return nil
+    }
+
+    private var adviceOnFormat: String {
+        if case .array(let stops)? = options["stop"], !stops.isEmpty {
+            return "the option stop may have cut it short, so remove that option"
+        }
+        if !tools.isEmpty { return "the server did not apply format, so pass no tools" }
+        if format?.members != nil { return "the server did not apply format, so simplify the schema" }
+        return "check that the server supports format for this model"
     }
 }

@@ -77,7 +77,9 @@ struct MemoryDocuments: DocumentStorage {
             if write.fence != 0, write.fence < log.fence { return .stale(fence: log.fence) }
             if log.contains(write.identity) {
                 let isOtherWrite = write.condition == .absent && !log.entries.contains(id + "c")
-                return isOtherWrite ? .refused(version: version) : .duplicate(version: version)
+                if isOtherWrite { return .refused(version: version) }
+                if case .write = write.action { return .duplicate(version: version) }
+                return log.entries.contains(id + "m") ? .missing : .duplicate(version: version)
             }
             let outcome = apply(name, key, write.action, if: write.condition, write.ttl, to: &contents)
             switch (outcome, write.action) {
@@ -87,6 +89,7 @@ struct MemoryDocuments: DocumentStorage {
             log.fence = max(log.fence, write.fence)
             log.entries.insert(id + (write.identity.delivery == .repeat ? "r" : "f"))
             if write.condition == .absent { log.entries.insert(id + "c") }
+            if outcome == .missing { log.entries.insert(id + "m") }
             contents.logs[key] = log
             return outcome
         }

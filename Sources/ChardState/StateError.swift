@@ -14,6 +14,8 @@ package enum StateError: Error, Sendable, Hashable {
     case contended(key: String, attempts: Int)
     /// What is stored is not what Chard stores there.
     case wrongData(key: String, reason: String)
+    /// The stored value is valid, but is not of the type that the reader asked for.
+    case wrongType(key: String, type: String)
     /// The value cannot be stored.
     case badValue(key: String, reason: String)
     case tooLarge(key: String, bytes: Int, limit: Int)
@@ -35,6 +37,8 @@ extension StateError: CustomStringConvertible {
             "can't update \(key): all \(attempts) attempts conflicted with other writes; try again later"
         case .wrongData(let key, let reason):
             "\(key) contains unexpected data: \(reason); delete the key, or use another database"
+        case .wrongType(let key, let type):
+            "can't read \(key) as \(type): its value has another structure; use the type that wrote it, or CeleryValue"
         case .badValue(let key, let reason): "can't store \(key): \(reason)"
         case .tooLarge(let key, let bytes, let limit):
             "can't store \(key): its \(bytes) bytes exceed the limit of \(limit)"

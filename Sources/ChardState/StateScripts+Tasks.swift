@@ -4,7 +4,7 @@ import ChardRedis
 ///
 /// `KEYS`: the document and its write log. The log is a list: first the highest fence that has written, then the newest
 /// writes. An entry is a write's ID and a letter: `f` if a message's first delivery made it, `r` if a redelivery did. A
-/// creation has a second entry with `c`.
+/// creation has a second entry with `c`, and a deletion or expiry that found the document missing has one with `m`.
 ///
 /// `delivery` is `repeat` for a redelivery, `resent` for a first delivery that sends a write again after a lost reply, and
 /// otherwise `first`. A first delivery ignores `f` entries, because they are from another message with the same task ID.
@@ -32,10 +32,12 @@ extension StateScripts {
     ///
     /// Returns a ``StateReply``, or `{2, version}` if the write was applied before, or `{3, fence}` if the fence is stale.
     /// The log outlives the document by a day, so that a redelivery cannot restore a deleted document.
+    ///
+    /// `python/chard_worker/state/commit_script.py` has a copy, which a Python client calls without a log.
     static let commit = RedisScript(
         isApplied + """
             local action, ttl, expected, id, delivery, fence = ARGV[1], ARGV[3], ARGV[4], ARGV[5], ARGV[6], ARGV[7]
-            local highest = redis.call('LINDEX', KEYS[2], 0)
+            local highest = KEYS[2] and redis.call('LINDEX', KEYS[2], 0)
             if fence == '0' then
               fence = highest or '0'
             elseif highest and tonumber(fence) < tonumber(highest) then
@@ -46,6 +48,7 @@ extension StateScripts {
             local number = tonumber(version or '0')
             if highest and applied(id, delivery) then
               if expected == 'none' and not redis.call('LPOS', KEYS[2], id .. 'c') then return {0, number} end
+              if action ~= 'write' and redis.call('LPOS', KEYS[2], id .. 'm') then return {-1, 0} end
               return {2, number}
             end
             if exists and not version and not (action == 'delete' and expected == 'any') then return {-2, 0} end
@@ -65,11 +68,14 @@ extension StateScripts {
             if exists or action == 'write' then
               redis.call('PUBLISH', KEYS[1], '{"change": "' .. change .. '", "version": ' .. text .. '}')
             end
-            if highest then redis.call('LPOP', KEYS[2]) end
-            if expected == 'none' then redis.call('LPUSH', KEYS[2], id .. 'c') end
-            redis.call('LPUSH', KEYS[2], id .. (delivery == 'repeat' and 'r' or 'f'), fence)
-            redis.call('LTRIM', KEYS[2], 0, \(loggedWrites))
-            redis.call('PEXPIRE', KEYS[2], string.format('%.0f', (ttl == '0' and 6 * 86400000 or ttl) + 86400000))
+            if KEYS[2] then
+              if highest then redis.call('LPOP', KEYS[2]) end
+              if expected == 'none' then redis.call('LPUSH', KEYS[2], id .. 'c') end
+              if action ~= 'write' and not exists then redis.call('LPUSH', KEYS[2], id .. 'm') end
+              redis.call('LPUSH', KEYS[2], id .. (delivery == 'repeat' and 'r' or 'f'), fence)
+              redis.call('LTRIM', KEYS[2], 0, \(loggedWrites))
+              redis.call('PEXPIRE', KEYS[2], string.format('%.0f', (ttl == '0' and 6 * 86400000 or ttl) + 86400000))
+            end
             if action == 'write' then
               if ttl == '0' then
                 redis.call('SET', KEYS[1], text .. ARGV[2])

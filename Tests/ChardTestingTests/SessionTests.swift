@@ -80,6 +80,22 @@ struct SessionTests {
         #expect(try await worker.run(Visit(session_id: "a")) == 11)
     }
 
+    @Test func aSkippedUpdateOfADeletedSessionFailsAndShiftsNoWrite() async throws {
+        let worker = try worker { context in
+            do {
+                try await Self.increment(context)
+                #expect(!context.message.deliveryInfo.redelivered)
+            } catch let error as SharedStateError {
+                #expect(error.kind == .missing && context.message.deliveryInfo.redelivered)
+            }
+            let existed = [try await context.session.delete(), try await context.session.delete()]
+            #expect(existed == [true, false])
+            try Self.crash(context)
+            return try await Self.increment(context)
+        }
+        #expect(try await worker.run(Visit(session_id: "a")) == 1)
+    }
+
     @Test func aRetryWritesAgain() async throws {
         let worker = try worker { context in
             let count = try await Self.increment(context)

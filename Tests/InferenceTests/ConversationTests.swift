@@ -11,6 +11,7 @@ import Testing
         in conversation: inout Conversation,
         budget: Int = 1000,
         context: Int = .max,
+        limit: InferenceError = .refused(instance: "i", message: "the input length exceeds the context length"),
         callsTool: Bool = false
     ) async throws -> (step: ConversationStep, sent: [String]) {
         var sent: [String] = []
@@ -18,7 +19,7 @@ import Testing
         let request = ModelRequest(model: "m", input: .messages(new))
         let step = try await ConversationStep(request, after: conversation, budget: budget, taskID: "t") { request in
             guard case .messages(let messages) = request.input, messages.count * 10 <= context else {
-                throw InferenceError.refused(instance: "i", message: "the input length exceeds the context length")
+                throw limit
             }
             #expect(request.preferredInstance == preferred)
             sent = messages.map(\.content)
@@ -89,6 +90,57 @@ import Testing
         try await say(user("a"), in: &first)
         try await say(user("b"), in: &second).step.apply(to: &first)
         #expect(first.messages.map(\.content) == ["a", "re a", "b", "re b"])
+    }
+
+    @Test func aStepIsNotRecordedInADeletedOrRestartedConversation() async throws {
+        var (old, deleted, restarted) = (Conversation(), Conversation(), Conversation())
+        try await say([ChatMessage(.system, "rules")] + user("secret"), in: &old)
+        try await say(user("again"), in: &restarted)
+        let (step, before) = (try await say(user("b"), in: &old).step, restarted)
+        let applied = [step.apply(to: &deleted), step.apply(to: &restarted)]
+        #expect(applied == [false, false] && deleted == Conversation() && restarted == before)
+    }
+
+    @Test func aConcurrentStepDoesNotRestoreReplacedInstructions() async throws {
+        var first = Conversation()
+        try await say([ChatMessage(.system, "old")] + user("a"), in: &first)
+        var second = first
+        try await say([ChatMessage(.system, "new")] + user("b"), in: &first)
+        try await say(user("c"), in: &second).step.apply(to: &first)
+        #expect(first.system.map(\.content) == ["new"] && first.exchanges.count == 3)
+    }
+
+    @Test(
+        arguments: [
+            .promptTooLarge(bytes: 2, limit: 1),
+            .refused(instance: "i", message: "\(InferenceError.bodyTooLarge): <html>"),
+            .refused(instance: "i", message: "At most 1 image(s) may be provided in one request."),
+        ] as [InferenceError]
+    )
+    func everyLimitDropsHistory(limit: InferenceError) async throws {
+        var conversation = Conversation()
+        for text in ["a", "b"] { try await say(user(text), in: &conversation) }
+        #expect(try await say(user("c"), in: &conversation, context: 30, limit: limit).sent == ["b", "re b", "c"])
+    }
+
+    @Test func shrinkingKeepsTheLastTurn() async throws {
+        var conversation = Conversation()
+        for text in ["a", "b", "c"] { try await say(user(text), in: &conversation) }
+        while conversation.dropOlderHalf() {}
+        #expect(conversation.messages.map(\.content) == ["c", "re c"])
+    }
+
+    @Test(arguments: [
+        #"{"a": [{"__type__": "x", "__value__": 1}]}"#, #"{"__type__": 1, "__value__": "1", "__type__": "decimal"}"#,
+    ])
+    func toolCallsThatCeleryCannotCarryAreRejected(text: String) async throws {
+        var completion = ModelCompletion(text: "", finishReason: "tool_calls")
+        completion.toolCalls = [ToolCall(id: "c", name: "f", arguments: try OrderedJSON(parsing: Array(text.utf8)))]
+        let request = ModelRequest(model: "m", input: .messages(user("a")))
+        #expect(request.problem(with: completion)?.contains("Celery reserves") == true)
+        var conversation = Conversation()
+        await #expect(throws: InferenceError.self) { try await say([completion.message], in: &conversation) }
+        #expect(OrderedJSON.array([.number(.infinity)]).unstorablePart() != nil)
     }
 
     @Test func itSurvivesStorage() async throws {

@@ -83,7 +83,7 @@ private final class ScriptedServer: ModelServer {
         arguments: [
             ([:], false), (["temperature": .number(1.5)], false), (["seed": .integer(-1)], false),
             (["temperature": .integer(0)], true), (["temperature": .number(0)], true), (["top_k": .integer(1)], true),
-            (["temperature": .number(1.5), "seed": .integer(7)], true),
+            (["temperature": .number(1.5), "seed": .integer(7)], true), (["seed": .integer(4_294_967_295)], false),
         ] as [([String: JSONValue], Bool)]
     )
     func determinism(options: [String: JSONValue], expected: Bool) {
@@ -96,6 +96,31 @@ private final class ScriptedServer: ModelServer {
         #expect(request.problem(with: ModelCompletion(text: "Hello", finishReason: "stop")) != nil)
         #expect(request.problem(with: ModelCompletion(text: " {}\n", finishReason: "stop")) == nil)
         #expect(request.problem(with: ModelCompletion(text: "{", finishReason: "length")) == nil)
+    }
+
+    @Test func theAdviceOnAFormatFitsTheRequest() {
+        var request = ModelRequest(model: "m", input: .prompt("x", system: nil), format: "json")
+        let cut = ModelCompletion(text: "{", finishReason: "stop")
+        #expect(request.problem(with: cut)?.contains("supports format") == true)
+        request.options["stop"] = .array([.string(":")])
+        #expect(request.problem(with: cut)?.contains("option stop") == true)
+    }
+
+    @Test func theCaseOfAModelIsNotPartOfTheCacheKey() {
+        let keys = ["SmolLM2", "smollm2:latest"].map { name in
+            CacheKey.completion(ModelRequest(model: name, input: .prompt("x", system: nil)))
+                + CacheKey.embedding("x", model: name)
+        }
+        #expect(keys[0] == keys[1])
+    }
+
+    @Test func anOptionThatOnlyOllamaHasIsReportedOnce() {
+        var configuration = InferenceConfiguration()
+        configuration.instances = [ModelInstance(address: "a"), ModelInstance(address: "b", api: .openai)]
+        let service = InferenceService(configuration, redis: nil, logger: Logger(label: "test"))
+        let options: [String: JSONValue] = ["num_ctx": .integer(512), "seed": .integer(1)]
+        let request = ModelRequest(model: "m", input: .prompt("x", system: nil), options: options)
+        #expect(["a", "b", "b"].map { service.warnAboutIgnoredOptions(of: request, at: $0) } == [[], ["num_ctx"], []])
     }
 
     @Test func toolsThinkingAndTheOrderOfASchemaArePartOfTheCacheKey() {

@@ -101,6 +101,9 @@ def test_an_instance_may_speak_openai(start, send, models):
     answer = send(worker, "chat", model="chard-test", messages=[{"role": "user", "content": prompt}],
                   options={"num_predict": 2}).get(timeout=WAIT)
     assert len(answer["message"]["content"].split()) == 2
+    answer = send(worker, "generate", model="chard-test", prompt=prompt, options={"num_predict": 0, "num_ctx": 512})
+    assert answer.get(timeout=WAIT)["finish_reason"] == "stop"
+    worker.wait_for_log("ignores the option num_ctx", WAIT)
     answer = send(worker, "embed", model="all-minilm", texts=[prompt]).get(timeout=WAIT)
     assert close_to(answer["embeddings"][0], models[1].embedded([prompt])[0])
     assert "sesame" not in worker.log()
@@ -290,7 +293,7 @@ def test_embeddings_of_many_tasks_go_together_and_each_gets_its_own(start, send,
 def test_a_conversation_stays_with_its_instance_and_a_redelivery_adds_nothing(start, make_app, models, redis):
     worker, session = start(env={"CHARD_STATE_COMPRESS_ABOVE": "1MiB"}), f"chat-{uuid.uuid4().hex}"
     app, key = make_app(), f"session:{session}:data"
-    redis.set(key, '1 plain 0000000000000000\n{"user": "ada"}', ex=600)
+    redis.set(key, '1 plain 0000000000000000\n{"user": "ada", "\\u00e9": 1, "e\\u0301": "\\ud83d"}', ex=600)
 
     def say(words, **options):
         arguments = {"model": "chard-test", "session_id": session, "messages": [{"role": "user", "content": words}]}
@@ -304,7 +307,7 @@ def test_a_conversation_stays_with_its_instance_and_a_redelivery_adds_nothing(st
     answers.append(last.get(timeout=WAIT))
     assert len({answer["instance"] for answer in answers}) == 1
     before = stored()
-    assert before["user"] == "ada"
+    assert (before["user"], before["\u00e9"], before["e\u0301"]) == ("ada", 1, "\ud83d")
     assert [exchange["messages"][-1] for exchange in before["chat"]["exchanges"]] == [one["message"] for one in answers]
 
     # As if the worker had died between writing the session and storing the result.
@@ -321,6 +324,27 @@ def test_a_conversation_stays_with_its_instance_and_a_redelivery_adds_nothing(st
     redis.set(key, '9 plain 0000000000000000\n{"chat": "mine"}', ex=600)
     with pytest.raises(ValueError, match="is not a conversation"):
         say("four").get(timeout=WAIT)
+
+
+def test_a_conversation_stays_within_max_prompt_and_stays_deleted(start, send, models, redis):
+    worker, session = start(max_prompt=2000, timeout="5m"), f"chat-{uuid.uuid4().hex}"
+
+    def say(words):
+        return send(worker, "chat", model="chard-test", session_id=session, messages=[{"role": "user", "content": words}])
+
+    assert [say("x" * 1200).get(timeout=WAIT)["history"]["dropped"] for _ in range(2)] == [0, 2]
+
+    for server in models:
+        server.restore()
+        server.change(mode="hang", after_tokens=0)
+    reply = say("slow")
+    busy = eventually(lambda: next((one for one in models if one.calls()), None), WAIT, what="the call")
+    assert redis.delete(f"session:{session}:data")
+    # The request moves on to the other instance.
+    for server in sorted(models, key=lambda one: one is busy):
+        server.change(mode="ok")
+    assert reply.get(timeout=WAIT)["history"]["deleted"] is True
+    assert not redis.exists(f"session:{session}:data")
 
 
 # --- instances that fail -------------------------------------------------------------------------------------------------

@@ -2,7 +2,9 @@
 
 import json
 import os
+import re
 import sys
+import textwrap
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
@@ -11,6 +13,7 @@ from types import SimpleNamespace
 import pytest
 from celery import Celery
 from conftest import CHARD, Command, Workers, clean_environment, close
+from kombu.utils import json as kombu_json
 from support import catalogue, redis_tls
 from support.monitor import Monitor
 from support.page_fixtures import LOOKS, MARKS, _browser, browser, flaws, place, submit  # noqa: F401
@@ -31,6 +34,7 @@ from chard_worker.state import (  # noqa: E402
     Unavailable,
     VersionConflict,
 )
+from chard_worker.state.commit_script import COMMIT  # noqa: E402
 
 pytestmark = pytest.mark.chard
 WAIT = 60
@@ -143,6 +147,40 @@ def test_python_rejects_bad_input_and_foreign_data(house, redis, id, tmp_path):
     assert "secret" not in str(outage.value)
 
 
+def test_python_stores_only_what_every_reader_accepts(house, id, monkeypatch):
+    def nested(depth):
+        return json.loads("[" * depth + "]" * depth)
+
+    session = house.state.session(id)
+    monkeypatch.setitem(kombu_json._encoders, complex, ("complex", str))
+    reserved = [{"a": {"__type__": "x", "__value__": 1}}, ({"__type__": "decimal", "__value__": "1"},)]
+    for bad in (*reserved, nested(101), 1j):
+        with pytest.raises(ValueError, match="cannot store"):
+            session.write(bad)
+    for ttl in (True, "1h"):
+        with pytest.raises(TypeError, match="time to live"):
+            session.write(1, ttl=ttl)
+    session.create(nested(100), ttl="never")
+    stored = house.call("session.read", session_id=id)
+    assert (stored["data"], stored["ttl"]) == (nested(100), None) and session.delete()
+
+
+def test_python_and_swift_commit_with_the_same_script():
+    swift = (ROOT / "Sources/ChardState/StateScripts+Tasks.swift").read_text()
+    parts = [re.search(rf'let {name} = .*?"""\n(.*?) *"""', swift, re.S)[1] for name in ("isApplied", "commit")]
+    length = str(int(re.search(r"loggedWrites = (\w+)", swift)[1]))
+    script = "".join(map(textwrap.dedent, parts)).replace(r"\(loggedWrites)", length).replace("\\\\", "\\")
+    assert COMMIT.strip() == script.strip()
+
+
+def test_a_uuid_is_an_id(house):
+    id = uuid.uuid4()
+    assert house.call("session.create", 1, session_id=id)["id"] == str(id)
+    assert house.state.session(id).read().value == 1
+    router = PartitionRouter("*", count=1000)
+    assert router("t", (), {"session_id": id}, {}) == router("t", (), {"session_id": str(id)}, {})
+
+
 def test_a_python_watch_reports_a_gap_and_goes_on(house, redis, id):
     session = house.state.session(id)
     with session.watch() as changes:
@@ -165,7 +203,9 @@ def test_tasks_and_python_share_documents(house, redis, id, kind):
                                               0, 30, NEVER_DECODE=True)
     read = house.call(f"{kind}.read", options={"headers": named})
     assert (read["data"], read["version"]) == (value, version + 1) and 0 < read["ttl"] <= 600
-    with pytest.raises(Exception, match=f"version {version + 1}"):
+    with pytest.raises(AlreadyExists):
+        house.call(f"{kind}.create", 1, **named)
+    with pytest.raises(VersionConflict, match=f"version {version + 1}"):
         house.call(f"{kind}.write", 1, if_version=version, **named)
     waiting = house.send(f"{kind}.watch", version=version + 1, timeout=WAIT, **named)
     assert house.call(f"{kind}.write", None, if_version=version + 1, **named) == {"id": id, "version": version + 2}
@@ -296,7 +336,7 @@ def test_the_router_finds_the_id_wherever_it_is():
 
 
 TASKS = """
-from chard_worker.state import PartitionRouter, State, VersionConflict, current_session
+from chard_worker.state import NotFound, PartitionRouter, State, VersionConflict, current_session
 
 app.conf.task_routes = (PartitionRouter("ordered.*", count=2),)
 
@@ -322,7 +362,61 @@ async def inspect(session_id):
     except VersionConflict as conflict:
         assert conflict.current_version == stored.version
         return stored.value, session.time_to_live().total_seconds(), State(app).session("absent").delete()
+
+@app.task(name="ordered.whose", autoretry_for=(KeyError,))
+def whose(session_id, inner=None):
+    return whose(inner) if inner else current_session().id
+
+@app.task(name="ordered.whose_async")
+async def whose_async(session_id):
+    return current_session().id
+
+@app.task
+def helper():
+    return current_session().id
+
+@app.task(name="ordered.inline")
+def inline(session_id):
+    others = [whose("b"), whose(session_id="b"), whose.run("b"), whose.s("b")(), whose.apply(["b"]).result,
+              whose.apply(["c"], headers={"session_id": "b"}).result, whose.starmap([["b"]]).apply().result[0],
+              whose.apply(["c", "b"]).result, asyncio.run(whose_async.run("b"))]
+    return others, [helper(), helper.apply().result, current_session().id], str(whose.apply([None]).result)
+
+@app.task
+def add(session_id):
+    current_session().update(lambda data: {**data, "n": data.get("n", 0) + 1})
+
+@app.task(name="ordered.checkout", acks_late=True, bind=True)
+def checkout(self, session_id, other):
+    add.apply([other], throw=True)
+    asyncio.run(asyncio.to_thread(State(app).session(other).update, lambda data: {**data, "n": data["n"] + 1}))
+    session = current_session()
+    seen = [session.is_applied()]
+    try:
+        seen.append(session.update(lambda items: items + [1], default=[]).value)
+    except NotFound:
+        seen.append("gone")
+    seen += [session.delete(), session.delete()]
+    if not self.request.delivery_info["redelivered"]:
+        raise Reject(requeue=True)
+    return seen
 """
+
+
+def check_inline_tasks_and_redelivery(proj, state):
+    own, other = uuid.uuid4().hex, uuid.uuid4().hex
+
+    def call(name, **kwargs):
+        return proj.send(name, kwargs={"session_id": own, **kwargs}).get(timeout=WAIT)
+
+    others, inherited, error = call("ordered.inline")
+    assert (others, inherited) == (["b"] * 9, [own] * 3) and "ordered.whose has no session_id" in error
+    assert call("ordered.whose", inner="b") == "b"
+    # Swift's strings cannot hold these.
+    data = {"caf\u00e9": 1, "cafe\u0301": 2, "cut": "\ud83d"}
+    state.session(other).write(data)
+    assert call("ordered.checkout", other=other) == [True, "gone", True, False]
+    assert state.session(other).read().value == {**data, "n": 2}
 
 
 def test_a_python_task_under_chard_writes_in_order_once_and_fenced(proj, redis, backend_url, id):
@@ -352,6 +446,7 @@ def test_a_python_task_under_chard_writes_in_order_once_and_fenced(proj, redis, 
     done = proj.run("call", "ordered.inspect", "--session", id, "--args", json.dumps([id]), "--wait=60")
     value, ttl, existed = json.loads(done.stdout)
     assert value == fenced.result and 0 < ttl <= 600 and existed is False
+    check_inline_tasks_and_redelivery(proj, State(proj.client, url=state_url))
 
 
 def test_a_task_under_celery_writes_once(proj, id):
@@ -362,4 +457,5 @@ def test_a_task_under_celery_writes_once(proj, id):
     assert proj.notes("began") == [[1], [1]]
     assert proj.call("ordered.append", id, 2) == [1, -1, 2, -2]
     assert State(proj.client).session(id).time_to_live() <= timedelta(seconds=600)
+    check_inline_tasks_and_redelivery(proj, State(proj.client))
     worker.kill()

@@ -20,6 +20,7 @@ struct SessionsPage: Page {
         var noun: String
         var isAgent: Bool
         var isConfigured: Bool
+        var hasPartitions: Bool
         var canOperate: Bool
         var document: Document?
         var isMissing = false
@@ -53,6 +54,7 @@ struct SessionsPage: Page {
             noun: kind.noun,
             isAgent: kind == .agent,
             isConfigured: monitor.celery.stateStore != nil,
+            hasPartitions: monitor.celery.configuration.catalogue.partitions != nil,
             canOperate: canOperate,
             workers: SessionWorkerRow.all(
                 monitor.inspector.known(age: 5),

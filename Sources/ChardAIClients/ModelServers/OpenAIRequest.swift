@@ -28,8 +28,8 @@ struct OpenAIRequest {
             "tools": request.tools.isEmpty ? nil : .array(request.tools),
         ]
         for (name, value) in request.options.sorted(by: { $0.key < $1.key }) {
-            // Ollama's negative limit means none.
-            if name == "num_predict", case .integer(..<0) = value { continue }
+            // For Ollama, a limit of 0 or less means none.
+            if name == "num_predict", case .integer(...0) = value { continue }
             for name in Self.names[name] ?? [name] { body[name] = OrderedJSON(value) }
         }
         if let think = request.think {

@@ -10,6 +10,8 @@ struct CompletionResult: Codable, Sendable {
         var messages: Int
         var tokens: Int
         var dropped: Int
+        /// True if the reply was not stored, because the conversation was deleted meanwhile; otherwise absent.
+        var deleted: Bool?
     }
 
     /// As the instance counts them; null when it does not.

@@ -55,7 +55,7 @@ extension InferenceError: PythonException {
     /// What the request's sender can mend is Python's ValueError.
     package var exceptionRecord: ExceptionRecord {
         switch self {
-        case .unknownModel, .invalid, .refused: .valueError(description)
+        case .unknownModel, .invalid, .promptTooLarge, .refused: .valueError(description)
         case .unavailable:
             ExceptionRecord(module: "chard", type: "InferenceUnavailable", message: [.string(description)])
         case .noInstances:

@@ -45,7 +45,7 @@ public struct SharedStateError: Error, Sendable, Hashable, CustomStringConvertib
             case .exists: .exists
             case .missing: .missing
             case .conflict, .contended: .conflict
-            case .wrongData: .wrongData
+            case .wrongData, .wrongType: .wrongData
             case .badValue: .invalidValue
             case .tooLarge: .tooLarge
             case .redis: .unavailable
@@ -72,7 +72,14 @@ extension SharedStateError: PythonException {
         case .invalidName, .invalidValue, .tooLarge, .wrongData, .noSession: .valueError(description)
         case .missing: .builtin("LookupError", description)
         case .unavailable: .builtin("ConnectionError", description)
-        case .notConfigured, .exists, .conflict, .staleOwner: .runtimeError(description)
+        case .exists: stateException("AlreadyExists")
+        case .conflict: stateException("VersionConflict")
+        case .notConfigured, .staleOwner: .runtimeError(description)
         }
+    }
+
+    /// An exception of the Python API. A client that has not imported it gets a class with the same name.
+    private func stateException(_ type: String) -> ExceptionRecord {
+        ExceptionRecord(module: "chard_worker.state.errors", type: type, message: [.string(description)])
     }
 }

@@ -17,14 +17,21 @@ extension Versioned: Sendable where Value: Sendable {}
 extension Versioned: Equatable where Value: Equatable {}
 
 extension Versioned where Value: Decodable {
-    /// - Throws: `wrongData`.
+    /// - Throws: `wrongType`, or `wrongData` if it is not JSON.
     package init(decoding document: StateDocument, in storage: any DocumentStorage) throws(StateError) {
+        if Value.self == StoredJSON.self, let text = StoredJSON(document.data) as? Value {
+            self.init(value: text, version: document.version)
+            return
+        }
         let key = try storage.key(document.name)
         do {
             self.init(value: try CeleryDecoder().decode(Value.self, json: document.data), version: document.version)
         } catch {
             // The decoder's message may quote the data.
-            throw .wrongData(key: key, reason: "it is not JSON that decodes as \(Value.self)")
+            if (try? JSONParser.parse(document.data)) == nil {
+                throw .wrongData(key: key, reason: "it is not valid JSON")
+            }
+            throw .wrongType(key: key, type: "\(Value.self)")
         }
     }
 }
@@ -32,8 +39,12 @@ extension Versioned where Value: Decodable {
 extension DocumentStorage {
     /// - Throws: `badValue`.
     package func json(_ value: some Encodable, of name: String) throws(StateError) -> [UInt8] {
+        if type(of: value) == StoredJSON.self, let text = value as? StoredJSON { return text.bytes }
         var bytes: [UInt8] = []
         try append(value, of: name, to: &bytes)
+        if let reason = StoredJSON(bytes).problem(encoding: value) {
+            throw .badValue(key: try key(name), reason: reason)
+        }
         return bytes
     }
 

@@ -18,18 +18,19 @@ struct PythonStateCalls {
         switch call["action"]?.stringValue {
         case "settings": return try settings()
         case "read":
-            guard let stored = try await document.read(as: CeleryValue.self, fresh: call["fresh"] == true) else {
+            guard let stored = try await document.read(as: StoredJSON.self, fresh: call["fresh"] == true) else {
                 return .null
             }
-            let json = String(decoding: JSONWriter.bytes(stored.value), as: UTF8.self)
+            let json = String(decoding: stored.value.bytes, as: UTF8.self)
             return ["value": .string(json), "version": .int(stored.version)]
         case "is_applied": return .bool(try await document.isApplied(step: step))
         case "write":
-            let value = try Self.value(call["json"]?.stringValue ?? "")
+            // Python has checked it.
+            let value = StoredJSON(Array((call["json"]?.stringValue ?? "null").utf8))
             if call["expected"] == "none" { return .int(try await document.create(value, ttl: ttl, step: step)) }
             return .int(try await document.write(value, ifVersion: version, ttl: ttl, step: step))
         case "delete": return try await document.delete(ifVersion: version, step: step) ? 1 : 0
-        case "expire": return try await document.expire(ttl) ? 1 : 0
+        case "expire": return try await document.expire(ttl, step: step) ? 1 : 0
         case let action: throw CeleryError.notRunning("unknown state call \(action ?? "")")
         }
     }
@@ -50,12 +51,6 @@ struct PythonStateCalls {
     /// A message that was acknowledged early cannot be requeued, so its task fails.
     func requeues(after error: SharedStateError) -> Bool {
         error.kind == .staleOwner && context.run.known.rules.delivery != .atMostOnce
-    }
-
-    private static func value(_ json: String) throws -> CeleryValue {
-        do { return try JSONParser.parse(Array(json.utf8)) } catch {
-            throw SharedStateError(.invalidValue, "the value cannot be stored: \(error)")
-        }
     }
 
     /// For what Python does on its own connection: watching, weights and metrics.

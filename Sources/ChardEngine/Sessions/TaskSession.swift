@@ -41,6 +41,7 @@ public struct TaskSession: Sendable {
     ///   - step: Names this write among the task's others.
     ///   - change: Called again after a conflict, so it must have no side effects. If it throws, nothing is written.
     /// - Returns: The new value. If an earlier delivery has applied this write, the current value.
+    /// - Throws: `missing` if an earlier delivery has applied this write and the session no longer exists.
     @discardableResult
     public func update<Value: Codable>(
         default initial: Value,
@@ -48,10 +49,19 @@ public struct TaskSession: Sendable {
         step: String = "",
         _ change: (inout Value) throws -> Void
     ) async throws -> Versioned<Value> {
-        try await writing(step) { access, identity in
+        // A skipped write counts as made even if its value cannot be returned, so that error is thrown afterwards.
+        let result: Result<Versioned<Value>, any Error> = try await writing(step) { access, identity in
             func decoded(_ document: StateDocument?) throws -> Versioned<Value> {
                 try document.map { try Versioned(decoding: $0, in: access.storage) }
                     ?? Versioned(value: initial, version: 0)
+            }
+            func current(_ document: StateDocument?) -> Result<Versioned<Value>, any Error> {
+                guard let document else { return .failure(Self.updatedAndDeleted(access.key)) }
+                do throws(StateError) {
+                    return .success(try Versioned(decoding: document, in: access.storage))
+                } catch {
+                    return .failure(SharedStateError(error))
+                }
             }
             var cached = identity.delivery == .first ? access.cached() : nil
             for attempt in 1...Conflicts.maxAttempts {
@@ -59,7 +69,7 @@ public struct TaskSession: Sendable {
                 var document = cached
                 if cached == nil {
                     let loaded = try await access.load(checking: identity)
-                    if loaded.isApplied { return try decoded(access.skipped(loaded.document)) }
+                    if loaded.isApplied { return current(access.skipped(loaded.document)) }
                     document = loaded.document
                 }
                 var value: Value
@@ -75,13 +85,14 @@ public struct TaskSession: Sendable {
                 let condition: TaskWrite.Condition = document.map { .version($0.version) } ?? .absent
                 let write = TaskWrite(.write(data), if: condition, ttl: try ttl.lifetime, identity: identity)
                 switch try await access.commit(write) {
-                case .applied(let version, _): return Versioned(value: value, version: version)
-                case .duplicate: return try decoded(try await access.load().document)
+                case .applied(let version, _): return .success(Versioned(value: value, version: version))
+                case .duplicate: return current(try await access.load().document)
                 case .refused, .missing, .stale: await Conflicts.pause(after: attempt)
                 }
             }
             throw StateError.contended(key: access.key, attempts: Conflicts.maxAttempts)
         }
+        return try result.get()
     }
 
     /// Stores a new value.
@@ -141,6 +152,14 @@ public struct TaskSession: Sendable {
         }
     }
 
+    private static func updatedAndDeleted(_ key: String) -> SharedStateError {
+        SharedStateError(
+            .missing,
+            "an earlier delivery of this task has updated \(key), which has since been deleted or has expired; "
+                + "delete it in a later task, or catch this error"
+        )
+    }
+
     private func store(
         _ value: some Encodable,
         if condition: TaskWrite.Condition,
@@ -168,7 +187,7 @@ public struct TaskSession: Sendable {
         guard let id else {
             throw SharedStateError(
                 .noSession,
-                "task \(context.message.name) has no session ID; pass a string or an integer in the keyword argument "
+                "task \(context.message.name) has no session ID; pass a string, an integer or a UUID in the keyword argument "
                     + "or header \(StateSettings.sessionKey)"
             )
         }

@@ -7,7 +7,7 @@ enum CacheKey {
     /// Of a generation or a chat.
     static func completion(_ request: ModelRequest) -> String {
         var parts: [OrderedJSON] = [
-            .string(ModelName.full(request.model)), OrderedJSON(.object(request.options)), request.format ?? .null,
+            .string(ModelName.key(request.model)), OrderedJSON(.object(request.options)), request.format ?? .null,
             .array(request.tools), .string(request.think?.rawValue ?? ""),
         ]
         switch request.input {
@@ -21,7 +21,7 @@ enum CacheKey {
 
     /// Of one embedded text.
     static func embedding(_ text: String, model: String) -> String {
-        hash(Array("embed\0\(ModelName.full(model))\0\(text)".utf8))
+        hash(Array("embed\0\(ModelName.key(model))\0\(text)".utf8))
     }
 
     private static func hash(_ bytes: [UInt8]) -> String {

@@ -6,6 +6,7 @@ extension Conversation {
     package init(_ json: OrderedJSON) throws {
         guard let exchanges = json["exchanges"]?.array else { throw InferenceError.invalid("exchanges must be a list") }
         self.init()
+        id = json["id"]?.string
         system = try ChatMessages.read(json["system"] ?? .array([]))
         instance = json["instance"]?.string
         self.exchanges = try exchanges.map { exchange in
@@ -30,7 +31,7 @@ extension Conversation {
         }
         return [
             "system": .array(system.map(\.json)), "exchanges": .array(exchanges),
-            "instance": instance.map(OrderedJSON.string),
+            "instance": instance.map(OrderedJSON.string), "id": id.map(OrderedJSON.string),
         ]
     }
 }

@@ -14,6 +14,8 @@ package struct Conversation: Sendable, Hashable {
         var startsTurn: Bool { messages.first?.role != .tool }
     }
 
+    /// Tells it from a conversation that was started after it was deleted. Nil until the first exchange is recorded.
+    package var id: String?
     /// The instructions, which are sent first and never dropped.
     package var system: [ChatMessage] = []
     package var exchanges: [Exchange] = []
@@ -45,8 +47,17 @@ package struct Conversation: Sendable, Hashable {
     /// - Returns: Whether any was dropped.
     @discardableResult
     mutating func drop(downTo limit: Int, before new: [ChatMessage]) -> Bool {
+        drop(downTo: limit, keepsLastTurn: new.first?.role == .tool)
+    }
+
+    /// Drops the older half of the history, but not the last turn.
+    ///
+    /// - Returns: Whether any turn was dropped.
+    package mutating func dropOlderHalf() -> Bool { drop(downTo: tokens / 2, keepsLastTurn: true) }
+
+    private mutating func drop(downTo limit: Int, keepsLastTurn: Bool) -> Bool {
         var cuts = exchanges.indices.filter { exchanges[$0].startsTurn }
-        if new.first?.role != .tool { cuts.append(exchanges.count) }
+        if !keepsLastTurn { cuts.append(exchanges.count) }
         var (cut, rest) = (0, tokens)
         for next in cuts where rest > limit {
             rest -= exchanges[cut..<next].reduce(0) { $0 + $1.tokens }

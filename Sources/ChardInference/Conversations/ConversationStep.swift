@@ -7,10 +7,12 @@ package struct ConversationStep: Sendable {
     package let sent: Conversation
     private let dropped: [Conversation.Exchange]
     private let added: Conversation.Exchange
+    private let hasNewInstructions: Bool
+    private let hadHistory: Bool
 
     /// Sends the history and the request's messages to a model.
     ///
-    /// If the server rejects them as too long for the model's context, it drops more of the history and asks again.
+    /// If they exceed `max_prompt`, the model's context or another limit of the server, it drops more of the history and asks again.
     package init(
         _ request: ModelRequest,
         after history: Conversation,
@@ -21,6 +23,11 @@ package struct ConversationStep: Sendable {
         var sent = history
         guard case .messages(let given) = request.input, case let new = sent.takeInstructions(from: given), !new.isEmpty
         else { throw InferenceError.invalid("messages must contain a new message after the system messages") }
+        if let part = OrderedJSON.array(given.map(\.json)).unstorablePart() {
+            throw InferenceError.invalid("messages in a session must not contain \(part)")
+        }
+        hasNewInstructions = new.count < given.count
+        hadHistory = history != Conversation()
         sent.fit(budget, before: new)
         var request = request
         request.preferredInstance = history.instance
@@ -29,7 +36,7 @@ package struct ConversationStep: Sendable {
                 request.input = .messages(sent.system + sent.messages + new)
                 do {
                     return try await ask(request)
-                } catch let error as InferenceError where error.isTooLong {
+                } catch let error as InferenceError where error.exceedsLimit {
                     guard sent.drop(downTo: sent.tokens / 2, before: new) else { throw error }
                 }
             }
@@ -45,9 +52,16 @@ package struct ConversationStep: Sendable {
     package var droppedMessages: Int { dropped.reduce(0) { $0 + $1.messages.count } }
 
     /// Records the step in the current history, which other tasks may have extended meanwhile.
-    package func apply(to conversation: inout Conversation) {
+    ///
+    /// - Returns: False, without a change, if the conversation that the model saw has been deleted.
+    @discardableResult
+    package func apply(to conversation: inout Conversation) -> Bool {
+        if hadHistory, conversation == Conversation() { return false }
+        if let id = sent.id, conversation.id != id { return false }
+        conversation.id = conversation.id ?? String(UInt64.random(in: 0 ... .max), radix: 36)
         conversation.exchanges = conversation.exchanges.drop(while: dropped.contains) + [added]
-        conversation.system = sent.system
+        if hasNewInstructions { conversation.system = sent.system }
         conversation.instance = answer.instance
+        return true
     }
 }

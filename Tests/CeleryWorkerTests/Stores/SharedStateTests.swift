@@ -72,7 +72,43 @@ struct SharedStateTests {
             try await sessions.create("s", "a secret")
             let error = await #expect(throws: SharedStateError.self) { try await sessions.read("s", as: Int.self) }
             #expect(error?.kind == .wrongData && error?.description.contains("secret") == false)
+            #expect(error?.description.contains("as Int") == true && error?.description.contains("delete") == false)
         }
+    }
+
+    @Test func aValueThatReadersWouldRejectOrMisreadIsNotStored() async throws {
+        func nested(_ depth: Int) -> CeleryValue { (0..<depth).reduce(CeleryValue.null) { inner, _ in [inner] } }
+        try await use(.memory) { celery, _ async throws in
+            let sessions = celery.sessions
+            let bad: [CeleryValue] = [
+                ["a": ["__type__": "x", "__value__": 1]], [["__value__": "1.5", "__type__": "decimal"]], nested(101),
+                .datetime("soon"), .bigInt(String(repeating: "9", count: 4_301)),
+            ]
+            for value in bad { #expect(await failure { try await sessions.write("s", value) } == .invalidValue) }
+            let typed = ["__type__": "bytes", "__value__": "x"]
+            #expect(await failure { try await sessions.create("s", typed) } == .invalidValue)
+            let good: [CeleryValue] = [
+                nested(100), .decimal("1.5"), ["__type__": "x", "__value__": 1, "more": 2],
+                .string("\"" + String(repeating: "[", count: 200)),
+            ]
+            for value in good {
+                try await sessions.write("s", value)
+                #expect(try await sessions.read("s", as: CeleryValue.self)?.value == value)
+            }
+        }
+    }
+
+    @Test(
+        arguments: [
+            ("{ }", #"{ "chat": 1}"#), (#"{"chat": {"a": [1, {}]}, "b": 2}"#, #"{"chat": 1, "b": 2}"#),
+            (#"{"a": "chat", "b": {"chat": "\"},"}}"#, #"{"a": "chat", "b": {"chat": "\"},"}, "chat": 1}"#),
+            (#"{"cut": "\ud83d\\", "chat":null}"#, #"{"cut": "\ud83d\\", "chat": 1}"#),
+        ] as [(String, String)]
+    )
+    func settingAMemberKeepsTheTextOfTheOthers(before: String, after: String) throws {
+        let changed = StoredJSON(Array(before.utf8)).setting("chat", to: 1)
+        #expect(changed.bytes == Array(after.utf8))
+        #expect(try changed.member("chat") == 1)
     }
 
     @Test func withoutRedisTheErrorNamesTheSetting() async {
@@ -170,7 +206,7 @@ struct SharedStateTests {
                 write("f", if: .absent), write("e", .delete, .repeat), write("f", if: .absent, .repeat),
                 write("b", if: .absent, .repeat), write("g", if: .version(Int.max)),
             ]
-            #expect(try await outcomes(created, celery) == ["applied", "duplicate", "duplicate", "refused", "refused"])
+            #expect(try await outcomes(created, celery) == ["applied", "missing", "duplicate", "refused", "refused"])
         }
     }
 

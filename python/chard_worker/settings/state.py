@@ -15,5 +15,5 @@ def translate(app: Celery, report: Report) -> dict[str, Any]:
         report.note("state.url has a password and is not written down; set CHARD_STATE_URL")
         url = None
     if ttl is not None:
-        ttl = "none" if ttl == math.inf else number(ttl) or str(ttl)
+        ttl = "none" if ttl in (math.inf, "never") else number(ttl) or str(ttl)
     return present(url=url, session_ttl=ttl)

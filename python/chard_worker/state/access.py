@@ -27,4 +27,4 @@ class Access(Protocol):
         """Whether an earlier delivery of the running task has made the next write of this step."""
 
     def commit(self, write: Write) -> int:
-        """Returns the version, or 0 if there is no document."""
+        """A write returns the version. Other actions return 1 if the document existed, and otherwise 0."""

@@ -1,9 +1,9 @@
 """The entry points of the state API."""
 
-from typing import Any, Literal
+from typing import Literal
+from uuid import UUID
 
 from celery import Celery
-from celery._state import get_current_worker_task
 
 from ..job import current_job
 from . import settings
@@ -11,9 +11,8 @@ from .access import Access
 from .connection import Connection
 from .direct import DirectAccess, TaskWrites
 from .document import Document
-from .errors import StateError
 from .metric import Metric
-from .routing import find_id
+from .running import delivered_request, running_id
 from .through_worker import WorkerAccess, settings_of_worker
 from .values import FRAMES, checked_id
 from .watch import Watch
@@ -33,10 +32,10 @@ class State:
         #: By whether the settings are the worker's.
         self._connections: dict[bool, Connection] = {}
 
-    def session(self, id: str | int) -> Document:
+    def session(self, id: str | int | UUID) -> Document:
         return self._document("session", checked_id(id))
 
-    def agent(self, id: str | int) -> Document:
+    def agent(self, id: str | int | UUID) -> Document:
         return self._document("agent", checked_id(id))
 
     def weights(self, name: str) -> Weights:
@@ -58,12 +57,16 @@ class State:
             connection.close()
 
     def _document(self, kind: str, id: str) -> Document:
+        # For threads that the task passes the document to: Celery does not tell them about the task.
+        creator = delivered_request()
+
         # Looked up for each call, because a document may outlive the task that made it.
         def access() -> Access:
-            job, task = current_job.get(), get_current_worker_task()
+            job = current_job.get()
             if job and self._url is None:
                 return WorkerAccess(job, kind, id)
-            return DirectAccess(self._connection(), kind, id, TaskWrites.of(task.request) if task else None)
+            request = delivered_request() or creator
+            return DirectAccess(self._connection(), kind, id, TaskWrites.of(request) if request else None)
 
         return Document(kind, id, access, self._connection)
 
@@ -78,7 +81,10 @@ class State:
 
 
 def current_session() -> Document:
-    """The session of the running task, which its header or argument `session_id` names."""
+    """The session of the running task, which its header or argument `session_id` names.
+
+    A task that runs inline has its own session. If it takes no `session_id`, it has its caller's.
+    """
     state, id = _current("session_id")
     return state.session(id)
 
@@ -90,15 +96,7 @@ def current_agent_state() -> Document:
 
 
 def _current(name: str) -> tuple[State, str]:
-    task: Any
-    if job := current_job.get():
-        task, id = job.task, find_id(name, job.task, job.request["args"], job.request["kwargs"], job.request)
-    elif task := get_current_worker_task():
-        id = find_id(name, task, task.request.args, task.request.kwargs, task.request.headers)
-    else:
-        raise StateError("no task is running; outside a task, use State(app).session(id) or .agent(id)")
-    if id is None:
-        raise StateError(f"the task {task.name} has no {name}; pass it as an argument or a header")
-    if "_chard_state" not in vars(task.app):
-        task.app._chard_state = State(task.app)
-    return task.app._chard_state, id
+    app, id = running_id(name)
+    if "_chard_state" not in vars(app):
+        app._chard_state = State(app)
+    return app._chard_state, id

@@ -2,65 +2,19 @@
 
 import contextlib
 import hashlib
+import threading
 from collections import Counter
 from typing import Any
 
 from .access import Write
+from .commit_script import COMMIT
 from .connection import Connection
 from .errors import AlreadyExists, NotFound, Unavailable, VersionConflict
 from .values import Versioned, pack, unpack, wrong_data
 
-# The counterpart of `StateScripts.commit` in Swift, which describes the write log. A client passes no log. The fence at
-# the head of the log is kept but not checked, because only Chard workers own sessions.
-_COMMIT = r"""
-local action, tail, ttl, expected, id, delivery = unpack(ARGV)
-local log = KEYS[2]
-local version = string.match(redis.call('GETRANGE', KEYS[1], 0, 63), '^(%d+) %l+ %x+ *\n')
-local exists = version or redis.call('EXISTS', KEYS[1]) == 1
-local number = tonumber(version or '0')
-if log and (redis.call('LPOS', log, id .. 'r') or delivery ~= 'first' and redis.call('LPOS', log, id .. 'f')) then
-  if expected == 'none' and not redis.call('LPOS', log, id .. 'c') then return {0, number} end
-  return {1, action == 'delete' and 1 or number}
-end
-if exists and not version and not (action == 'delete' and expected == 'any') then return {-2, 0} end
-if expected == 'none' then
-  if exists then return {0, number} end
-elseif expected ~= 'any' then
-  if not exists and action == 'write' then return {-1, 0} end
-  if exists and version ~= expected then return {0, number} end
-end
-
-local change = action == 'delete' and 'deleted' or 'expiry'
-if action == 'write' then
-  local time = redis.call('TIME')
-  change, number = version and 'updated' or 'created', version and number + 1 or time[1] * 1000000 + time[2]
-end
-local text = string.format('%.0f', number)
-if exists or action == 'write' then
-  redis.call('PUBLISH', KEYS[1], '{"change": "' .. change .. '", "version": ' .. text .. '}')
-end
-if log then
-  local fence = redis.call('LPOP', log) or '0'
-  if expected == 'none' then redis.call('LPUSH', log, id .. 'c') end
-  redis.call('LPUSH', log, id .. (delivery == 'repeat' and 'r' or 'f'), fence)
-  redis.call('LTRIM', log, 0, 1000)
-  redis.call('PEXPIRE', log, string.format('%.0f', (ttl == '0' and 6 * 86400000 or ttl) + 86400000))
-end
-if action == 'write' then
-  redis.call('SET', KEYS[1], text .. tail)
-elseif not exists then
-  return {1, 0}
-end
-if action == 'delete' then
-  redis.call('UNLINK', KEYS[1])
-elseif ttl == '0' then
-  redis.call('PERSIST', KEYS[1])
-else
-  redis.call('PEXPIRE', KEYS[1], ttl)
-end
-return {1, math.max(number, 1)}
-"""
 _ATTEMPTS = 3
+#: Only Chard workers own sessions.
+_NO_FENCE = 0
 
 
 class TaskWrites:
@@ -70,12 +24,12 @@ class TaskWrites:
         self._writer = f"{request.id} {request.retries}"
         self.delivery = "repeat" if (request.delivery_info or {}).get("redelivered") else "first"
         self.completed: Counter[tuple[str, str]] = Counter()
+        #: Threads of one task must not take the same name.
+        self.lock = threading.Lock()
 
     @classmethod
     def of(cls, request: Any) -> "TaskWrites":
-        if "_chard_writes" not in vars(request):
-            request._chard_writes = cls(request)
-        writes: TaskWrites = request._chard_writes
+        writes: TaskWrites = vars(request).setdefault("_chard_writes", cls(request))
         return writes
 
     def next_id(self, key: str, step: str) -> str:
@@ -107,11 +61,12 @@ class DirectAccess:
             return any(redis.lpos(self._log, id + mark) is not None for mark in "fr")
 
     def commit(self, write: Write) -> int:
-        status, version = self._send(write)
-        if status == 1:
-            if self._task and write.action != "expire":
-                self._task.completed[self._key, write.step] += 1
-            return version
+        with self._task.lock if self._task else contextlib.nullcontext():
+            status, version = self._send(write)
+            if status in (1, 2) or (status == -1 and write.action != "write"):
+                if self._task:
+                    self._task.completed[self._key, write.step] += 1
+                return version if write.action == "write" else int(status != -1)
         if status == -1:
             raise NotFound(f"{self._key} does not exist: it was never created, was deleted or has expired")
         if status != 0:
@@ -125,8 +80,8 @@ class DirectAccess:
     def _send(self, write: Write) -> list[int]:
         tail = pack(write.json.encode(), self._connection.settings.compress_above)
         arguments = [write.action, tail, self._default_ttl if write.ttl is None else write.ttl, write.expected]
-        if self._task is None or write.action == "expire":
-            return self._evaluate([self._key], arguments)
+        if self._task is None:
+            return self._evaluate([self._key], [*arguments, "", "first"])
         # The log makes it safe to send a write again after a lost reply.
         keys, id, delivery = [self._key, self._log], self._task.next_id(self._key, write.step), self._task.delivery
         for _ in range(_ATTEMPTS - 1):
@@ -137,4 +92,4 @@ class DirectAccess:
 
     def _evaluate(self, keys: list[str], arguments: list[Any]) -> list[int]:
         with self._connection.use(self._key) as redis:
-            return list(redis.eval(_COMMIT, len(keys), *keys, *arguments))
+            return list(redis.eval(COMMIT, len(keys), *keys, *arguments, _NO_FENCE))

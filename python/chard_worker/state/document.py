@@ -10,8 +10,9 @@ from kombu.utils import json
 
 from .access import Access, Expected, Write
 from .connection import Connection
+from .encoding import encode
 from .errors import AlreadyExists, NotFound, StateError, VersionConflict
-from .values import MAX_DOCUMENT_BYTES, TimeToLive, Versioned, milliseconds
+from .values import Lifetime, TimeToLive, Versioned, milliseconds
 from .watch import Watch
 
 _ATTEMPTS = 100
@@ -37,7 +38,7 @@ class Document:
             return None
         try:
             return Versioned(json.loads(stored.value), stored.version)
-        except (ValueError, RecursionError) as error:
+        except (ValueError, TypeError, AttributeError, ArithmeticError, RecursionError) as error:
             raise StateError(f"the {self._kind} {self.id} is not valid JSON; replace or delete it") from error
 
     def create(self, value: Any, *, ttl: TimeToLive = None, step: str = "") -> int:
@@ -55,16 +56,24 @@ class Document:
 
         `change` returns the new value, or modifies its argument and returns None. If the document does not exist, it
         gets a copy of `default`. Without a default, that raises `NotFound`.
+
+        If an earlier delivery of the task has made this update, it returns the current value, or raises `NotFound` if
+        the document no longer exists.
         """
         for attempt in range(_ATTEMPTS):
             stored = self.read(fresh=attempt > 0)
             if self._access().is_applied(step):
                 # Only moves on to the task's next write: Redis skips this one, and no document has version 1.
                 self._write(None, 1, ttl, step)
-                return self.read(fresh=True) or Versioned(default, 0)
+                if current := self.read(fresh=True):
+                    return current
+                raise NotFound(
+                    f"an earlier delivery of this task has updated the {self._kind} {self.id}, which has since been "
+                    "deleted or has expired; delete it in a later task, or catch this error"
+                )
             if stored is None and default is None:
                 raise NotFound(f"the {self._kind} {self.id} does not exist; create it, or pass default=")
-            value = stored.value if stored else json.loads(json.dumps(default))
+            value = stored.value if stored else json.loads(encode(default, self.id))
             try:
                 returned = change(value)
             except Exception:
@@ -83,9 +92,13 @@ class Document:
         """Returns whether it existed."""
         return self._access().commit(Write("delete", _expected(if_version), step=step)) > 0
 
-    def expire(self, ttl: float | timedelta) -> bool:
+    def expire(self, ttl: Lifetime, *, step: str = "") -> bool:
         """Sets the time to live until the next write. Returns whether the document exists."""
-        return self._access().commit(Write("expire", ttl=milliseconds(ttl))) > 0
+        return self._access().commit(Write("expire", ttl=milliseconds(ttl), step=step)) > 0
+
+    def is_applied(self, *, step: str = "") -> bool:
+        """Whether an earlier delivery of the running task has made the next write of this step."""
+        return self._access().is_applied(step)
 
     def time_to_live(self) -> timedelta | None:
         """None if it does not exist or never expires."""
@@ -99,9 +112,7 @@ class Document:
         return Watch(self._connection(), self._kind, self.id)
 
     def _write(self, value: Any, expected: Expected, ttl: TimeToLive, step: str) -> int:
-        text: str = json.dumps(value)
-        if len(text) > MAX_DOCUMENT_BYTES:
-            raise ValueError(f"cannot store {self.id}: its {len(text)} bytes exceed the limit of {MAX_DOCUMENT_BYTES}")
+        text = encode(value, self.id)
         return self._access().commit(Write("write", expected, text, None if ttl is None else milliseconds(ttl), step))
 
 

@@ -5,6 +5,7 @@ import inspect
 from collections.abc import Mapping, Sequence
 from fnmatch import fnmatchcase
 from typing import Any
+from uuid import UUID
 
 
 def find_id(name: str, task: Any, args: Sequence[Any] | None, kwargs: Any, headers: Any) -> str | None:
@@ -21,7 +22,8 @@ def find_id(name: str, task: Any, args: Sequence[Any] | None, kwargs: Any, heade
 
 
 def _text(value: object) -> str | None:
-    return str(value) if isinstance(value, str | int) and not isinstance(value, bool) else None
+    is_id = isinstance(value, str | int | UUID) and not isinstance(value, bool) and value != ""
+    return str(value) if is_id else None
 
 
 class PartitionRouter:
@@ -37,7 +39,7 @@ class PartitionRouter:
         self._exchange = exchange
         self._agent = agent
 
-    def partition(self, id: str | int) -> int:
+    def partition(self, id: str | int | UUID) -> int:
         return int(hashlib.md5(str(id).encode(), usedforsecurity=False).hexdigest(), 16) % self._count
 
     def __call__(
@@ -54,7 +56,10 @@ class PartitionRouter:
         headers = (options or {}).get("headers")
         id = find_id(self._agent, task, args, kwargs, headers) or find_id("session_id", task, args, kwargs, headers)
         if id is None:
-            raise TypeError(f"{name} is an ordered task and needs the argument or header session_id or {self._agent}")
+            raise TypeError(
+                f"{name} is an ordered task and needs the argument or header session_id or {self._agent}, "
+                "with a string, an integer or a UUID"
+            )
         return {
             "exchange": self._exchange,
             "routing_key": f"{self._exchange}.{self.partition(id)}",

@@ -8,13 +8,16 @@ import re
 import secrets
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, Literal, TypeVar
+from uuid import UUID
 
 from .errors import StateError
 
 T = TypeVar("T")
-#: Seconds or a timedelta. None stands for the default.
-TimeToLive = float | timedelta | None
+#: Seconds, a timedelta, or NEVER, which the built-in tasks call "never".
+Lifetime = float | timedelta | Literal["never"]
+#: None stands for the default.
+TimeToLive = Lifetime | None
 
 #: As a time to live: keep the value until it is deleted.
 NEVER = math.inf
@@ -38,19 +41,21 @@ class Versioned(Generic[T]):
 
 
 def checked_id(id: object) -> str:
-    if isinstance(id, bool) or not isinstance(id, str | int):
-        raise TypeError(f"an ID must be a string or an integer, not {type(id).__name__}")
+    if isinstance(id, bool) or not isinstance(id, str | int | UUID):
+        raise TypeError(f"an ID must be a string, an integer or a UUID, not {type(id).__name__}")
     text = str(id)
     if not 1 <= len(text.encode()) <= 512 or re.search(r"[\x00-\x1f\x7f{}]", text):
         raise ValueError(f"{text[:60]!r} is not a valid ID: use 1 to 512 bytes, without braces or control characters")
     return text
 
 
-def milliseconds(ttl: float | timedelta) -> int:
+def milliseconds(ttl: Lifetime) -> int:
     """0 stands for NEVER."""
     seconds = ttl.total_seconds() if isinstance(ttl, timedelta) else ttl
-    if seconds == NEVER:
+    if seconds in (NEVER, "never"):
         return 0
+    if isinstance(seconds, bool) or not isinstance(seconds, int | float):
+        raise TypeError(f"a time to live must be a number of seconds, a timedelta or NEVER, not {seconds!r}")
     if not 0.001 <= seconds <= _MAX_SECONDS:
         raise ValueError(f"a time to live must be from 0.001 to {_MAX_SECONDS} seconds, or NEVER, not {seconds}")
     return round(seconds * 1000)

@@ -53,7 +53,7 @@ def reply(model, prompt, options, behaviour, *, schema=None, tools=None, think=N
         content = re.findall(r"\s*\S+", json.dumps(instance_of(schema)))
     thinking = ["Let", " me", " think"] if can_think(model) and think is not False else []
     limit = options.get("num_predict", -1)
-    if 0 <= limit < len(thinking) + len(content) and not (tools and limit > 8):
+    if 0 < limit < len(thinking) + len(content) and not (tools and limit > 8):
         return Reply(thinking[:limit], [] if tools else content[:max(0, limit - len(thinking))], "length", size)
     if tools:
         function = tools[0]["function"]

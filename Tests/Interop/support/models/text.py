@@ -15,7 +15,7 @@ def tokens(model, prompt, options):
     found = [WORDS[hashlib.sha256(seed + bytes([index])).digest()[0] % len(WORDS)] for index in range(wanted)]
     found = [word if index == 0 else " " + word for index, word in enumerate(found)]
     limit = options.get("num_predict", -1)
-    if 0 <= limit < len(found):
+    if 0 < limit < len(found):
         return found[:limit], "length"
     return found, "stop"
 
