@@ -127,6 +127,47 @@ struct LimitsInRedisTests {
         #expect(try await remaining() == ["retrying"])
     }
 
+    @Test(arguments: [nil, IdempotencyKey("k", body: [:])], [true, false])
+    func anAbandonedRequestLeavesNothingInEitherOrder(_ key: IdempotencyKey?, _ isLate: Bool) async throws {
+        let bench = try Bench("quota: 1/d, max_in_flight: 1")
+        let (ledger, limits) = (TaskLedger(bench.site, retention: .seconds(600)), bench.client.limits.argument)
+        func admits(_ id: String) async throws -> Bool {
+            let due = Timestamp(microsecondsSince1970: 0)
+            let entry = TaskLedger.Entry(id: id, task: "t", environment: "", lifetime: .seconds(600), due: due)
+            guard case .admitted = try await ledger.admit([entry], key: key, client: "shop", limits: limits) else {
+                return false
+            }
+            return true
+        }
+        let id = TaskID.make()
+        if !isLate { #expect(try await admits(id)) }
+        for _ in 0..<2 { try await ledger.abandon([id], key: key, client: "shop", limits: limits) }
+        if isLate { #expect(try await !admits(id)) }
+        #expect(try await ledger.records(of: [id], client: "shop") == [nil])
+        #expect(try await admits(TaskID.make()))
+    }
+
+    @Test func aWithdrawnAttemptIsDiscardedAndALaterOneRuns() async throws {
+        let bench = try Bench("")
+        let results = try #require(bench.site.celery.results)
+        let (first, second) = (
+            SendAttempt(number: 1, lifetime: .seconds(600)), SendAttempt(number: 2, lifetime: .seconds(600))
+        )
+        #expect(try await first.withdraw("id", in: results))
+        #expect(try await first.claim("id", in: results) == .duplicate)
+        #expect(try await second.claim("id", in: results) == .first)
+        #expect(try await !second.withdraw("id", in: results))
+    }
+
+    @Test func aRotationKeepsTheLifetime() async throws {
+        let store = APIKeyStore(try Bench("").site)
+        let id = try await store.create(client: "shop", note: "", lifetime: .seconds(9000)).key.id
+        for (given, seconds) in [(nil, 9000.0), (nil, 9000), (.seconds(500), 500)] as [(Duration?, Double)] {
+            let key = try await store.rotate(id, grace: .zero, lifetime: given).key
+            #expect(abs(try #require(key.expires).secondsSince1970 - key.created.secondsSince1970 - seconds) < 60)
+        }
+    }
+
     @Test func aRotatedKeyOverlapsWithItsSuccessor() async throws {
         let store = APIKeyStore(try Bench("").site)
         let first = try await store.create(client: "shop", note: "web", lifetime: nil)

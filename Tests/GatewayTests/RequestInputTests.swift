@@ -19,7 +19,7 @@ struct RequestInputTests {
         ("[]", "the body must be an object"),
         (#"{"task": "a", "kwarg": {}}"#, #"kwarg is not a known property; did you mean "kwargs"?"#),
         (#"{"task": "a", "priority": 256}"#, "priority must be an integer from 0 to 255"),
-        (#"{"task": "a", "countdown": NaN}"#, "countdown must be a number"),
+        (#"{"task": "a", "countdown": -1}"#, "countdown must be a number"),
         (#"{"task": "a", "eta": "1970-01-02T00:00:00"}"#, "eta must be a time with a zone"),
         (#"{"task": "a", "eta": "1972-01-01T00:00:00Z"}"#, "eta is more than a year ahead"),
         (#"{"task": "a", "eta": "1970-01-02T00:00:00Z", "countdown": 1}"#, "the task has both"),
@@ -31,6 +31,65 @@ struct RequestInputTests {
         let problem = problem(body)
         #expect(problem?.kind == .invalid)
         #expect(problem?.detail.hasPrefix(detail) == true, "\(problem?.detail ?? "")")
+    }
+
+    @Test(
+        arguments: [
+            ("NaN", 400), ("-Infinity", 400), ("1e999", 400), (String(repeating: "9", count: 4301), 422),
+            (#"{"\u00e9": 1, "x": {"a": "}"}, "e\u0301": 2}"#, 422), ("{\"K\": 1, \"\u{212A}\": 2}", 422),
+            (#"{"__type__": "Cart", "__value__": 1}"#, 422),
+            (#"{"__type__": "decimal", "__value__": "1e99999999999999999999999"}"#, 422),
+            (#"[{"\u00e9": "\":{"}, {"e\u0301": 1, "a": 1, "a": 2}]"#, nil),
+            (#"{"__type__": "decimal", "__value__": "1.5E+30"}"#, nil),
+            ("-" + String(repeating: "9", count: 4300), nil),
+        ] as [(String, Int?)]
+    )
+    func onlyValuesThatWorkersReceiveUnchangedAreAccepted(_ body: String, _ status: Int?) {
+        do {
+            _ = try RequestBody.parse(Array(body.utf8), type: "application/json", .any, maxDepth: 4)
+            #expect(status == nil)
+        } catch {
+            #expect(error.kind.status == status)
+        }
+    }
+
+    @Test func entityTagsAreCompared() throws {
+        let listed = try Preconditions([
+            "If-Match": #"W/"1", "2""#, "if-match": "3", "If-None-Match": #"W/"4", "other""#,
+        ])
+        #expect([nil, 1, 2, 3].map(listed.matches) == [false, false, true, true])
+        #expect([nil, 3, 4].map(listed.excludes) == [false, false, true])
+        let any = try Preconditions(["If-Match": "*", "If-None-Match": "*"])
+        #expect(any.matches(1) && !any.matches(nil) && any.excludes(1) && !any.excludes(nil))
+        for text in ["", "x", "*, 1", "\""] { #expect(throws: Problem.self) { try Preconditions(["If-Match": text]) } }
+    }
+
+    @Test(arguments: ["If-Match", "IF-NONE-MATCH", "if-unmodified-since"])
+    func noChangeIgnoresACondition(_ name: String) {
+        for endpoint in Endpoints.all where endpoint.method == .post {
+            let head = RequestHead(id: "", method: "POST", path: "", headers: [name: "*"], peer: nil)
+            #expect(throws: Problem.self) { try endpoint.values(path: [:], query: "", head: head) }
+        }
+    }
+
+    @Test func aNameIsCheckedAgainstTheWorkersOfItsQueue() {
+        var evidence = RegisteredNames.Evidence()
+        evidence.add(
+            names: ["w1": ["a"], "w2": ["b"], "w3": ["c"]],
+            queues: ["w1": ["one", "shared"], "w2": ["two"], "silent": ["shared"]]
+        )
+        #expect(evidence.confirms("a", in: "one") && evidence.refutes("a", in: "two"))
+        #expect(!evidence.refutes("a", in: "idle") && !evidence.refutes("b", in: "shared"))
+        #expect(!evidence.refutes("c", in: "two"), "the queues of its worker are unknown")
+    }
+
+    @Test func aDeadlineDoesNotWaitForWorkThatIgnoresCancellation() async throws {
+        let (never, release) = AsyncStream<Void>.makeStream()
+        defer { release.finish() }
+        await #expect(throws: CeleryError.self) {
+            try await withDeadline(.milliseconds(1), "test") { await Task { for await _ in never {} }.value }
+        }
+        #expect(try await withDeadline(.seconds(600), "test") { 7 } == 7)
     }
 
     @Test func depthIsToldApartFromSyntax() {

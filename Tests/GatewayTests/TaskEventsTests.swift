@@ -47,6 +47,13 @@ struct TaskEventsTests {
         #expect(words(events.next(generating("Hello"))).last == "+Hello")
     }
 
+    @Test(arguments: [("abc", ["+bc", "end"]), ("ok", ["end"])])
+    func aStringResultCompletesOnlyItsOwnText(_ result: String, _ expected: [String]) {
+        var events = TaskEvents(after: nil)
+        _ = events.next(generating("a"))
+        #expect(words(events.next(view(.success, .string(result)))) == expected)
+    }
+
     @Test func aCachedGenerationIsOneToken() {
         var events = TaskEvents(after: nil)
         #expect(words(events.next(view(.success, ["text": "Hello", "tokens": [:]]))) == ["+Hello", "end"])

@@ -13,12 +13,13 @@ from http.client import HTTPException
 
 import pytest
 import redis as redis_client
-from conftest import Workers
+from conftest import CHARD, Command, Workers, clean_environment
 from gateway_support import KEY, Response, digest, running_gateway
 from support import catalogue
 from support.broker import Bare
 from support.ports import own_port
 from support.proxy import FaultProxy
+from support.python_apps import PythonApp
 from support.smtp_server import certificate
 from support.waiting import eventually
 
@@ -52,12 +53,29 @@ class Site:
             "gateway": {"clients": clients, "timeout": "30s", "cors_origins": ["https://app.example"], **settings},
         }, {"CELERY_BROKER_URL": broker or self.broker, "CELERY_RESULT_BACKEND": backend or self.backend}, wait)
 
-    def store(self, id, status, result):
+    @contextlib.contextmanager
+    def environment(self, management, name):
+        """Makes the virtual host of another environment, and yields the broker URL for its settings."""
+        vhost = f"{self.broker.rsplit('/', 1)[1]}.{name}"
+        management.make_vhost(vhost)
+        try:
+            yield self.broker
+        finally:
+            management.drop_vhost(vhost)
+
+    def forget_confirm(self, id):
+        """Leaves the task's key as a request does that has published the task and not recorded the confirm."""
+        keys = self.redis.scan_iter(f"{self.prefix}chard:gateway:{{shop}}:key:*")
+        [record] = {key for key in keys if id in self.redis.hget(key, "tasks")}
+        self.redis.hset(record, mapping={"state": "sending", "lease": 0})
+
+    def store(self, id, status, result, redis=None):
         """Stores a state as a worker does."""
         key = f"{self.prefix}celery-task-meta-{id}"
         document = json.dumps({"status": status, "result": result, "task_id": id})
-        self.redis.set(key, document, ex=600)
-        self.redis.publish(key, document)
+        redis = self.redis if redis is None else redis
+        redis.set(key, document, ex=600)
+        redis.publish(key, document)
 
     def wait_for_listener(self, id, count=1):
         channel = f"{self.prefix}celery-task-meta-{id}"
@@ -206,6 +224,90 @@ def test_a_stream_of_tokens_resumes_without_a_gap(gateway, site, idle):
     assert gateway.call("GET", path, headers={"Last-Event-ID": rest[-1][2]}).status == 204
 
 
+def test_an_unbroken_stream_gets_the_text_that_the_result_has_replaced(gateway, site, idle):
+    id = send(gateway, {**ADD, "queue": idle})["id"]
+    events = gateway.events(f"/v1/tasks/{id}/events")
+    next(events)
+    with site.redis.pipeline() as together:
+        site.store(id, "PROGRESS", {"text": "abc", "tokens": 3}, together)
+        site.store(id, "SUCCESS", None, together)
+        together.execute()
+    assert [data["text"] for name, data, _ in events if name == "token"] == ["abc"]
+
+
+@pytest.mark.parametrize("end", ["REVOKED", "FAILURE"])
+def test_a_reported_end_never_changes(gateway, site, idle, end):
+    body, key = {**ADD, "queue": idle}, new_key()
+    id = send(gateway, body, headers=key)["id"]
+    path = f"/v1/tasks/{id}"
+    if end == "FAILURE":
+        site.store(id, end, {"exc_type": "ValueError", "exc_module": "builtins", "exc_message": ["a\nb"]})
+    first = gateway.call("POST", f"{path}/cancel").json
+    assert first["state"] == end
+
+    def readings():
+        listed = [task for task in gateway.call("GET", "/v1/tasks").json["items"] if task["id"] == id]
+        return [gateway.call("GET", path, headers=WAIT).json, *listed, send(gateway, body, 200, headers=key),
+                *(data for _, data, _ in gateway.events(f"{path}/events"))]
+    site.redis.delete(f"{site.prefix}celery-task-meta-{id}")
+    assert readings() == [first] * 4
+    site.store(id, "SUCCESS", 5)
+    assert readings() == [{**first, "later_state": "SUCCESS"}] * 4
+
+
+def test_a_task_that_reached_a_worker_is_not_published_again(gateway, site, idle):
+    body, key = {"tasks": [{**ADD, "queue": idle}] * 2}, new_key()
+    ran, waiting = (task["id"] for task in send(gateway, body, headers=key)["tasks"])
+    site.forget_confirm(ran)
+    site.store(ran, "SUCCESS", 5)
+    assert [task["state"] for task in send(gateway, body, headers=key)["tasks"]] == ["SUCCESS", "PENDING"]
+    assert [site.bare.take(idle)[0].headers["id"] for _ in range(3)] == [ran, waiting, waiting]
+
+
+def test_a_python_task_that_was_published_twice_runs_once(gateway, site, idle, tmp_path):
+    body, key = {"task": "examples.noted", "queue": idle}, new_key()
+    with contextlib.closing(PythonApp(tmp_path, site.broker, site.backend, CHARD, clean_environment())) as app:
+        app.write("""
+            @app.task(name="examples.noted", bind=True)
+            def noted(self):
+                note("ran", self.request.id)
+        """, result_backend_transport_options={"global_keyprefix": site.prefix})
+        id = send(gateway, body, headers=key)["id"]
+        site.forget_confirm(id)
+        assert send(gateway, body, headers=key)["id"] == id and site.bare.ready(idle) == 2
+        app.start("-c", "1", "-Q", idle).wait_for_log("was published twice")
+        assert gateway.call("GET", f"/v1/tasks/{id}", headers=WAIT).json["state"] == "SUCCESS"
+        assert app.notes("ran") == [[id]]
+
+
+def test_a_session_honours_its_conditions(gateway):
+    path, body = f"/v1/sessions/shop:{uuid.uuid4().hex}", {"value": 1}
+    def status(method, name, tag):
+        return gateway.call(method, path, body if method == "PUT" else None, headers={name: tag}).status
+    assert [status("PUT", "If-Match", "*"), status("PUT", "If-None-Match", "*")] == [412, 200]
+    tag = gateway.call("GET", path).headers["ETag"]
+    assert [status(method, "If-None-Match", value) for method in ("GET", "PUT", "DELETE") for value in ("*", tag)] == [
+        304, 304, 412, 412, 412, 412]
+    assert [status("GET", "If-Match", '"0"'), status("PUT", "If-Unmodified-Since", "today")] == [412, 422]
+    assert [status("PUT", "If-Match", f'"0", {tag}'), status("GET", "If-None-Match", tag)] == [200, 200]
+    assert status("DELETE", "If-Match", "*") == 204
+
+
+def test_a_purge_releases_only_the_tasks_of_its_environment(site, management, idle):
+    name = f"qa{uuid.uuid4().hex[:8]}"
+    clients = {"shop": {"token": digest(KEY), "tasks": ["examples.*"], "queues": ["idle.*"], "max_in_flight": 2}}
+    body = {**ADD, "queue": idle}
+    with site.environment(management, name) as broker, site.gateway(
+            clients=clients, check_task_names=False, environments={name: {"broker": broker}},
+            routes={"asked": {"environment": name, "weight": 0}}) as gateway:
+        other = send(gateway, {**body, "environment": name})["id"]
+        send(gateway, body)
+        Command(site.broker, site.backend, site.folder)("purge", "-f", "-Q", idle, "--config", gateway.config)
+        eventually(lambda: gateway.call("POST", "/v1/tasks", body).status == 202, what="the purged task's place")
+        assert site.redis.hexists(f"{site.prefix}chard:gateway:{{shop}}:flight", other)
+        problem(gateway.call("POST", "/v1/tasks", body), 429, "too-many-in-flight")
+
+
 def test_one_key_makes_one_task_on_two_replicas(gateway, site, idle):
     body, key = {**ADD, "queue": idle}, new_key()
     with site.gateway() as second, ThreadPoolExecutor(8) as pool:
@@ -224,12 +326,9 @@ def test_a_late_worker_runs_a_republished_task_once_and_a_cancelled_one_never(ga
     runs = tmp_path / "runs"
     def append(line):
         return {"task": "examples.append", "kwargs": {"path": str(runs), "line": line}, "queue": idle}
-    pattern, key = f"{site.prefix}chard:gateway:{{shop}}:key:*", new_key()
-    before = set(site.redis.scan_iter(pattern))
+    key = new_key()
     id = send(gateway, append("once"), headers=key)["id"]
-    [record] = set(site.redis.scan_iter(pattern)) - before
-    # The record of a replica that died after publishing, and before it recorded the confirm.
-    site.redis.hset(record, mapping={"state": "sending", "lease": 0})
+    site.forget_confirm(id)
     assert send(gateway, append("once"), headers=key)["id"] == id
     cancelled = send(gateway, {**append("never"), "countdown": 0.01})["id"]
     assert gateway.call("POST", f"/v1/tasks/{cancelled}/cancel").json["state"] == "REVOKED"
@@ -376,6 +475,62 @@ def test_a_redis_outage_gives_503_and_sends_nothing(site, idle):
         assert not site.bare.ready(idle)
         proxy.up()
         eventually(lambda: gateway.call("POST", "/v1/tasks", ADD, headers=WAIT).status == 200, what="200")
+
+
+def insist(gateway, body):
+    """Sends a task until it is accepted, because a short gateway.timeout may pass on a loaded machine."""
+    key = new_key()
+    return eventually(lambda: gateway.call("POST", "/v1/tasks", body, headers=key).json.get("id"), what="a task")
+
+
+@pytest.mark.slow
+def test_a_redis_freeze_leaves_no_unsent_task(site, idle):
+    proxy, body = FaultProxy(site.backend), {**ADD, "queue": idle}
+    clients = {"frozen": {"token": digest(KEY), "tasks": ["examples.*"], "queues": ["idle.*"], "max_in_flight": 9}}
+    keys = f"{site.prefix}chard:gateway:{{frozen}}:"
+    with contextlib.closing(proxy), site.gateway(backend=proxy.url, timeout="1s", clients=clients) as gateway:
+        first = insist(gateway, body)
+        before = len(site.redis.keys(f"{keys}void:*"))
+        proxy.change(mode="hang-downstream")
+        problem(gateway.call("POST", "/v1/tasks", body), 503, "unavailable")
+        proxy.up()
+        eventually(lambda: len(site.redis.keys(f"{keys}void:*")) > before, what="the repair")
+        assert site.redis.hkeys(f"{keys}flight") == [first]
+        assert [member[14:] for member in site.redis.zrange(f"{keys}tasks", 0, -1)] == [first]
+
+
+@pytest.mark.slow
+def test_cancel_does_not_wait_for_a_frozen_broker(site, idle):
+    proxy = FaultProxy(site.broker)
+    with contextlib.closing(proxy), site.gateway(proxy.url, timeout="1s") as gateway:
+        id = insist(gateway, {**ADD, "queue": idle})
+        proxy.change(mode="hang")
+        start = time.monotonic()
+        problem(gateway.call("POST", f"/v1/tasks/{id}/cancel"), 503, "unavailable")
+        # Half of broker.publish_timeout.
+        assert time.monotonic() - start < 15
+        proxy.up()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("has_key", [True, False])
+def test_the_request_that_meets_an_outage_fails_over(site, management, idle, has_key):
+    name, proxy, body = f"qa{uuid.uuid4().hex[:8]}", FaultProxy(site.broker), {**ADD, "queue": idle}
+    key = new_key() if has_key else {}
+    with contextlib.closing(proxy), site.environment(management, name), site.gateway(
+            timeout="3s", check_task_names=False, environments={name: {"broker": proxy.url}},
+            routes={"first": {"environment": name, "failover": True}}) as gateway:
+        eventually(lambda: gateway.call("POST", "/v1/tasks", body).json.get("environment") == name, what="the route")
+        before = site.bare.ready(idle) or 0
+        proxy.change(mode="hang")
+        task = send(gateway, body, headers=key)
+        assert "environment" not in task and site.bare.ready(idle) == before + 1
+        assert gateway.call("GET", f"/v1/tasks/{task['id']}").json == task
+        # A worker would discard the message that the frozen broker may still receive.
+        assert [site.redis.get(claim) for claim in site.redis.keys(f"*chard-attempt-{task['id']}")] == ["-1"]
+        if has_key:
+            assert send(gateway, body, headers=key) == task and site.bare.ready(idle) == before + 1
+        proxy.cut()
 
 
 @pytest.mark.slow

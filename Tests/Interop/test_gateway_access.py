@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 from conftest import Command, Workers
-from gateway_support import digest, running_gateway
+from gateway_support import Response, digest, running_gateway
 from support import catalogue, oidc
 from support.broker import Bare
 from support.waiting import eventually
@@ -77,6 +77,26 @@ def test_keys_are_created_rotated_and_revoked_while_replicas_run(site, redis):
     stored = repr([redis.hgetall(f"{site.prefix}chard:gateway:keys"), audit])
     assert "gateway-key-revoke" in stored and first[-64:] not in stored and second["key"][-64:] not in stored
     assert 'did you mean "shop"' in site.chard("gateway", "keys", "create", "shopp", status=1)[1]
+
+
+def test_streams_and_waits_end_when_their_credentials_do(site):
+    key = site.chard("gateway", "keys", "create", "shop")[0].strip()
+    gateway = site.replicas[0]
+    path = send(site, "shop", {**ADD, "queue": "idle.lapse"}).headers["Location"]
+    waiting = gateway.request("GET", path, key=key, headers=WAIT)
+    events = gateway.events(f"{path}/events", key)
+    next(events)
+    site.chard("gateway", "keys", "revoke", key)
+    assert list(events) == []
+    assert Response(waiting.getresponse()).status == 401
+
+
+@pytest.mark.slow
+def test_a_stream_ends_when_its_jwt_expires(site):
+    path = send(site, "shop", {**ADD, "queue": "idle.lapse"}).headers["Location"]
+    # Clocks may differ by a minute, so it is accepted for ten more seconds.
+    token = oidc.hs256(SECRET, {"iss": "tests", "aud": "gateway", "sub": "web", "exp": int(time.time()) - 50})
+    assert [name for name, _, _ in site.replicas[0].events(f"{path}/events", token)] == ["state"]
 
 
 def test_a_jwt_acts_as_its_client_and_no_client_sees_the_tasks_of_another(site):

@@ -59,14 +59,37 @@ package struct SendAttempt: Sendable, Hashable {
         _ = try await results.client.send(RedisCommand("SET", key: key(id, results), cancelled, "EX", seconds))
     }
 
+    /// Makes workers discard the attempts up to `number`, so that the task can be sent to another environment.
+    ///
+    /// - Returns: False if a worker has already claimed the task, or it is cancelled.
+    package func withdraw(_ id: String, in results: RedisResults) async throws -> Bool {
+        let keys = [Self.key(id, results)]
+        return try await results.client.evaluate(Self.withdrawScript, keys: keys, arguments: [number, seconds]).integer
+            == 1
+    }
+
     private static func key(_ id: String, _ results: RedisResults) -> String {
         results.commands.globalPrefix + "chard-attempt-" + id
     }
 
+    /// The key holds the number of the attempt that runs, `cancelled`, or the negated number of the last withdrawn attempt.
     private static let claimScript = RedisScript(
         """
         if redis.call('SET', KEYS[1], ARGV[1], 'NX', 'EX', ARGV[2]) then return ARGV[1] end
-        return redis.call('GET', KEYS[1])
+        local holder = redis.call('GET', KEYS[1])
+        local withdrawn = string.match(holder, '^%-(%d+)$')
+        if not withdrawn or tonumber(ARGV[1]) <= tonumber(withdrawn) then return holder end
+        redis.call('SET', KEYS[1], ARGV[1], 'EX', ARGV[2])
+        return ARGV[1]
+        """
+    )
+
+    private static let withdrawScript = RedisScript(
+        """
+        local withdrawn = string.match(redis.call('GET', KEYS[1]) or '-0', '^%-(%d+)$')
+        if not withdrawn then return 0 end
+        if tonumber(ARGV[1]) > tonumber(withdrawn) then redis.call('SET', KEYS[1], '-' .. ARGV[1], 'EX', ARGV[2]) end
+        return 1
         """
     )
 }

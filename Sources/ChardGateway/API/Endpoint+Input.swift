@@ -6,6 +6,7 @@ extension Endpoint {
     /// is not ignored.
     func values(path: [String: Substring], query: Substring, head: RequestHead) throws(Problem) -> [String: CeleryValue]
     {
+        try checkConditions(of: head)
         let query = try queryItems(query)
         var values: [String: CeleryValue] = [:]
         for parameter in parameters {
@@ -64,9 +65,15 @@ enum RequestBody {
             do throws(JSONError) {
                 value = try JSONParser.parse(bytes, limits: DecodingLimits(maxBodyBytes: .max, maxDepth: maxDepth))
             } catch {
+                guard !error.reason.contains("Unsupported type") else {
+                    let rule =
+                        "an object with only the keys __type__ and __value__ is Celery's notation for a typed value"
+                    throw Problem(.invalid, "the body has an unknown __type__; \(rule), so rename or add a key")
+                }
                 guard isDeeper(bytes, than: maxDepth) else { throw Problem(.malformed, "the body is \(error)") }
                 throw Problem(.tooLarge, "the body is nested deeper than the client's limit of \(maxDepth) levels")
             }
+            try PortableJSON.check(value, parsedFrom: bytes)
         }
         guard let violation = schema.violation(in: value) else { return value }
         let subject = violation.path.isEmpty ? "the body" : violation.path.joined(separator: ".")

@@ -76,7 +76,7 @@ final class GatewayRequest: Sendable {
     /// - Returns: Nil if the client does not want to wait, the time is up, the client has left or the gateway shuts down.
     func waiting<Value: Sendable>(_ body: @escaping @Sendable () async throws -> Value) async throws -> Value? {
         guard let wait else { return nil }
-        return try await waits.run(for: wait, body)
+        return try await waits.run(for: wait, of: head, access: gateway.access, body)
     }
 
     /// The headers that link a task to this request: its ID, its client and its trace.

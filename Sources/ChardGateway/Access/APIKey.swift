@@ -14,6 +14,8 @@ package struct APIKey: Sendable, Hashable {
     package let note: String
     package let created: Timestamp
     package var expires: Timestamp?
+    /// In milliseconds, as it was created. A rotation shortens `expires`, but not this.
+    let lifetime: Int?
     let digest: TokenDigest
 
     /// Makes a key of the form `chard_ID_SECRET`, which secret scanners can recognize.
@@ -27,6 +29,7 @@ package struct APIKey: Sendable, Hashable {
             note: note,
             created: .fromNow(.zero),
             expires: lifetime.map(Timestamp.fromNow),
+            lifetime: lifetime.map { Int($0 / .milliseconds(1)) },
             digest: TokenDigest(of: secret)
         )
         return (key, secret)
@@ -54,6 +57,7 @@ extension APIKey {
             note: value["note"]?.stringValue ?? "",
             created: Timestamp(microsecondsSince1970: Int64(created)),
             expires: value["expires"]?.intValue.map { Timestamp(microsecondsSince1970: Int64($0)) },
+            lifetime: value["lifetime"]?.intValue,
             digest: digest
         )
     }
@@ -63,6 +67,7 @@ extension APIKey {
             "client": .string(client), "digest": .string(digest.setting), "note": .string(note),
             "created": .int(Int(created.microsecondsSince1970)),
             "expires": expires.map { .int(Int($0.microsecondsSince1970)) } ?? .null,
+            "lifetime": lifetime.map(CeleryValue.int) ?? .null,
         ]
         return JSONWriter.bytes(value)
     }

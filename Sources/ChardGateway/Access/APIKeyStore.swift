@@ -43,6 +43,8 @@ package struct APIKeyStore: Sendable {
     func find(_ id: String) async throws -> APIKey? { try await stored(id).flatMap { APIKey(id: id, json: $0) } }
 
     /// Creates a successor for the same client. The old key works for at most `grace` more.
+    ///
+    /// Without a `lifetime`, the successor gets the one that the old key was created with.
     package func rotate(
         _ id: String,
         grace: Duration,
@@ -51,6 +53,7 @@ package struct APIKeyStore: Sendable {
         guard let json = try await stored(id), var old = APIKey(id: id, json: json) else { throw Self.unknown }
         let end = Timestamp.fromNow(grace)
         old.expires = min(old.expires ?? end, end)
+        let lifetime = lifetime ?? old.lifetime.map { .milliseconds($0) }
         let new = APIKey.make(client: old.client, note: old.note, lifetime: lifetime)
         let reply = try await redis.evaluate(
             Self.rotateScript,

@@ -15,7 +15,9 @@ final class Access: GatewayPart {
             throw GatewayError("cannot start the gateway: it would deny every request; add a client to gateway.clients")
         }
         let keys = APIKeyStore(site)
-        authenticator = Authenticator(settings, logger: site.logger) { try await keys.find($0) }
+        authenticator = Authenticator(settings, logger: site.logger, timeout: site.settings.timeout) {
+            try await keys.find($0)
+        }
         proxies = TrustedProxies(settings.proxies, setting: "gateway.proxies", logger: site.logger)
         denials = DenialLog(site.celery)
     }
@@ -30,6 +32,12 @@ final class Access: GatewayPart {
     /// Called for every request below `/v1`, before its body is read.
     func authenticate(_ head: RequestHead) async throws -> GatewayClient {
         try await authenticator.client(for: head.header("Authorization"))
+    }
+
+    /// Why a request's credentials are no longer valid. Nil if they are, or if an outage prevents the check.
+    func lapse(of head: RequestHead) async -> Problem? {
+        do { _ = try await authenticate(head) } catch { return error as? Problem }
+        return nil
     }
 
     /// Called for every task before it is routed. It adds the client's tenant.

@@ -19,13 +19,20 @@ final class Authenticator: Sendable {
     private static let unknownKey = Problem(.unauthenticated, "the API key is unknown or revoked; ask for a new key")
 
     private let settings: AccessSettings
+    private let timeout: Duration
     private let findKey: @Sendable (String) async throws -> APIKey?
     private let verifier: TokenVerifier?
     /// Holds only valid tokens, so strangers cannot fill it.
     private let cache = Mutex<[TokenDigest: Verdict]>([:])
 
-    init(_ settings: AccessSettings, logger: Logger, findKey: @escaping @Sendable (String) async throws -> APIKey?) {
+    init(
+        _ settings: AccessSettings,
+        logger: Logger,
+        timeout: Duration = .seconds(30),
+        findKey: @escaping @Sendable (String) async throws -> APIKey?
+    ) {
         self.settings = settings
+        self.timeout = timeout
         self.findKey = findKey
         verifier = settings.jwt?.trust.verifier(logger: logger)
     }
@@ -84,7 +91,9 @@ final class Authenticator: Sendable {
     ) async throws -> Verdict {
         func invalid(_ reason: String) -> Problem { Problem(.unauthenticated, "the token is invalid: \(reason)") }
         let claims: Claims
-        do { claims = try await verifier.claims(token) } catch let problem as TokenProblem {
+        do {
+            claims = try await withDeadline(timeout, "fetching the signing keys") { try await verifier.claims(token) }
+        } catch let problem as TokenProblem {
             throw invalid(problem.description)
         }
         if let reason = claims.problem(issuer: jwt.trust.issuer, audience: jwt.trust.audience, now: now) {

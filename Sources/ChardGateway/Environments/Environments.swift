@@ -11,6 +11,7 @@ struct GatewayEnvironment: Sendable {
 final class Environments: GatewayPart {
     /// The gateway's own comes first.
     let all: [GatewayEnvironment]
+    let hasFailover: Bool
     private let routing: RoutingSettings
 
     /// The gateway's own environment. Its Redis holds the gateway's records.
@@ -18,6 +19,7 @@ final class Environments: GatewayPart {
 
     init(_ site: GatewaySite) throws {
         routing = site.settings.routing
+        hasFailover = routing.routes.contains(where: \.failsOver)
         let own = site.celery.configuration
         let others = try routing.configurations(from: own).map {
             GatewayEnvironment(name: $0.environment.name ?? "", celery: Celery(configuration: $0, logger: site.logger))
@@ -32,7 +34,7 @@ final class Environments: GatewayPart {
         routing.choose(.init(client: client, hasState: true), roll: 0) { _ in true }.flatMap { self[$0] } ?? home
     }
 
-    /// Called for every authorized task. A repeated request keeps the environment that was recorded the first time.
+    /// Called for every authorized task. A repeated request keeps the environment that was recorded.
     ///
     /// - Throws: `Problem` if the client asks for an environment that no route gives it.
     func route(_ submission: TaskSubmission, of request: GatewayRequest) throws -> GatewayEnvironment {
@@ -52,6 +54,16 @@ final class Environments: GatewayPart {
             )
         }
         return environment
+    }
+
+    /// Where a task goes instead of an environment whose broker has failed. Nil if it may not, or cannot, go elsewhere.
+    func fallback(for submission: TaskSubmission, of request: GatewayRequest, from failed: String) -> String? {
+        let work = RoutingSettings.Work(submission.call, client: request.client.name)
+        guard submission.environment == nil, !work.hasState,
+            routing.routes.contains(where: { $0.failsOver && $0.environment == failed && $0.matches(work) }),
+            let next = try? route(submission, of: request).name
+        else { return nil }
+        return next != failed && request.gateway.tasks.isAvailable(next) ? next : nil
     }
 
     func close() {

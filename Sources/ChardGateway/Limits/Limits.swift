@@ -25,7 +25,9 @@ final class Limits: GatewayPart {
     /// - Returns: Whether to call `admit` again.
     func makeRoom(after reason: String, for client: GatewayClient, in gateway: Gateway) async throws -> Bool {
         guard reason == "flight", let sweeper = sweepers[client.name] else { return false }
-        return try await sweeper.sweep { gateway.environments[$0]?.celery }
+        return try await withDeadline(site.settings.timeout, "counting the tasks in flight") {
+            try await sweeper.sweep { gateway.environments[$0]?.celery }
+        }
     }
 
     /// The response to a reason that `admit` has returned.

@@ -45,7 +45,7 @@ struct ClientProcesses: Sendable {
         _ body: @escaping @Sendable (ProcessEngine) async throws -> Value
     ) async throws -> Value {
         do {
-            return try await withTimeout(timeout, "the process database") { try await body(engine) }
+            return try await withDeadline(timeout, "the process database") { try await body(engine) }
         } catch let error as PostgresError where error.isAboutValue {
             throw Problem(.invalid, "a value cannot be stored; remove NUL characters from it")
         }

@@ -38,7 +38,7 @@ final class Exchange: Sendable {
     /// Returns when the response is handed to the socket, or its stream has ended.
     ///
     /// - Throws: The error that ended a stream early. The client reconnects and resumes.
-    func send(_ reply: Reply) async throws {
+    func send(_ reply: Reply, access: Access) async throws {
         executor.onLoop { [connection] in connection.value.begin(reply) }
         guard case .events(let produce) = reply.body else { return }
         defer { executor.onLoop { [connection] in connection.value.endResponse() } }
@@ -48,7 +48,7 @@ final class Exchange: Sendable {
             executor.onLoop { connection.value.write(event: bytes, promise: written) }
             do { try await written.futureResult.get() } catch { throw CancellationError() }
         }
-        try await waits.run(for: nil) { try await produce(stream) }
+        try await waits.run(for: nil, of: head, access: access) { try await produce(stream) }
     }
 }
 

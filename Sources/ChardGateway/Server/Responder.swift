@@ -21,7 +21,7 @@ final class Responder: Sendable {
         var reply = await reply(to: exchange)
         reply.headers += [("X-Request-ID", head.id), ("Cache-Control", "no-store")]
         crossOrigin.addHeaders(to: &reply, for: head)
-        do { try await exchange.send(reply) } catch { _ = problem(for: error, head) }
+        do { try await exchange.send(reply, access: gateway.access) } catch { _ = problem(for: error, head) }
     }
 
     private func reply(to exchange: Exchange) async -> Reply {

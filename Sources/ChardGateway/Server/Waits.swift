@@ -6,8 +6,12 @@ import Synchronization
 final class Waits: Sendable {
     private struct State {
         var isInterrupted = false
+        var denial: Problem?
         var cancel: (@Sendable () -> Void)?
     }
+
+    /// How often the credentials of a waiting request are checked again.
+    private static let checkInterval = TimeAmount.seconds(3)
 
     let executor: LoopExecutor
     private let state = Mutex(State())
@@ -24,8 +28,12 @@ final class Waits: Sendable {
     }
 
     /// Cancels `body` when the time is up or the wait is interrupted, and then returns nil.
+    ///
+    /// - Throws: A 401 `Problem` soon after the request's key is revoked or its token expires.
     func run<Value: Sendable>(
         for limit: Duration?,
+        of head: RequestHead,
+        access: Access,
         _ body: @escaping @Sendable () async throws -> Value
     ) async throws -> Value? {
         let task = Task(executorPreference: executor, operation: body)
@@ -35,9 +43,22 @@ final class Waits: Sendable {
         }
         if isInterrupted { task.cancel() }
         let timer = limit.map { executor.loop.scheduleTask(in: TimeAmount($0)) { task.cancel() } }
-        defer { timer?.cancel() }
+        let checks = executor.loop.scheduleRepeatedTask(initialDelay: Self.checkInterval, delay: Self.checkInterval) {
+            _ in
+            Task {
+                guard let denial = await access.lapse(of: head) else { return }
+                self.state.withLock { $0.denial = denial }
+                task.cancel()
+            }
+        }
+        defer {
+            timer?.cancel()
+            checks.cancel()
+        }
+        let outcome = await task.result
+        if let denial = state.withLock({ $0.denial }) { throw denial }
         do {
-            return try await task.value
+            return try outcome.get()
         } catch  where task.isCancelled {
             return nil
         }

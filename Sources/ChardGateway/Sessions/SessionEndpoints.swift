@@ -7,10 +7,13 @@ enum SessionEndpoints {
 
     private static let idSchema = Schema.string(length: 1...200)
     private static let id = Parameter.path("id", "The ID of the session.", idSchema)
-    private static let ifMatch = Parameter.header(
-        "If-Match",
-        "Applies the request only to this `version` of the session."
-    )
+    private static let conditions = [
+        Parameter.header("If-Match", "Applies the request only to one of these versions, or with `*` to any."),
+        Parameter.header(
+            "If-None-Match",
+            "Applies the request to none of these versions, or with `*` only if there is no session."
+        ),
+    ]
     private static let content: [Schema.Property] = [
         .required("value", .any, "The data."),
         .optional(
@@ -29,6 +32,10 @@ enum SessionEndpoints {
         ])
     )
     fileprivate static let missing = Problem(.notFound, "the session does not exist, or it has expired")
+    private static let mismatch = Problem(
+        .versionMismatch,
+        "the session does not meet If-Match or If-None-Match; read it again"
+    )
 
     private static let create = Endpoint(
         .post,
@@ -56,10 +63,18 @@ enum SessionEndpoints {
         "/v1/sessions/{id}",
         id: "get_session",
         summary: "Get a session",
-        parameters: [id],
-        responses: [.init(200, "The session.", schema)]
+        parameters: [id] + conditions,
+        responses: [.init(200, "The session.", schema), .init(304, "The session has a version in `If-None-Match`.")],
+        problems: [.versionMismatch]
     ) { request in
+        let conditions = try Preconditions(request.head.headers)
         guard let session = try await read(request) else { throw missing }
+        guard conditions.matches(session.version) else { throw mismatch }
+        if conditions.excludes(session.version) {
+            var reply = Reply(304)
+            reply.headers = [("ETag", "\"\(session.version)\"")]
+            return reply
+        }
         return reply(200, request["id"], session.version, session.value)
     }
 
@@ -68,14 +83,21 @@ enum SessionEndpoints {
         "/v1/sessions/{id}",
         id: "put_session",
         summary: "Create or replace a session, and restart its time to live",
-        parameters: [id, ifMatch],
+        parameters: [id] + conditions,
         body: .named("SessionContent", "The new content of a session.", .object(content)),
         responses: [.init(200, "The session.", schema)],
         problems: [.versionMismatch]
     ) { request in
         let (id, value) = (request["id"], request.body["value"] ?? .null)
-        let (expected, ttl) = (try expectedVersion(request), try expiry(request))
-        let version = try await using(id, request) { try await $0.write(id, value, ifVersion: expected, ttl: ttl) }
+        let (conditions, ttl) = (try Preconditions(request.head.headers), try expiry(request))
+        let version = try await using(id, request) { store in
+            if conditions.isEmpty { return try await store.write(id, value, ttl: ttl) }
+            return try await changing(id, in: store) { version in
+                guard conditions.matches(version), !conditions.excludes(version) else { throw mismatch }
+                guard let version else { return try await store.create(id, value, ttl: ttl) }
+                return try await store.write(id, value, ifVersion: version, ttl: ttl)
+            }
+        }
         return reply(200, id, version, value)
     }
 
@@ -84,12 +106,20 @@ enum SessionEndpoints {
         "/v1/sessions/{id}",
         id: "delete_session",
         summary: "Delete a session",
-        parameters: [id, ifMatch],
+        parameters: [id] + conditions,
         responses: [.init(204, "The session is deleted.")],
         problems: [.versionMismatch]
     ) { request in
-        let (id, expected) = (request["id"], try expectedVersion(request))
-        guard try await using(id, request, { try await $0.delete(id, ifVersion: expected) }) else { throw missing }
+        let (id, conditions) = (request["id"], try Preconditions(request.head.headers))
+        let existed = try await using(id, request) { store in
+            if conditions.isEmpty { return try await store.delete(id) }
+            return try await changing(id, in: store) { version in
+                guard let version else { return false }
+                guard conditions.matches(version), !conditions.excludes(version) else { throw mismatch }
+                return try await store.delete(id, ifVersion: version)
+            }
+        }
+        guard existed else { throw missing }
         return Reply(204)
     }
 
@@ -146,7 +176,7 @@ enum SessionEndpoints {
     ) async throws -> Value {
         try request.client.policy.authorize(session: id)
         let sessions = request.gateway.environments.base(client: request.client.name).celery.sessions
-        return try await withTimeout(request.gateway.site.settings.timeout, "Redis") { try await body(sessions) }
+        return try await withDeadline(request.gateway.site.settings.timeout, "Redis") { try await body(sessions) }
     }
 
     private static func expiry(_ request: GatewayRequest) throws(Problem) -> Expiry {
@@ -162,12 +192,19 @@ enum SessionEndpoints {
         return .after(.seconds(seconds))
     }
 
-    private static func expectedVersion(_ request: GatewayRequest) throws(Problem) -> Int? {
-        guard let tag = request.parameters[ifMatch.name]?.stringValue else { return nil }
-        guard let version = Int(tag.filter { $0 != "\"" }), version > 0 else {
-            throw Problem(.invalid, "the header If-Match must be the session's version, as in its ETag")
+    /// Calls `change` with the current version, and again if another writer gets in between.
+    private static func changing<Value>(
+        _ id: String,
+        in store: DocumentStore,
+        _ change: (Int?) async throws -> Value
+    ) async throws -> Value {
+        while true {
+            let version = try await store.read(id, as: CeleryValue.self)?.version
+            do { return try await change(version) } catch let error as SharedStateError {
+                guard [.conflict, .exists, .missing].contains(error.kind) else { throw error }
+                try Task.checkCancellation()
+            }
         }
-        return version
     }
 
     private static func resource(_ id: String, _ version: Int, _ value: CeleryValue) -> CeleryValue {
@@ -186,7 +223,7 @@ enum SessionEndpoints {
 }
 
 extension Problem.Kind {
-    static let versionMismatch = Self(412, "version-mismatch", "The resource does not have the version in If-Match")
+    static let versionMismatch = Self(412, "version-mismatch", "The resource does not meet If-Match or If-None-Match")
 }
 
 /// The error's own text names Redis keys and servers, which are not for clients.

@@ -43,7 +43,7 @@ final class TaskBackend: Sendable {
             options: configuration.amqpOptions(name: "chard gateway health"),
             logger: quiet
         )
-        registered = site.settings.checksTaskNames ? RegisteredNames(environment.celery) : nil
+        registered = site.settings.checksTaskNames ? RegisteredNames(environment.celery, timeout: timeout) : nil
     }
 
     var resultLifetime: Duration? { results.commands.expiry.map { .seconds($0) } }
@@ -66,12 +66,26 @@ final class TaskBackend: Sendable {
             if error.endsConnection || error.code == .blocked { status.withLock { $0.broker = error } }
             throw error
         }
-        await celery.announce(tasks)
+        guard celery.configuration.broker.sendSentEvent else { return }
+        try? await withDeadline(timeout, "sending events") { await self.celery.announce(tasks) }
+    }
+
+    /// Makes Chard's workers discard the messages that this environment may have for a task.
+    ///
+    /// - Returns: False if a worker has already claimed one.
+    func withdraw(_ id: String, upTo attempt: SendAttempt) async throws -> Bool {
+        try await withDeadline(timeout, "withdrawing a task") { try await attempt.withdraw(id, in: self.results) }
     }
 
     /// - Parameter lifetime: Set for a task that may be delayed for longer than workers remember revoked IDs.
     func revoke(_ id: String, attemptsFor lifetime: Duration?) async throws {
         if let outage { throw outage }
+        try await withDeadline(timeout, "revoking a task") {
+            try await self.revokeEverywhere(id, attemptsFor: lifetime)
+        }
+    }
+
+    private func revokeEverywhere(_ id: String, attemptsFor lifetime: Duration?) async throws {
         if let lifetime { try await SendAttempt.cancelAll(of: id, for: lifetime, in: results) }
         let worker = celery.configuration.worker
         let store = RevocationStore(results, limit: worker.revokesMax, lifetime: worker.revokeExpires.secondsValue)
@@ -94,21 +108,30 @@ final class TaskBackend: Sendable {
     /// - Parameter everyState: False if only the final state matters.
     func follow(_ record: TaskRecord, everyState: Bool, _ receive: (TaskView) async throws -> Void) async throws {
         let key = results.commands.key(of: record.id)
-        let subscription = try await subscriber.subscribe(key, buffering: 1, timeout: timeout)
+        let subscription = try await subscriber.subscribe(key, buffering: everyState ? 4 : 1, timeout: timeout)
         defer { subscription.cancel() }
         // The nodes of a cluster silently drop what is published while they cannot reach each other.
         let doubt = isCluster ? Task { await subscription.suspectGaps(every: .seconds(5)) } : nil
         defer { doubt?.cancel() }
         var events = subscription.events.makeAsyncIterator()
-        var published: TaskView?
-        while true {
-            let view = if let published { published } else { try await read(record, at: key) }
-            try await receive(view)
-            if view.hasEnded { return }
+        var view = try await read(record, at: key)
+        try await receive(view)
+        // The end replaces the last progress report in Redis, so that report may exist only as a message.
+        var lastReport: TaskView?
+        while !view.hasEnded {
             guard let event = await events.next() else { throw CancellationError() }
-            published = if case .message(let bytes) = event { Self.view(of: record, bytes) } else { nil }
-            // A message may be older than the state that was read before it.
-            if everyState, published?.hasEnded == false { published = nil }
+            let published: TaskView? = if case .message(let bytes) = event { Self.view(of: record, bytes) } else { nil }
+            if let published, published.hasEnded || !everyState {
+                if let lastReport { try await receive(lastReport) }
+                view = published
+            } else {
+                // A message may be older than the state that was read before it.
+                let stored = try await read(record, at: key)
+                lastReport = stored.hasEnded ? published : nil
+                if lastReport != nil { continue }
+                view = stored
+            }
+            try await receive(view)
         }
     }
 

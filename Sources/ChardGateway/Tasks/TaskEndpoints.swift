@@ -75,8 +75,8 @@ enum TaskEndpoints {
             try await TaskSender(request).send(batch ?? [request.body], isBatch: batch != nil)
         }
         var views = sent.records.map { TaskView(record: $0) }
-        // The task is stored, so the client must get its ID even if its state cannot be read.
-        if sent.isRepeat { views = (try? await request.gateway.tasks.views(of: sent.records)) ?? views }
+        if sent.isRepeat { views = try await current(views, request) }
+        // The task is stored, so the client must get its ID even if the wait fails.
         views = (try? await waited(for: views, request)) ?? views
         let status = views.allSatisfy(\.hasEnded) ? 200 : 202
         var reply =
@@ -106,23 +106,25 @@ enum TaskEndpoints {
         var view = try await find(request)
         if !view.hasEnded {
             try await request.gateway.tasks.cancel(view.record, of: request.client.name)
-            view = try await waited(for: request.gateway.tasks.views(of: [view.record]), request)[0]
+            view = try await waited(for: current([view], request), request)[0]
         }
         return Reply(view.hasEnded ? 200 : 202, view.resource)
     }
 
     @Sendable private static func events(_ request: GatewayRequest) async throws -> Reply {
-        let record = try await find(request).record
+        let first = try await find(request)
         let last = request.parameters[lastEventID.name]?.stringValue
         guard last != TaskEvents.endID else { return Reply(204) }
-        let backend = try request.gateway.tasks.backend(of: record)
+        let (backend, ledger) = (try request.gateway.tasks.backend(of: first.record), request.gateway.tasks.ledger)
         return Reply { stream in
             var events = TaskEvents(after: last)
-            try await backend.follow(record, everyState: true) { view in
-                for event in events.next(view) {
+            func send(_ view: TaskView) async throws {
+                for event in events.next(try await ledger.settled([view])[0]) {
                     try await stream.send(event.name, event.data, id: event.id)
                 }
             }
+            guard !first.hasEnded else { return try await send(first) }
+            try await backend.follow(first.record, everyState: true, send)
         }
     }
 
@@ -147,7 +149,15 @@ enum TaskEndpoints {
             }
             return views
         }
-        if let ended { return ended }
-        return try await tasks.views(of: views.map(\.record))
+        if let ended { return try await tasks.ledger.settled(ended) }
+        return try await current(views, request)
+    }
+
+    /// Reads the records again too, because another request may have settled them.
+    private static func current(_ views: [TaskView], _ request: GatewayRequest) async throws -> [TaskView] {
+        let (gateway, ids) = (request.gateway, views.map(\.record.id))
+        return zip(try await gateway.tasks.views(of: ids, client: request.client.name, in: gateway), views).map {
+            $0 ?? $1
+        }
     }
 }

@@ -47,9 +47,11 @@ struct TaskEvents {
         return events
     }
 
+    private func continues(_ text: [UInt8]) -> Bool { text.count >= length && Self.hash(text[..<length]) == hash }
+
     private mutating func tokens(_ text: [UInt8]) -> [Event] {
         var events: [Event] = []
-        if text.count < length || Self.hash(text[..<length]) != hash {
+        if !continues(text) {
             (length, hash) = (0, Self.hash([]))
             events.append(Event(name: "reset", data: [:], id: position))
         }
@@ -65,6 +67,8 @@ struct TaskEvents {
         guard let meta = view.meta, meta.status == .success, length > 0 || meta.result["tokens"] != nil else {
             return nil
         }
+        // A string that does not continue the text is an ordinary result.
+        if let text = meta.result.stringValue { return continues(Array(text.utf8)) ? text : nil }
         return (meta.result["text"] ?? meta.result["message"]?["content"])?.stringValue
     }
 

@@ -32,6 +32,7 @@ final class TaskLedger: Sendable {
     let retention: Duration
     /// How long a request may take to publish before a retry takes over.
     let lease: Duration
+    let repairs = Repairs()
     private let site: GatewaySite
 
     init(_ site: GatewaySite, retention: Duration) {
@@ -58,7 +59,7 @@ final class TaskLedger: Sendable {
         case "admitted" where values.count >= 3:
             let created = values[2].integer ?? 0
             var records = entries.map {
-                TaskRecord(id: $0.id, task: $0.task, environment: $0.environment, created: created)
+                TaskRecord(id: $0.id, task: $0.task, environment: $0.environment, created: created, client: client)
             }
             for (index, earlier) in zip(records.indices, (values.dropFirst(3).first?.text ?? "").split(separator: " "))
             {
@@ -77,14 +78,60 @@ final class TaskLedger: Sendable {
         return try await site.redis.evaluate(TaskScripts.confirm, keys: [name], arguments: [created]).integer == 1
     }
 
-    /// Removes the records of tasks that the broker did not confirm, and refunds the client's limits.
-    func abandon(_ admission: Admission, key: IdempotencyKey?, client: String, limits: String) async throws {
+    /// Removes the records of tasks that the broker did not confirm, and refunds the client's limits. It is safe to repeat,
+    /// and to call if the outcome of `admit` is unknown.
+    ///
+    /// - Parameter ids: Those of the entries that were given to `admit`.
+    func abandon(_ ids: [String], key: IdempotencyKey?, client: String, limits: String) async throws {
         let prefix = site.prefix(of: client)
-        var arguments: [any RedisArgument] = [
-            prefix, limits, key?.name ?? "", admission.attempt ?? 0, admission.records[0].created,
-        ]
-        for record in admission.records { arguments += [record.id, record.environment] }
+        let arguments: [any RedisArgument] = [prefix, limits, key?.name ?? ""] + ids
         _ = try await site.redis.evaluate(TaskScripts.abandon, keys: [prefix + "tasks"], arguments: arguments)
+    }
+
+    /// Records the new environments of tasks that are not confirmed yet.
+    ///
+    /// - Parameter token: The ID of the first entry that was given to `admit`.
+    /// - Returns: False if a later request has taken the key over.
+    func move(_ entries: [Entry], token: String, key: IdempotencyKey?, client: String) async throws -> Bool {
+        let prefix = site.prefix(of: client)
+        var arguments: [any RedisArgument] = [prefix, "", key?.name ?? "", token, lease.wholeMilliseconds]
+        for entry in entries { arguments += [entry.id, entry.environment, entry.queue] }
+        return try await site.redis.evaluate(TaskScripts.move, keys: [prefix + "tasks"], arguments: arguments).integer
+            == 1
+    }
+
+    /// Makes each FAILURE and REVOKED final before a client sees it. In the result backend, a later run can replace them,
+    /// and those of a delayed task can expire before its record. Neither happens to a SUCCESS.
+    ///
+    /// - Parameter views: Tasks of one client.
+    func settled(_ views: [TaskView]) async throws -> [TaskView] {
+        let places = views.indices.filter {
+            views[$0].hasEnded && views[$0].meta?.status != .success && views[$0].record.end == nil
+        }
+        guard !places.isEmpty else { return views }
+        let prefix = site.prefix(of: views[0].record.client)
+        var arguments: [any RedisArgument] = [prefix]
+        for place in places {
+            arguments += [views[place].record.id, Self.end(of: views[place])] as [any RedisArgument]
+        }
+        let reply = try await site.redis.evaluate(TaskScripts.settle, keys: [prefix + "tasks"], arguments: arguments)
+        var views = views
+        for (place, end) in zip(places, reply.array ?? []) {
+            var record = views[place].record
+            record.end = end.bytes
+            views[place] = TaskView(record: record, meta: views[place].meta)
+        }
+        return views
+    }
+
+    private static func end(of view: TaskView) -> [UInt8] {
+        var end = ResultMeta(
+            taskID: view.record.id,
+            status: view.meta?.status ?? .failure,
+            result: view.meta?.result ?? .null
+        )
+        end.dateDone = view.meta?.dateDone
+        return end.json
     }
 
     func records(of ids: [String], client: String) async throws -> [TaskRecord?] {
@@ -92,10 +139,12 @@ final class TaskLedger: Sendable {
         let prefix = site.prefix(of: client) + "task:"
         let reply = try await site.redis.send(RedisCommand("MGET", keys: ids.map { prefix + $0 }))
         return zip(ids, reply.array ?? []).map { id, value in
-            let parts = (value.text ?? "").utf8.split(separator: 0x20, maxSplits: 2, omittingEmptySubsequences: false)
-                .map { String(Substring($0)) }
+            let lines = (value.bytes ?? []).split(separator: 0x0A, maxSplits: 1, omittingEmptySubsequences: false)
+            let parts = lines[0].split(separator: 0x20, maxSplits: 2, omittingEmptySubsequences: false)
+                .map { String(decoding: $0, as: UTF8.self) }
             guard parts.count == 3, let created = Int(parts[0]) else { return nil }
-            return TaskRecord(id: id, task: parts[2], environment: parts[1], created: created)
+            let end = lines.count > 1 ? Array(lines[1]) : nil
+            return TaskRecord(id: id, task: parts[2], environment: parts[1], created: created, client: client, end: end)
         }
     }
 

@@ -53,6 +53,7 @@ enum TaskSchemas {
             .required("done", .boolean, "Whether the state is SUCCESS, FAILURE or REVOKED."),
             .required("created_at", .time, "When the gateway accepted the task."),
             .optional("ended_at", .time, "When the task ended."),
+            .optional("later_state", .string(), "Another state that a worker stored after the task had ended."),
             .optional("environment", .string(), "The environment that runs the task."),
             .optional("progress", .any, "The task's last progress report."),
             .optional("result", .any, "The return value, in the state SUCCESS."),
@@ -120,6 +121,7 @@ extension TaskView {
         if !record.environment.isEmpty { map["environment"] = .string(record.environment) }
         guard let meta else { return .map(map) }
         if hasEnded, let time = meta.doneAt { map["ended_at"] = .string(time.iso) }
+        if let laterState { map["later_state"] = .string(laterState.rawValue) }
         if state == .success {
             map["result"] = meta.result
         } else if state.isException {

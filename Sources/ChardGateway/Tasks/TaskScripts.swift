@@ -2,11 +2,12 @@ import ChardRedis
 
 /// The scripts of `TaskLedger`. A client's keys share a hash tag, so they are all on the node of the declared key.
 ///
-/// * `task:ID` is `CREATED ENVIRONMENT NAME`.
+/// * `task:ID` is `CREATED ENVIRONMENT NAME`, and on a second line the FAILURE or REVOKED that was reported, if any.
+/// * `void:TOKEN` marks an abandoned request. A request's token is the ID that it made for its first task.
 /// * `tasks` is a sorted set of `CREATED ID`, all with score 0, so that a member is an exact position for a cursor.
-/// * `key:HASH` is a hash: the body's `fingerprint`, the `tasks` as `ID:ENVIRONMENT`, `created`, the last `attempt`, the end
-///   of its `lease`, and a `state` of `sending`, `confirmed` or `failed`. A failed attempt may still have reached the
-///   broker, so the IDs are kept for the next one.
+/// * `key:HASH` is a hash: the body's `fingerprint`, the `tasks` as `ID:ENVIRONMENT`, `created`, the last `attempt`, its
+///   `token`, the end of its `lease`, and a `state` of `sending`, `confirmed` or `failed`. A failed attempt may still have
+///   reached the broker, so the IDs are kept for the next one.
 enum TaskScripts {
     private static let prelude = """
         \(Limits.functions)
@@ -22,6 +23,8 @@ enum TaskScripts {
     /// lifetime, queue and earliest start.
     static let admit = RedisScript(
         prelude + """
+            -- A command that timed out can still arrive, even after the one that undoes it.
+            if redis.call('EXISTS', prefix .. 'void:' .. ARGV[7]) == 1 then return {'busy'} end
             local tasks = {}
             for at = 7, #ARGV, 6 do
               tasks[#tasks + 1] = {id = ARGV[at], environment = ARGV[at + 1], name = ARGV[at + 2], lifetime = ARGV[at + 3],
@@ -50,7 +53,7 @@ enum TaskScripts {
             local stamp, names = digits(created), {}
             for index, task in ipairs(tasks) do
               local record = stamp .. ' ' .. task.environment .. ' ' .. task.name
-              redis.call('SET', prefix .. 'task:' .. task.id, record, 'PX', task.lifetime)
+              redis.call('SET', prefix .. 'task:' .. task.id, record, 'NX', 'PX', task.lifetime)
               redis.call('ZADD', KEYS[1], 0, stamp .. ' ' .. task.id)
               if key then names[index] = task.id .. ':' .. task.environment end
             end
@@ -62,7 +65,7 @@ enum TaskScripts {
             end
             if key then
               redis.call('HSET', key, 'fingerprint', ARGV[4], 'state', 'sending', 'lease', digits(now + ARGV[6]),
-                'attempt', attempt, 'created', stamp, 'tasks', table.concat(names, ' '))
+                'attempt', attempt, 'token', ARGV[7], 'created', stamp, 'tasks', table.concat(names, ' '))
               if attempt == 1 then redis.call('PEXPIRE', key, ARGV[5]) end
             end
             return {'admitted', attempt, created, earlier}
@@ -80,22 +83,72 @@ enum TaskScripts {
         """
     )
 
-    /// Arguments: prefix, limits, key, attempt, created, and for each task its ID and environment.
+    /// Undoes `admit`, whether or not it has run. Arguments: prefix, limits, key, and the IDs that the request made.
     static let abandon = RedisScript(
         prelude + """
+            redis.call('SET', prefix .. 'void:' .. ARGV[4], 1, 'EX', 900)
+            local ids = {}
             if key then
-              local old = redis.call('HMGET', key, 'state', 'attempt')
+              local old = redis.call('HMGET', key, 'state', 'token', 'tasks')
               if old[1] ~= 'sending' or old[2] ~= ARGV[4] then return 0 end
               redis.call('HSET', key, 'state', 'failed')
+              for id in string.gmatch(old[3], '([^ :]+):[^ ]*') do ids[#ids + 1] = id end
+            else
+              for at = 4, #ARGV do ids[#ids + 1] = ARGV[at] end
             end
             local tasks = {}
-            for at = 6, #ARGV, 2 do
-              tasks[#tasks + 1] = {id = ARGV[at], environment = ARGV[at + 1]}
-              redis.call('DEL', prefix .. 'task:' .. ARGV[at])
-              redis.call('ZREM', KEYS[1], digits(tonumber(ARGV[5])) .. ' ' .. ARGV[at])
+            for _, id in ipairs(ids) do
+              local record = redis.call('GET', prefix .. 'task:' .. id)
+              if record then
+                tasks[#tasks + 1] = {id = id}
+                redis.call('DEL', prefix .. 'task:' .. id)
+                redis.call('ZREM', KEYS[1], string.sub(record, 1, 14) .. id)
+              end
             end
             if limits ~= '' then refund(prefix, limits, now, tasks) end
             return 1
             """
+    )
+
+    /// Changes the environment of unconfirmed tasks. Returns 0 if a later request has taken the key over.
+    ///
+    /// Arguments: prefix, limits, key, token, lease, and for each task its ID, environment and queue.
+    static let move = RedisScript(
+        prelude + """
+            local moved = {}
+            local old = key and redis.call('HMGET', key, 'state', 'token', 'tasks')
+            if key and (old[1] ~= 'sending' or old[2] ~= ARGV[4]) then return 0 end
+            for at = 6, #ARGV, 3 do
+              local id, environment = ARGV[at], ARGV[at + 1]
+              local name, flight = prefix .. 'task:' .. id, prefix .. 'flight'
+              local stamp, rest = string.match(redis.call('GET', name) or '', '^(%d+) [^ ]* (.*)$')
+              if not stamp then return 0 end
+              redis.call('SET', name, stamp .. ' ' .. environment .. ' ' .. rest, 'PX', redis.call('PTTL', name) + 1)
+              local due = string.match(redis.call('HGET', flight, id) or '', '^%d+')
+              if due then redis.call('HSET', flight, id, due .. ' ' .. environment .. ' ' .. ARGV[at + 2]) end
+              moved[id] = id .. ':' .. environment
+            end
+            if key then
+              local tasks = string.gsub(old[3], '([^ :]+):[^ ]*', moved)
+              redis.call('HSET', key, 'tasks', tasks, 'lease', digits(now + ARGV[5]))
+            end
+            return 1
+            """
+    )
+
+    /// Keeps the first end of each task, and returns it. Arguments: prefix, and for each task its ID and end.
+    static let settle = RedisScript(
+        """
+        local ends = {}
+        for at = 2, #ARGV, 2 do
+          local name = ARGV[1] .. 'task:' .. ARGV[at]
+          local record = redis.call('GET', name)
+          local first = record and string.match(record, '\\n(.*)')
+          if record and not first then redis.call('APPEND', name, '\\n' .. ARGV[at + 1]) end
+          redis.call('HDEL', ARGV[1] .. 'flight', ARGV[at])
+          ends[#ends + 1] = first or ARGV[at + 1]
+        end
+        return ends
+        """
     )
 }

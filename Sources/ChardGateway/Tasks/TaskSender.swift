@@ -1,6 +1,7 @@
 import CeleryWorker
 import ChardAMQP
 import ChardIO
+import ChardRedis
 
 /// Sends the tasks of one request: authorize, route, encode, admit and record, publish, record the confirm.
 struct TaskSender {
@@ -35,25 +36,46 @@ struct TaskSender {
             }
         }
         let key = request.idempotencyKey.map { IdempotencyKey($0, body: request.body) }
-        let admission = try await admit(tasks.map(\.entry), key)
+        var admission: TaskLedger.Admission
+        do {
+            admission = try await admit(tasks.map(\.entry), key)
+        } catch let error as RedisError {
+            // Redis may still run the script that has timed out.
+            await abandon(tasks, key, after: error)
+            throw error
+        }
         guard let attempt = admission.attempt else { return (admission.records, true) }
         do {
-            try await publish(tasks, as: admission.records, attempt: attempt)
+            try await publish(tasks, as: &admission.records, attempt: attempt, key: key)
         } catch {
-            // If this fails too, the records expire, and a retry with the key takes over when the lease has ended.
-            try? await ledger.abandon(admission, key: key, client: request.client.name, limits: limits)
+            await abandon(tasks, key, after: error)
             throw Self.problem(for: error)
         }
-        // If Redis is unavailable now, a retry publishes again, and the worker discards that message.
-        if let key, (try? await ledger.confirm(admission, key: key, client: request.client.name)) == false {
-            throw Problem(
-                .unavailable,
-                "a concurrent request with this key has failed; try again",
-                retryAfter: .seconds(1)
-            )
-        }
+        if let key { try await confirm(admission, key) }
         gateway.tasks.countSent(tasks.count, by: request.client.name)
         return (admission.records, attempt > 1)
+    }
+
+    private static let overtaken = Problem(
+        .unavailable,
+        "a concurrent request with this key has interfered; try again",
+        retryAfter: .seconds(1)
+    )
+
+    private func confirm(_ admission: TaskLedger.Admission, _ key: IdempotencyKey) async throws(Problem) {
+        let (ledger, client) = (ledger, request.client.name)
+        guard let isConfirmed = try? await ledger.confirm(admission, key: key, client: client) else {
+            return ledger.repairs.add { _ = try await ledger.confirm(admission, key: key, client: client) }
+        }
+        if !isConfirmed { throw Self.overtaken }
+    }
+
+    private func abandon(_ tasks: [Prepared], _ key: IdempotencyKey?, after error: any Error) async {
+        let (ledger, ids, client, limits) = (ledger, tasks.map(\.entry.id), request.client.name, limits)
+        let repair: Repairs.Repair = { try await ledger.abandon(ids, key: key, client: client, limits: limits) }
+        // The response must not wait for Redis a second time.
+        guard !(error is RedisError) else { return ledger.repairs.add(repair) }
+        do { try await repair() } catch { ledger.repairs.add(repair) }
     }
 
     private var limits: String { gateway.limits.argument(for: request.client) }
@@ -65,7 +87,7 @@ struct TaskSender {
         let backend = try gateway.tasks.backend(named: gateway.environments.route(submission, of: request).name)
         if let outage = backend.outage { throw outage }
         let delay = submission.delay(from: now)
-        let isGuarded = request.idempotencyKey != nil || delay > .zero
+        let isGuarded = request.idempotencyKey != nil || delay > .zero || gateway.environments.hasFailover
         var entry = TaskLedger.Entry(
             id: isGuarded ? SendAttempt.makeTaskID() : TaskID.make(),
             task: submission.call.name,
@@ -107,8 +129,10 @@ struct TaskSender {
 
     /// Suggests only a task that the client may send.
     private func unknownTask(_ submission: TaskSubmission, among names: [String]) -> Problem {
-        var detail = "no worker has registered the task \(submission.call.name)"
-        if let near = Suggestion.nearest(to: submission.call.name, among: names) {
+        var detail = "no worker of its queue has registered the task \(submission.call.name)"
+        if names.contains(submission.call.name) {
+            detail += "; send it to another queue"
+        } else if let near = Suggestion.nearest(to: submission.call.name, among: names) {
             var other = TaskSubmission(call: TaskCall(near))
             if (try? gateway.access.authorize(&other, of: request)) != nil { detail += "; did you mean \(near)?" }
         }
@@ -116,7 +140,7 @@ struct TaskSender {
     }
 
     /// Waits while another request with the same key is publishing, so that workers without the gate, such as Celery's
-    /// own, see a second message only after a crash.
+    /// own, see a second message only after a fault.
     private func admit(_ entries: [TaskLedger.Entry], _ key: IdempotencyKey?) async throws -> TaskLedger.Admission {
         let deadline = MonotonicTime.now.advanced(by: ledger.lease + .milliseconds(500))
         var hasMadeRoom = false
@@ -146,19 +170,76 @@ struct TaskSender {
         }
     }
 
-    private func publish(_ tasks: [Prepared], as records: [TaskRecord], attempt: Int) async throws {
-        var messages: OrderedDictionary<String, [EncodedTask]> = [:]
+    private func publish(
+        _ tasks: [Prepared],
+        as records: inout [TaskRecord],
+        attempt: Int,
+        key: IdempotencyKey?
+    ) async throws {
+        var groups: OrderedDictionary<String, [Prepared]> = [:]
         var hooks: [(url: String, task: TaskRecord)] = []
         for (var task, record) in zip(tasks, records) {
             if attempt > 1 {
                 (task.entry.id, task.entry.environment) = (record.id, record.environment)
                 task.message = try encode(task.submission, task.entry, attempt: attempt)
             }
-            messages[record.environment, default: []].append(task.message)
+            groups[record.environment, default: []].append(task)
             if let url = task.submission.webhook { hooks.append((url, record)) }
         }
         if !hooks.isEmpty { try await gateway.webhooks.register(hooks, of: request.client) }
-        for (environment, tasks) in messages { try await gateway.tasks.backend(named: environment).publish(tasks) }
+        for (environment, group) in groups {
+            let backend = try gateway.tasks.backend(named: environment)
+            let unsent = attempt > 1 ? try await withoutState(group, in: backend) : group
+            guard !unsent.isEmpty else { continue }
+            do throws(AMQPError) {
+                if attempt > 1, let outage = backend.outage { throw outage }
+                try await backend.publish(unsent.map(\.message))
+            } catch {
+                guard backend.outage != nil, let moved = try await reroute(unsent, from: backend, attempt: attempt)
+                else { throw error }
+                try await publish(moved: moved, token: tasks[0].entry.id, key: key)
+                let places = Dictionary(uniqueKeysWithValues: moved.map { ($0.entry.id, $0.entry.environment) })
+                for index in records.indices {
+                    records[index].environment = places[records[index].id] ?? records[index].environment
+                }
+            }
+        }
+    }
+
+    /// A task with a state has reached a worker, although its publish was not confirmed.
+    private func withoutState(_ tasks: [Prepared], in backend: TaskBackend) async throws -> [Prepared] {
+        zip(tasks, try await backend.states(of: tasks.map(\.entry.id))).filter { $1 == nil }.map(\.0)
+    }
+
+    /// Withdraws tasks from an environment whose broker is unavailable, and encodes them for the next route. Those that a
+    /// worker has received there are left out.
+    ///
+    /// - Returns: Nil unless every task can fail over.
+    private func reroute(_ tasks: [Prepared], from backend: TaskBackend, attempt: Int) async throws -> [Prepared]? {
+        var rerouted: [Prepared] = []
+        for var task in tasks {
+            guard let next = gateway.environments.fallback(for: task.submission, of: request, from: backend.name)
+            else { return nil }
+            task.entry.environment = next
+            task.message = try encode(task.submission, task.entry, attempt: attempt)
+            task.entry.queue = task.message.queue
+            rerouted.append(task)
+        }
+        var withdrawn: [Prepared] = []
+        for task in try await withoutState(rerouted, in: backend) {
+            let last = SendAttempt(number: attempt, lifetime: task.entry.lifetime)
+            if try await backend.withdraw(task.entry.id, upTo: last) { withdrawn.append(task) }
+        }
+        return withdrawn
+    }
+
+    private func publish(moved tasks: [Prepared], token: String, key: IdempotencyKey?) async throws {
+        guard try await ledger.move(tasks.map(\.entry), token: token, key: key, client: request.client.name) else {
+            throw Self.overtaken
+        }
+        for (environment, group) in Dictionary(grouping: tasks, by: \.entry.environment) {
+            try await gateway.tasks.backend(named: environment).publish(group.map(\.message))
+        }
     }
 
     private static func problem(for error: any Error) -> any Error {

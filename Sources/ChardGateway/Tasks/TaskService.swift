@@ -53,7 +53,7 @@ final class TaskService: GatewayPart {
                 views[place] = TaskView(record: views[place].record, meta: meta)
             }
         }
-        return views
+        return try await ledger.settled(views)
     }
 
     /// Also works while no worker is running.
@@ -68,7 +68,10 @@ final class TaskService: GatewayPart {
     func run(in gateway: Gateway) async {
         // They are not awaited: a probe of a hanging broker cannot be interrupted, and must not delay the exit.
         let watches = backends.map { backend in Task { await backend.watch() } }
-        while !Task.isCancelled { try? await Task.sleep(for: .seconds(3600)) }
+        while !Task.isCancelled {
+            await ledger.repairs.attempt()
+            try? await Task.sleep(for: .milliseconds(250))
+        }
         for watch in watches { watch.cancel() }
     }
 

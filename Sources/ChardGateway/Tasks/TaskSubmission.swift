@@ -19,6 +19,9 @@ struct TaskRecord: Sendable, Hashable {
     var environment: String
     /// Milliseconds since 1970.
     var created: Int
+    var client = ""
+    /// The FAILURE or REVOKED that the gateway has reported, as a stored result. It outranks the result backend.
+    var end: [UInt8]?
 }
 
 /// A task with its state.
@@ -26,8 +29,15 @@ final class TaskView: Sendable {
     let record: TaskRecord
     /// Nil until a worker stores a state.
     let meta: ResultMeta?
+    /// Another state that a worker stored after the task's end was reported.
+    let laterState: TaskState?
 
-    init(record: TaskRecord, meta: ResultMeta? = nil) { (self.record, self.meta) = (record, meta) }
+    /// - Parameter meta: What the result backend holds.
+    init(record: TaskRecord, meta: ResultMeta? = nil) {
+        self.record = record
+        self.meta = record.end.map { TaskBackend.meta($0, of: record.id) } ?? meta
+        laterState = meta?.status == self.meta?.status ? nil : meta?.status
+    }
 
     var hasEnded: Bool { meta?.status.isReady == true }
 }

@@ -101,7 +101,7 @@ struct GatewayKeysCommand: AsyncParsableCommand {
         @Option(help: "How long the old key keeps working.")
         var grace = Seconds(86_400)
 
-        @Option(help: "How long the new key is valid, e.g. 90d. Default: until it is revoked.")
+        @Option(help: "How long the new key is valid, e.g. 90d. Default: the old key's lifetime.")
         var expires: Seconds?
 
         @OptionGroup var output: JSONOption

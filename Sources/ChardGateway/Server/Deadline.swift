@@ -1,0 +1,25 @@
+import CeleryWorker
+
+/// Runs `body`, and throws `CeleryError.timedOut` if it takes longer than `limit`.
+///
+/// Unlike `withTimeout`, it does not wait for `body` to notice its cancellation. Some calls to a frozen server never do.
+func withDeadline<Value: Sendable>(
+    _ limit: Duration,
+    _ what: String,
+    _ body: @escaping @Sendable () async throws -> Value
+) async throws -> Value {
+    let (outcomes, outcome) = AsyncThrowingStream<Value, any Error>.makeStream()
+    let work = Task {
+        do { outcome.yield(try await body()) } catch { outcome.finish(throwing: error) }
+    }
+    let timer = Task {
+        try await Task.sleep(for: limit)
+        outcome.finish(throwing: CeleryError.timedOut(what))
+    }
+    defer {
+        work.cancel()
+        timer.cancel()
+    }
+    for try await value in outcomes { return value }
+    throw CancellationError()
+}
