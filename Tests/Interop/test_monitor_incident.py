@@ -34,6 +34,8 @@ def test_an_incident_is_a_few_lines(house: House, browser: Browser, services: Se
     gone = [house.start(QUEUE) for _ in range(2)]
     browser.open(house.url)
     browser.wait_text(".verdict.good h1", "No problems")
+    # The monitor may have missed the first task while it reconnected, and a chart without data has no marks.
+    house.seen(house.send("add", 1, 1), "SUCCESS")
 
     queues = [f"{name}-{uuid.uuid4().hex[:6]}" for name in ("crm", "mail", "shop")]
     for queue in queues:
@@ -77,7 +79,7 @@ def test_an_incident_is_a_few_lines(house: House, browser: Browser, services: Se
     fell = browser.wait_text(".changes li", "stopped responding")
     assert any(name in fell for name in gone)
     marks = "Object.values(Chart.instances).map(chart => chart.options.plugins.marks.lines.length)"
-    assert all(browser.evaluate(marks))
+    browser.wait_for(f"{marks}.every(count => count > 0)")
 
     # What somebody knows of is neither counted nor among the first.
     for queue in queues:

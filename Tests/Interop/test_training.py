@@ -344,17 +344,17 @@ def test_the_hard_time_limit(start, train, redis):
     eventually(lambda: lease(redis, result.id)["state"] == "ended", WAIT)
 
 
-def test_no_message_waits_behind_trainings(start, train, management, queue, bare):
+def test_no_message_waits_behind_trainings(start, train, app, management, queue, bare):
     """While all slots are taken the worker consumes nothing: what waits, waits at the broker, for anybody."""
     first = start(concurrency=1, prefetch=4)
-    long = train(parameters={**SLOW, "epochs": 60})
+    long = train(parameters={**SLOW, "epochs": 10_000})    # it must outlast the short ones on any machine
     started(first, long.id)
     short = [train(parameters={"epochs": 1}) for _ in range(3)]
     eventually(lambda: bare.consumers(queue) == 0 and bare.ready(queue) == 3, WAIT, what="three messages at the broker")
     second = start(concurrency=1)
     assert [one.get(timeout=WAIT)["epochs"] for one in short] == [1, 1, 1]
     assert all(starts(second, one.id) for one in short)
-    assert long.get(timeout=WAIT) == reference({**SLOW, "epochs": 60})
+    app.control.revoke(long.id, terminate=True)
     eventually(lambda: bare.consumers(queue) == 2, WAIT, what="two consumers")
 
 
