@@ -108,7 +108,7 @@ def shape(value):
 
 def test_ping(node):
     assert node.inspect().ping() == {node.name: {"ok": "pong"}}
-    assert node.control.inspect(pattern=f"{node.name[:4]}*@interop", matcher="glob", timeout=2).ping()
+    assert node.control.inspect(pattern=f"{node.name[:4]}*@interop", matcher="glob", timeout=30, limit=1).ping()
 
 
 def test_what_is_running_reserved_and_scheduled(node, busy):

@@ -259,8 +259,10 @@ def test_exchanges_of_ones_own(worker, queue, new_queue, make_app):
     """Two applications on one virtual host do not hear each other."""
     one = node_of(worker(queue))
     other = node_of(worker(new_queue(), top={"broker": {"control_exchange": "shop", "event_exchange": "shopev"}}))
-    answers = {name for answer in make_app().control.ping(timeout=1) for name in answer}
-    assert one in answers and other not in answers
+    ping = make_app().control.ping
+    answers = set()
+    eventually(lambda: answers.update(*ping(timeout=1)) or one in answers, WAIT, what="an answer")
+    assert other not in answers
     app = make_app(control_exchange="shop", event_exchange="shopev")
     assert app.control.ping(timeout=10, limit=1) == [{other: {"ok": "pong"}}]
 

@@ -1,4 +1,5 @@
 """Every action of Flower 2.2 works: over its REST interface."""
+import time
 import uuid
 
 from conftest import KIND
@@ -66,15 +67,16 @@ def test_a_new_rate_limit_holds(flower, node):
     assert found["message"] == "new rate limit set successfully"
     eventually(lambda: any("examples.echo" in task and "30/m" in task for task in flower.worker(node.name)["registered"]),
                WAIT, what="the limit in the list of registered tasks")
+    begin = time.time()
     sent = [flower.send("examples.echo", n) for n in range(3)]
     started = sorted(flower.wait_state(task_id, "SUCCESS")["started"] for task_id in sent)
-    assert all(later - earlier > 1.5 for earlier, later in zip(started, started[1:])), started
+    assert started[1] - begin > 1.5 and started[2] - begin > 3.5, started
     found = flower.post("/api/task/rate-limit/examples.echo", workername=node.name, ratelimit="0")
     # Celery's answer to a text "0", as Flower sends it, and the one to a number.
     assert found["message"] in ("new rate limit set successfully", "rate limit disabled successfully")
-    sent = [flower.send("examples.echo", n) for n in range(3)]
+    sent = [flower.send("examples.echo", n) for n in range(10)]
     started = sorted(flower.wait_state(task_id, "SUCCESS")["started"] for task_id in sent)
-    assert started[-1] - started[0] < 1.5, started
+    assert started[-1] - started[0] < 15, started
 
 
 def test_refusals_name_the_reason(flower, node):

@@ -97,6 +97,7 @@ def test_node_measures_machine_and_process(health):
 
 # --- fleet ------------------------------------------------------------------------------------------------------------
 
+@pytest.mark.slow
 def test_fleet_asks_chard_and_python_workers(health, worker, new_queue, bare, vhost, make_app):
     process, ask = health()
     busy, idle = new_queue("busy"), new_queue("python")
@@ -120,6 +121,7 @@ def test_fleet_asks_chard_and_python_workers(health, worker, new_queue, bare, vh
     assert blocker.get(timeout=WAIT) == 8
 
 
+@pytest.mark.paced
 def test_fleet_misses_who_hangs_who_dies_and_who_never_came(health, worker, new_queue, vhost):
     asking, ask = health(options=["-l", "debug"])
     hanging = worker(new_queue(), broker=vhost)

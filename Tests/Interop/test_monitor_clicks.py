@@ -138,7 +138,7 @@ def test_limits_are_set(house: House, browser: Browser) -> None:
     other = house.start(QUEUE)
 
     def limits(name: str) -> str:
-        return " ".join(house.app.control.inspect([name], timeout=5).registered()[name])
+        return " ".join(house.app.control.inspect([name], timeout=30).registered()[name])
     field = "tr[data-key='examples.nothing'] input[name=rate]"
     with job(house, browser, 3) as hand:
         hand.click(".menu a:text-is('Workers')")

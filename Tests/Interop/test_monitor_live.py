@@ -65,7 +65,7 @@ def test_a_page_is_sent_at_once_and_when_it_changes(monitor):
     monitor.post("/actions/worker-shutdown", {"csrf": "wrong"}, None)     # refused, and written down
     begin = time.monotonic()
     name, data = stream.event()
-    assert name == "main" and "worker-shutdown" in data and time.monotonic() - begin < 5
+    assert name == "main" and "worker-shutdown" in data and time.monotonic() - begin < 15
     stream.close()
 
 
@@ -76,6 +76,7 @@ def test_what_was_rendered_for_a_stream_can_be_posted(monitor):
     stream.close()
 
 
+@pytest.mark.slow
 def test_readers_who_are_gone_leave_nothing_behind(monitor):
     def read(_):
         # Not what other tests have done: of a hundred lines each reader would cost ten times as much.

@@ -177,7 +177,7 @@ def test_a_worker_that_scales_itself_gets_a_new_range(house, browser):
     browser.fill("#minimum", "2")
     browser.fill("#maximum", "5")
     submit(browser, "button:text-is('Autoscale')", "autoscale now max=5 min=2")
-    scaler = house.app.control.inspect([name], timeout=2).stats()[name]["autoscaler"]
+    scaler = house.app.control.inspect([name], timeout=30).stats()[name]["autoscaler"]
     assert (scaler["min"], scaler["max"]) == (2, 5)
     browser.fill("#minimum", "9")
     browser.fill("#maximum", "2")

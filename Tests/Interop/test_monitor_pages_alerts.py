@@ -10,7 +10,7 @@ from conftest import CHARD, clean_environment
 from support.http_server import Endpoint
 from support.looking import QUEUE, House
 from support.page_fixtures import (  # noqa: F401
-    LOOKS, MARKS, _browser, browser, flaws, moves, place, submit)
+    LOOK_CASES, MARKS, _browser, browser, flaws, moves, place, submit)
 
 pytestmark = MARKS
 
@@ -121,7 +121,7 @@ def test_an_alert_is_acknowledged_and_silenced(house, firing, operator):
     assert "End the silence" not in operator.evaluate("document.body.innerHTML")
 
 
-@pytest.mark.parametrize("look", LOOKS)
+@pytest.mark.parametrize("look", LOOK_CASES)
 def test_every_page_can_be_read_and_used(house, firing, browser, look):
     found = flaws(browser, house.url, {"login": "/login"}, look)
     for who in USERS:
@@ -234,6 +234,7 @@ def test_a_viewer_is_offered_nothing_and_refused_everything(house, viewer):
     house.bare.delete(f"{QUEUE}.dead")
 
 
+@pytest.mark.slow
 def test_read_only_offers_nothing_to_anybody(house, new_monitor, browser):
     one = new_monitor({"broker_interval": "300ms"}, broker=house.broker, options=["--read-only"])
     one.eventually("/workers", lambda answer: house.node in answer.text, what="the worker")

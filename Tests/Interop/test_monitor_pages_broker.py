@@ -9,7 +9,7 @@ from conftest import CHARD, clean_environment
 
 from support.looking import QUEUE
 from support.page_fixtures import (  # noqa: F401
-    LOOKS, MARKS, _browser, browser, cells, flaws, house, moves, place, submit)
+    LOOK_CASES, MARKS, _browser, browser, cells, flaws, house, moves, place, submit)
 from support.process import WorkerProcess
 
 pytestmark = MARKS
@@ -66,7 +66,7 @@ def row(browser, queue, *columns):
 
 # --- how they look ----------------------------------------------------------------------------------------------------
 
-@pytest.mark.parametrize("look", LOOKS)
+@pytest.mark.parametrize("look", LOOK_CASES)
 def test_every_page_can_be_read_and_used(house, filled, beat, browser, look):
     found = flaws(browser, house.url, {
         "queues": "/queues", "queues-all": "/queues?all=1", "queue": f"/queues/{QUEUE}", "queue-idle": f"/queues/{IDLE}",

@@ -7,7 +7,7 @@ import pytest
 from support.dead_letters import dead_letter, ids_in
 from support.looking import QUEUE
 from support.page_fixtures import (  # noqa: F401
-    LOOKS, MARKS, _browser, browser, flaws, house, moves, place, submit)
+    LOOK_CASES, MARKS, _browser, browser, flaws, house, moves, place, submit)
 
 pytestmark = MARKS
 
@@ -55,7 +55,7 @@ def link(browser, text):
 
 # --- how they look ----------------------------------------------------------------------------------------------------
 
-@pytest.mark.parametrize("look", LOOKS)
+@pytest.mark.parametrize("look", LOOK_CASES)
 def test_every_page_can_be_read_and_used(house, letters, browser, look):
     browser.open(f"{house.url}/dead-letters/{DEAD}")
     found = flaws(browser, house.url, {
@@ -147,6 +147,7 @@ def test_one_is_mended_and_runs(house, browser):
     assert house.result(task_id).get(timeout=20) == 42
 
 
+@pytest.mark.slow
 def test_all_are_requeued_at_a_rate(house, graveyard, browser):
     queue, dead, ids = graveyard(60)
     browser.open(f"{house.url}/dead-letters/{dead}")

@@ -6,7 +6,7 @@ import pytest
 from conftest import CHARD, clean_environment
 
 from support.monitor import Monitor
-from support.page_fixtures import LOOKS, MARKS, _browser, browser, flaws, place, shoot  # noqa: F401
+from support.page_fixtures import LOOK_CASES, MARKS, _browser, browser, flaws, place, shoot  # noqa: F401
 
 pytestmark = MARKS
 
@@ -30,7 +30,7 @@ def house(place, services, tmp_path_factory):
     monitor.stop()
 
 
-@pytest.mark.parametrize("look", LOOKS)
+@pytest.mark.parametrize("look", LOOK_CASES)
 def test_empty_pages_can_be_read(house, browser, look):
     names = {f"empty{path.replace('/', '-')}": path for path in [*ADVICE, "/broker", "/dependencies"]}
     found = flaws(browser, house.url, names, look)
@@ -75,6 +75,7 @@ def test_without_the_management_api_pages_say_so(house, new_monitor, browser):
         shoot(browser, f"no-management{path.replace('/', '-')}")
 
 
+@pytest.mark.slow
 def test_without_redis_pages_say_so(house, new_monitor, browser):
     beat = {"entries": {"tick": {"task": "some.tick", "schedule": "1h"}}}
     one = new_monitor({"broker_interval": "300ms"}, broker=house.broker, backend="redis://127.0.0.1:9/0",

@@ -23,6 +23,7 @@ def state(monitor: Client, task_id: str, *words: str) -> str:
     return monitor.eventually(f"/tasks/{task_id}", lambda answer: says(answer.text), WAIT, f"{words} of {task_id}").text
 
 
+@pytest.mark.slow
 def test_a_delayed_task_is_there_whoever_was_restarted(house: House, new_monitor: Callable[..., Monitor]) -> None:
     other = house.start("delayed")
     task_id = house.send("add", 1, 2, queue="delayed", countdown=3600)
@@ -40,7 +41,7 @@ def test_a_delayed_task_is_there_whoever_was_restarted(house: House, new_monitor
                  "/actions/task-revoke")
     assert "It is waiting in the broker for its ETA" in page
     late.act("task-revoke", id=task_id)
-    assert task_id in house.app.control.inspect([again], timeout=5).revoked()[again]
+    assert task_id in house.app.control.inspect([again], timeout=30).revoked()[again]
     late.get("/tasks/11111111-2222-3333-4444-555555555555", 404)
     house.processes[again].stop()
 

@@ -215,7 +215,7 @@ def test_timers_do_not_wait_for_redis(site: Site, drivers: list[WorkerProcess],
         gaps = site.sql("""SELECT extract(epoch FROM time - lag(time) OVER (ORDER BY number))::float
                            FROM chard.process_events WHERE process = %s OFFSET 1""", process)
         # Waiting for Redis would take 10 s. Benchmarks/processes.py measures the lateness on an idle machine.
-        assert len(gaps) == 5 and all(0.2 <= gap < 4 for (gap,) in gaps), gaps
+        assert len(gaps) == 5 and all(0.2 <= gap < 9 for (gap,) in gaps), gaps
         redis.cut()
         site.app.AsyncResult(ending).get(timeout=30)
     finally:

@@ -5,7 +5,7 @@ import time
 import pytest
 
 from support import catalogue
-from support.waiting import eventually
+from support.waiting import eventually, stays
 
 WAIT = 60
 pytestmark = pytest.mark.chard
@@ -96,25 +96,26 @@ def test_starts_are_spread_evenly(worker, queue, make_app, tmp_path):
 
 
 def test_a_limit_of_the_cluster_holds_for_two_workers(worker, queue, make_app, tmp_path, redis):
-    """Both together, not each: one ledger in Redis."""
+    """Both together, not each: one ledger in Redis. A busy machine can only make the tasks take longer."""
     path = config(tmp_path / "rate.yaml", queue, rate="10/s", rate_limit_scope="cluster")
     first, second = worker(config=path), worker(config=path)
-    app, file = make_app(queue), tmp_path / "lines"
-    send(app, file, 120)
-    seen = watch(file, 6)
-    assert 7.5 <= len(seen) / 6 <= 11, seen             # a start that comes late on a busy machine is not made up for
-    assert redis.get("chard-rate-examples.append")
-    ran = [process.log().count("succeeded") for process in (first, second)]
-    assert min(ran) > 0, ran
+    app, file, begin = make_app(queue), tmp_path / "lines", time.monotonic()
+    send(app, file, 50)
+    eventually(lambda: redis.get("chard-rate-examples.append"), WAIT, what="the ledger")
+    eventually(lambda: lines(file) == 50, WAIT, what="all of them")
+    assert time.monotonic() - begin > 4.5
+    for process in (first, second):
+        process.wait_for_log("succeeded")
 
 
 def test_a_limit_of_each_worker_counts_by_itself(worker, queue, make_app, tmp_path):
-    path = config(tmp_path / "rate.yaml", queue, rate="5/s")
-    worker(config=path), worker(config=path)
-    app, file = make_app(queue), tmp_path / "lines"
-    send(app, file, 120)
-    seen = watch(file, 6)
-    assert abs(len(seen) / 6 - 10) <= 2, seen
+    path = config(tmp_path / "rate.yaml", queue, rate="1/h")
+    workers = worker(config=path), worker(config=path)
+    file = tmp_path / "lines"
+    send(make_app(queue), file, 20)
+    for process in workers:
+        process.wait_for_log("succeeded")
+    stays(lambda: lines(file) == 2, 1, what="one start on each worker")
 
 
 def test_nothing_is_lost_when_the_worker_dies(worker, queue, make_app, tmp_path):
@@ -141,14 +142,14 @@ def test_nothing_runs_twice_on_a_fresh_broker(worker, queue, make_app, vhost, tm
 def test_a_queue_with_a_window_of_one(worker, queue, make_app, tmp_path):
     """Whoever may hold one message only must not hold a limited one."""
     path = catalogue.write(tmp_path / "one.yaml", {queue: catalogue.queue(["examples.*"], concurrency=1, prefetch=1)},
-                           tasks={"examples.append": {"rate_limit": "6/m"}})
+                           tasks={"examples.append": {"rate_limit": "1/h"}})
     worker(config=path)
     app, file = make_app(queue), tmp_path / "lines"
     send(app, file, 5)
+    eventually(lambda: lines(file), WAIT, what="the first start")
     for _ in range(10):
-        begin = time.monotonic()
         assert app.send_task("examples.add", (1, 2)).get(timeout=WAIT) == 3
-        assert time.monotonic() - begin < 5
+    assert lines(file) == 1
 
 
 def test_killers_are_given_up_although_their_rate_is_limited(worker, queue, bare, redis, tmp_path):

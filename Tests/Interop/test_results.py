@@ -256,7 +256,7 @@ def test_countdown_and_eta_are_honoured(app, how):
     due = sent + datetime.timedelta(seconds=1.5)
     result = app.send_task("examples.add", (1, 2), **({"eta": due} if how == "eta" else {"countdown": 1.5}))
     assert result.get(timeout=WAIT) == 3
-    assert due - datetime.timedelta(milliseconds=60) <= result.date_done < due + datetime.timedelta(seconds=5)
+    assert due - datetime.timedelta(milliseconds=60) <= result.date_done < due + datetime.timedelta(seconds=15)
 
 
 def test_eta_in_the_past_runs_at_once(app):

@@ -90,7 +90,7 @@ def test_a_frozen_owner_neither_repeats_nor_loses_a_write(counters, redis, tmp_p
                counters.send("count", late, number=0, after=str(gate))]
     results += [counters.send("count", session, number=1) for session in (early, late)]
     eventually(lambda: stored(redis, late), what="the first write")
-    inspect = counters.app.control.inspect([old.name], timeout=5)
+    inspect = counters.app.control.inspect([old.name], timeout=30)
     eventually(lambda: len((inspect.active() or {}).get(old.name, [])) == 2, what="both tasks running")
     old.signal(signal.SIGSTOP)
     try:
