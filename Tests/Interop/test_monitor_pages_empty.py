@@ -25,7 +25,8 @@ ADVICE = {
 def house(place, services, tmp_path_factory):
     """A monitor in an empty vhost, with nothing configured: `.monitor`, `.url`."""
     monitor = Monitor(CHARD, tmp_path_factory.mktemp("empty"), clean_environment(), place, services.backend,
-                      services.management, {"broker_interval": "300ms", "alerts": {"enabled": True}}, {"lonely": {}})
+                      services.management, {"broker_interval": "300ms", "alerts": {"enabled": True}}, {"lonely": {}},
+                      top={"beat": {"key_prefix": place.rsplit("/", 1)[1]}})  # other tests leave schedules in Redis
     yield SimpleNamespace(monitor=monitor, url=monitor.url.rstrip("/"), broker=place)
     monitor.stop()
 
