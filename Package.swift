@@ -34,12 +34,13 @@ let package = Package(
         ),
         .systemLibrary(name: "CChardOpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
         .systemLibrary(name: "CChardCurl", pkgConfig: "libcurl", providers: [.apt(["libcurl4-openssl-dev"])]),
-        .systemLibrary(name: "CChardRhonabwy", pkgConfig: "librhonabwy", providers: [.apt(["librhonabwy-dev"])]),
+        .systemLibrary(name: "CChardJose", providers: [.apt(["libcjose-dev"])]),
         .systemLibrary(name: "CChardProcess"),
         .systemLibrary(name: "CChardReactor"),
         .target(name: "ChardSystemCalls"),
         .target(name: "ChardCommit"),
         .target(name: "ChardIO", dependencies: ["CChardOpenSSL", "CChardReactor"]),
+        .target(name: "ChardCrypto", dependencies: ["CChardOpenSSL", "ChardIO"]),
         .target(name: "ChardCompression", dependencies: ["CChardCompression"]),
         .target(
             name: "ChardAMQP",
@@ -73,11 +74,23 @@ let package = Package(
         ),
         .target(
             name: "ChardState",
-            dependencies: ["ChardCompression", "ChardIO", "ChardRedis", .product(name: "Logging", package: "swift-log")]
+            dependencies: [
+                "ChardCompression", "ChardCrypto", "ChardIO", "ChardRedis",
+                .product(name: "Logging", package: "swift-log"),
+            ]
         ),
         .target(name: "ChardDocker", dependencies: ["ChardHTTP", "ChardIO"]),
+        .target(name: "ChardKubernetes", dependencies: ["ChardHTTP", "ChardIO"]),
         .target(name: "ChardMail", dependencies: ["CChardCurl", "ChardHTTP", "ChardIO"]),
-        .target(name: "ChardNIOTLS", dependencies: ["ChardIO", .product(name: "NIOCore", package: "swift-nio")]),
+        .target(
+            name: "ChardNIOTLS",
+            dependencies: [
+                "ChardIO",
+                .product(name: "Hummingbird", package: "hummingbird"),
+                .product(name: "Logging", package: "swift-log"),
+                .product(name: "NIOCore", package: "swift-nio"),
+            ]
+        ),
         .target(name: "ChardAIClients", dependencies: ["ChardHTTP", "ChardIO"]),
         .target(
             name: "ChardChildProcesses",
@@ -109,7 +122,7 @@ let package = Package(
         .target(
             name: "ChardConfig",
             dependencies: [
-                "CeleryProtocol", "ChardAMQP", "ChardChildProcesses", "ChardHTTP", "ChardIO", "ChardRedis",
+                "CeleryProtocol", "ChardAMQP", "ChardChildProcesses", "ChardCrypto", "ChardHTTP", "ChardIO", "ChardRedis",
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "OrderedCollections", package: "swift-collections"),
                 .product(name: "Yams", package: "Yams"),
@@ -135,7 +148,7 @@ let package = Package(
         .target(
             name: "ChardBeat",
             dependencies: [
-                "ChardClient", "ChardHTTP", "ChardIO", "ChardRedis",
+                "ChardClient", "ChardHTTP", "ChardIO", "ChardKubernetes", "ChardRedis",
                 .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
                 .product(name: "Yams", package: "Yams"),
             ]
@@ -182,7 +195,7 @@ let package = Package(
         .target(
             name: "ChardWeb",
             dependencies: [
-                "CChardRhonabwy", "ChardConfig", "ChardHTTP", "ChardIO", "ChardNIOTLS",
+                "CChardJose", "ChardConfig", "ChardCrypto", "ChardHTTP", "ChardIO", "ChardNIOTLS",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "Logging", package: "swift-log"),
@@ -223,7 +236,8 @@ let package = Package(
         .target(
             name: "Cluster",
             dependencies: [
-                "CeleryProtocol", "CeleryWorker", "ChardAMQP", "ChardDocker", "ChardHTTP", "ChardIO", "ChardRedis",
+                "CeleryProtocol", "CeleryWorker", "ChardAMQP", "ChardDocker", "ChardHTTP", "ChardIO", "ChardKubernetes",
+                "ChardNIOTLS", "ChardRedis",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "Logging", package: "swift-log"),
@@ -329,6 +343,7 @@ let package = Package(
                 .product(name: "Logging", package: "swift-log"),
             ]
         ),
+        .testTarget(name: "SecurityTests", dependencies: ["ChardCrypto", "ChardMemory", "ChardTesting", "ChardWeb"]),
         .testTarget(name: "GatewayTests", dependencies: ["ChardGateway", "ChardMemory", "ChardWeb"]),
         .testTarget(
             name: "CeleryMonitorTests",
@@ -385,6 +400,18 @@ if let header = Context.environment["CHARD_COMMIT_HEADER"] {
     for target in package.targets where target.name == "ChardCommit" {
         target.cSettings = [.define("CHARD_COMMIT_HEADER", to: "\"\(header)\"")]
     }
+}
+
+// The fuzzer links libFuzzer, so only `make fuzz` builds it.
+if Context.environment["CHARD_FUZZ"] != nil {
+    package.targets.append(
+        .executableTarget(
+            name: "chard-fuzz",
+            dependencies: ["ChardBeat", "ChardDurableProcesses", "ChardEngine", "ChardPostgres"],
+            path: "Tests/Fuzz",
+            sources: ["Targets"]
+        )
+    )
 }
 
 // Some tests alone, with what they rest on: scripts/test.

@@ -4,7 +4,7 @@ ARG PROGRAM=compiled
 
 FROM swift:6.3-bookworm AS compiled
 RUN apt-get update && apt-get install -y --no-install-recommends librabbitmq-dev libhiredis-dev libpq-dev zlib1g-dev \
-      libbz2-dev liblzma-dev libzstd-dev libssl-dev libcurl4-openssl-dev librhonabwy-dev libsqlite3-dev pkg-config \
+      libbz2-dev liblzma-dev libzstd-dev libssl-dev libcurl4-openssl-dev libcjose-dev libsqlite3-dev pkg-config \
  && rm -rf /var/lib/apt/lists/*
 WORKDIR /source
 COPY . .
@@ -22,7 +22,7 @@ FROM ${PROGRAM} AS program
 
 FROM debian:bookworm-slim
 RUN apt-get update && apt-get install -y --no-install-recommends librabbitmq4 libhiredis0.14 libpq5 zlib1g libbz2-1.0 \
-      liblzma5 libzstd1 libssl3 libcurl4 librhonabwy1.1 libsqlite3-0 libstdc++6 ca-certificates tzdata libjs-chart.js graphviz \
+      liblzma5 libzstd1 libssl3 libcurl4 libcjose0 libsqlite3-0 libstdc++6 ca-certificates tzdata libjs-chart.js graphviz \
  && rm -rf /var/lib/apt/lists/* \
  && useradd -u 10001 -d /data chard && install -d -o chard -g chard /data
 COPY --from=program /program /usr/lib/chard

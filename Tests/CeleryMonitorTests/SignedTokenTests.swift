@@ -15,14 +15,14 @@ import Testing
 
     @Test(arguments: examples) func oneKeyIsRight(_ example: Example) throws {
         let key = try #require(PublicKey(.object(example.key)))
-        #expect(TokenVerifier.isSigned(example.token, by: key.json))
+        #expect(key.hasSigned(try #require(SignedToken(example.token))))
         let parts = example.token.split(separator: ".")
         let other = Base64URL.encode(Data(#"{"sub":"y"}"#.utf8))
-        #expect(!TokenVerifier.isSigned("\(parts[0]).\(other).\(parts[2])", by: key.json))
-        #expect(!TokenVerifier.isSigned("\(parts[0]).\(parts[1]).", by: key.json))
+        #expect(!key.hasSigned(try #require(SignedToken("\(parts[0]).\(other).\(parts[2])"))))
+        #expect(!key.hasSigned(try #require(SignedToken("\(parts[0]).\(parts[1])."))))
         for stranger in Self.examples where stranger.key != example.key {
             let key = try #require(PublicKey(.object(stranger.key)))
-            #expect(!TokenVerifier.isSigned(example.token, by: key.json), "\(stranger.algorithm)")
+            #expect(!key.hasSigned(try #require(SignedToken(example.token))), "\(stranger.algorithm)")
         }
     }
 
