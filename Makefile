@@ -60,5 +60,6 @@ services-status: ## Show every running service of this checkout
 
 clean: ## Stop all services, and delete the build output and .run
 	@scripts/services all wipe
+	@scripts/kube down
 	@scripts/swarm wipe
 	rm -rf .build .run

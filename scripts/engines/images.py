@@ -1,4 +1,5 @@
 """Images of the stack for an engine that reaches no registry: servers from Debian's packages, Chard by deploy/Dockerfile."""
+import fcntl
 import os
 import pathlib
 import re
@@ -23,7 +24,7 @@ SERVERS = {
     "haproxy:2.8": "haproxy", "hashicorp/consul:1.19": "consul", "prom/prometheus:v2.53.5": "prometheus",
     "grafana/grafana:11.1.0": "grafana", "jaegertracing/jaeger:2.5.0": "jaeger",
 }
-RABBITMQ = "rabbitmq:4.2-management"
+RABBITMQ, PATRONI = "rabbitmq:4.2-management", "chard-postgres:latest"
 #: The same of stand-ins/python.Dockerfile.
 PYTHON = {"chromadb/chroma:1.5.9": "chroma", "ollama/ollama:0.11.4": "ollama"}
 APT = """Acquire::Check-Valid-Until "false";
@@ -95,6 +96,10 @@ def build_rabbitmq(engine: Engine, tag: str) -> None:
                  "--build-arg", f"ENTRYPOINT={(STAND_INS / 'rabbitmq.sh').read_text()}")
 
 
+def build_patroni(engine: Engine, tag: str) -> None:
+    docker_build(engine, tag, ROOT / "deploy/postgres/Dockerfile", ROOT / "deploy/postgres")
+
+
 def build_python(engine, tag):
     for folder in (".run/stores-venv", ".run/models"):
         if not (ROOT / folder).exists():
@@ -102,11 +107,17 @@ def build_python(engine, tag):
     docker_build(engine, tag, STAND_INS / "python.Dockerfile", ROOT, "--target", PYTHON[tag])
 
 
-def build_chard(engine, tag):
+def build_chard(engine, tag, program=None):
     """Chard's own image, around the executable that CHARD names: nothing is compiled here."""
-    program = pathlib.Path(os.environ.get("CHARD") or ROOT / ".build" / "release" / "chard")
+    program = pathlib.Path(program or os.environ.get("CHARD") or ROOT / ".build" / "release" / "chard")
     if not program.exists():
         raise Failure(f"{program} is missing: run scripts/build, or set CHARD to an executable")
+    with open(ROOT / ".run" / "program.lock", "w") as lock:             # Swarm and Kubernetes tests share .run/program
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        build_around(engine, tag, program)
+
+
+def build_around(engine: Engine, tag: str, program: pathlib.Path) -> None:
     folder = ROOT / ".run" / "program"
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
@@ -120,7 +131,7 @@ def build_chard(engine, tag):
 
 BUILDERS = {
     **dict.fromkeys(BASES, build_base), **dict.fromkeys(SERVERS, build_stand_in), **dict.fromkeys(PYTHON, build_python),
-    RABBITMQ: build_rabbitmq, CHARD: build_chard,
+    RABBITMQ: build_rabbitmq, PATRONI: build_patroni, CHARD: build_chard,
 }
 
 
