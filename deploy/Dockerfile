@@ -31,7 +31,7 @@ COPY python/chard_worker /usr/lib/chard/python/chard_worker
 COPY monitor /chard/monitor
 COPY queues.yaml /chard/queues.yaml
 COPY deploy/healthcheck /usr/bin/healthcheck
-RUN ln -s /usr/lib/chard/chard /usr/bin/chard
+RUN ln -s /usr/lib/chard/chard /usr/bin/chard && ln -s /chard/monitor /usr/lib/chard/monitor
 # Nothing else is written to, so the root may be read-only; recipes and commands may want a /tmp.
 ENV CHARD_HEALTH_ADDRESS=0.0.0.0 CHARD_HEALTH_PORT=8080 CHARD_MONITOR_HISTORY=/data/monitor.sqlite
 VOLUME /data

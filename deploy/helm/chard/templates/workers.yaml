@@ -1,0 +1,28 @@
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  {{- include "chard.metadata" (list . "pods") | nindent 2 }}
+automountServiceAccountToken: false
+
+{{- range $name, $worker := include "chard.workers" . | fromYaml }}
+{{- $isScaled := or (hasKey $worker "autoscale") $worker.scaledExternally }}
+{{- if and $isScaled (hasKey $worker "replicas") }}
+{{- fail (printf "workers.%s has `replicas` but is scaled automatically: remove `replicas`" $name) }}
+{{- end }}
+{{- $tracks := dict (printf "worker-%s" $name) dict }}
+{{- if $worker.canary }}{{ $_ := set $tracks (printf "canary-%s" $name) (merge (deepCopy $worker.canary) (dict "isCanary" true)) }}{{ end }}
+
+{{- range $component, $track := $tracks }}
+{{- $options := include "chard.options" (list $ $worker $track) | fromYaml }}
+{{- $args := list "worker" }}
+{{- with $options.queues }}{{ $args = append $args (printf "--queues=%s" (join "," .)) }}{{ end }}
+{{- with $options.concurrency }}{{ $args = append $args (printf "--concurrency=%d" (int .)) }}{{ end }}
+{{- $grace := include "chard.seconds" (dig "gracePeriod" (dig "worker" "grace_period" 60 (include "chard.given" $ | fromYaml)) $options) }}
+{{- /* After the grace period, the worker still has to store results and acknowledge messages. */}}
+{{- $pod := dict "root" $ "role" "worker" "component" $component "options" $options "args" $args "grace" (add $grace 20) "env" (dict "CHARD_WORKER_GRACE_PERIOD" $grace) }}
+{{- if $track.isCanary }}{{ $_ := set $pod "replicas" (dig "replicas" 1 $worker.canary) }}
+{{- else if not $isScaled }}{{ $_ := set $pod "replicas" (dig "replicas" 2 $worker) }}
+{{- end }}
+{{- include "chard.deployment" $pod }}
+{{- end }}
+{{- end }}
