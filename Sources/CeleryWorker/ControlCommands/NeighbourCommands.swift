@@ -6,13 +6,16 @@ struct HelloCommand: ControlCommand {
     let from_node: String
     /// Ids, or a map of ids to what older workers say of them.
     let revoked: CeleryValue?
+    /// Chard's workers set this to get only the ids that they did not send. Otherwise every worker would return the whole list.
+    let only_new: Bool?
 
     func run(on core: WorkerCore) -> CeleryValue? {
         guard from_node != core.nodename else { return .null }
         core.logger.info("sync with \(from_node)")
         core.revocations.merge(revoked)
+        let known = Set(only_new == true ? revoked?.arrayValue?.compactMap(\.stringValue) ?? [] : [])
         return [
-            "revoked": .array(core.revocations.snapshot.map(CeleryValue.string)),
+            "revoked": .array(core.revocations.snapshot.filter { !known.contains($0) }.map(CeleryValue.string)),
             "clock": .int(core.control.clock.forward()),
         ]
     }

@@ -12,6 +12,8 @@ package final class Roster: Sendable {
         package var heard: MonotonicTime
         /// After this time without a word it is taken for lost (`celery/events/state.py`: twice its interval).
         var expires: MonotonicTime
+        /// The time from a heartbeat until `expires`.
+        var timeout: Duration
         /// It has missed its heartbeats.
         package var isLost = false
     }
@@ -30,10 +32,21 @@ package final class Roster: Sendable {
     /// - Returns: Whether it is new, or was lost.
     package func heard(_ node: String, interval: Double, at now: MonotonicTime = .now) -> Bool {
         let seconds = interval.isNaN ? 60 : min(max(interval, 0.1), 86_400)
-        let member = Member(node: node, heard: now, expires: now.advanced(by: .seconds(seconds * 2)))
+        let timeout = Duration.seconds(seconds * 2)
+        let member = Member(node: node, heard: now, expires: now.advanced(by: timeout), timeout: timeout)
         return state.withLock { members in
             guard members.count < Self.maxMembers || members[node] != nil else { return false }
             return members.updateValue(member, forKey: node)?.isLost ?? true
+        }
+    }
+
+    /// The number of members that are not lost.
+    package var aliveCount: Int { state.withLock { $0.values.count { !$0.isLost } } }
+
+    /// Restarts every member's timeout, after a time in which this worker did not listen to heartbeats.
+    package func resume(at now: MonotonicTime) {
+        state.withLock { members in
+            for member in Array(members.values) { members[member.node]?.expires = now.advanced(by: member.timeout) }
         }
     }
 

@@ -57,6 +57,8 @@ import Testing
         #expect(answer == ["revoked": ["mine", "a"], "clock": 1])
         _ = try run("hello", ["from_node": "w@x", "revoked": ["b": [1.5, "b"]]], on: core)
         #expect(core.revocations.snapshot == ["mine", "a", "b"])
+        let new = try run("hello", ["from_node": "w@x", "revoked": ["a", "b"], "only_new": true], on: core)
+        #expect(new?.mapValue?["revoked"] == ["mine"])
     }
 
     @Test(arguments: [
