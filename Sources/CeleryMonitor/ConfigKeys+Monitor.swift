@@ -63,7 +63,7 @@ extension ConfigKeys {
         static let all = [
             address, port, urlPrefix, assets, readOnly, history, maxTasks, maxAge, maxText, enableEvents,
             eventPatience, forgetWorkersAfter, redact, brokerInterval, hosts, access, Alerts.section,
-            traceURL, brokers, pageTimeout,
+            traceURL, brokers, pageTimeout, ServerTLS.block,
         ]
     }
 }

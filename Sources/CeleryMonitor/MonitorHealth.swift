@@ -31,6 +31,13 @@ package struct MonitorHealth: HealthSource {
     package func metrics() -> [HealthMetric] { [] }
 }
 
+extension Monitor {
+    var certificates: CertificateReport {
+        let files = celery.configuration.certificateFiles(of: "monitor", servers: ["monitor": settings.tls])
+        return CertificateReport(files, isDetailed: false)
+    }
+}
+
 extension MonitorServer {
     package var health: MonitorHealth { MonitorHealth(monitor) }
 }

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardIO
 import ChardWeb
 
 /// How the monitor runs (`monitor:` in queues.yaml).
@@ -43,6 +44,10 @@ package struct MonitorSettings: SettingsSection {
     /// Names by which browsers may ask for it, beside `localhost` and addresses.
     package var hosts: Set<String> = []
     var access = AccessSettings()
+    /// Nil stands for plain HTTP.
+    package var tls: TLSSettings? { access.tls }
+    /// Of the shared `tls` block, for a certificate that Flower's variables name.
+    var minimumTLSVersion = TLSSettings.Version.v1_2
 
     /// Not `*token*`, which would hide how many tokens a model has used; not `*ssn*`, which is in `className`.
     package static let usualSecrets = [
@@ -82,6 +87,8 @@ package struct MonitorSettings: SettingsSection {
         hosts = Set(reader.values(keys.hosts)?.map { $0.text.lowercased() } ?? [])
         brokers = MonitoredBroker.all(reader.section(keys.brokers, known: nil))
         access = AccessSettings(reading: reader.section(keys.access, known: ConfigKeys.Access.all))
+        access.tls = reader.serverTLS(former: access.formerTLS)
+        minimumTLSVersion = reader.context.tls.minimumVersion
         alerts = AlertSettings(
             reading: reader.section(ConfigKeys.Alerts.section, known: ConfigKeys.Alerts.all)
         )

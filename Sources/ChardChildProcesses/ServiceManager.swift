@@ -5,6 +5,9 @@ package enum ServiceManager {
     /// Says that the service does its work now. Nothing happens where nobody asked for it.
     package static func tellReady() { tell("READY=1") }
 
+    /// Sets the line that `systemctl status` shows.
+    package static func tellStatus(_ text: String) { tell("STATUS=\(text)") }
+
     static func tell(_ state: String, environment: [String: String] = ProcessInfo.processInfo.environment) {
         guard let path = environment["NOTIFY_SOCKET"], path.hasPrefix("/") || path.hasPrefix("@") else { return }
         var address = sockaddr_un()

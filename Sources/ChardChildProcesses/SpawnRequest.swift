@@ -20,6 +20,8 @@ package struct SpawnRequest: Sendable {
         self.program = program
         self.arguments = arguments
         self.environment = environment
+        // Only the main process may report to systemd.
+        self.environment["NOTIFY_SOCKET"] = nil
         self.directory = directory
     }
 

@@ -55,7 +55,7 @@ public final class ClusterMember: ProcessCompanion {
 
     public func begin(_ source: any HealthSource) async throws {
         guard let port = configuration.health.port else { return followSettings(source) }
-        let server = HealthServer(source, address: configuration.health.address, port: port, logger: logger)
+        let server = try HealthServer(source, configuration, port: port, logger: logger)
         state.withLock { $0.server = server }
         try await server.start()
         register(source, at: server.url)

@@ -16,6 +16,7 @@ extension ConsulService {
         var meta = ["version": ChardVersion.current, "kind": source.kind, "name": source.name]
         meta["pid"] = "\(ProcessInfo.processInfo.processIdentifier)"
         meta["host"] = Hostname.full
+        if parts.scheme == "https" { meta["scheme"] = "https" }
         meta.merge(consul.meta) { $1 }
         let path = parts.path.hasSuffix("/") ? String(parts.path.dropLast()) : parts.path
         let bracketed = address.contains(":") ? "[\(address)]" : address

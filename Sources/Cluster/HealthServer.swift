@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardNIOTLS
 import Foundation
 import HTTPTypes
 import Hummingbird
@@ -8,7 +9,7 @@ import NIOCore
 import NIOPosix
 import Synchronization
 
-/// Answers `/health`, `/ready`, `/live` and `/metrics` over HTTP, and nothing else.
+/// Answers `/health`, `/ready`, `/live` and `/metrics` over HTTP or HTTPS, and nothing else.
 final class HealthServer: Sendable {
     /// What keeps it from listening, in one line.
     struct Failure: Error, CustomStringConvertible {
@@ -18,13 +19,18 @@ final class HealthServer: Sendable {
     private let source: any HealthSource
     private let address: String
     private let port: Int
+    private let certificate: Certificate?
+    private let files: [CertificateFile]
     private let said: Logger
     private let logger: Logger
     private let state = Mutex<(task: Task<Void, Never>?, port: Int)>((nil, 0))
 
-    init(_ source: any HealthSource, address: String, port: Int, logger: Logger) {
+    /// - Throws: `TLSError` if the certificate cannot be used.
+    init(_ source: any HealthSource, _ configuration: WorkerConfiguration, port: Int, logger: Logger) throws {
         self.source = source
-        self.address = address
+        address = configuration.health.address
+        certificate = try configuration.health.tls.map { try Certificate($0, name: "health", logger: logger) }
+        files = configuration.certificateFiles(of: source.kind)
         self.port = port
         said = logger
         // The server calls it an error that it is told to end; what keeps it from starting is thrown.
@@ -36,7 +42,7 @@ final class HealthServer: Sendable {
     /// Where it listens: `http://127.0.0.1:8080`.
     var url: String {
         let host = address.contains(":") ? "[\(address)]" : address
-        return "http://\(host):\(state.withLock { $0.port })"
+        return "\(certificate == nil ? "http" : "https")://\(host):\(state.withLock { $0.port })"
     }
 
     /// Returns when it listens.
@@ -46,8 +52,7 @@ final class HealthServer: Sendable {
         let (ports, continuation) = AsyncThrowingStream.makeStream(of: Int.self)
         let application = Application(
             router: router(),
-            // Connections that say nothing must not keep out those that ask.
-            server: .http1(configuration: .init(idleTimeout: .seconds(15))),
+            server: server(),
             configuration: ApplicationConfiguration(
                 address: .hostname(address, port: port),
                 availableConnectionsDelegate: .maximum(100, logger: logger)
@@ -77,11 +82,20 @@ final class HealthServer: Sendable {
         await task?.value
     }
 
+    private func server() -> HTTPServerBuilder {
+        // Connections that say nothing must not keep out those that ask.
+        let http = HTTP1Channel.Configuration(idleTimeout: .seconds(15))
+        guard let certificate else { return .http1(configuration: http) }
+        return HTTPServerBuilder { responder in
+            TLSChannel(certificate: certificate, http: HTTP1Channel(responder: responder, configuration: http))
+        }
+    }
+
     private func router() -> Router<BasicRequestContext> {
         let router = Router(options: .autoGenerateHeadEndpoints)
         for path in HealthAnswer.Path.allCases {
-            router.get(RouterPath(path.rawValue)) { [source] _, _ in
-                let answer = await HealthAnswer.make(path, of: source)
+            router.get(RouterPath(path.rawValue)) { [source, files] _, _ in
+                let answer = await HealthAnswer.make(path, of: source, certificates: CertificateReport(files))
                 return Response(
                     status: .init(code: answer.status),
                     headers: [.contentType: answer.contentType, .cacheControl: "no-store"],

@@ -1,3 +1,4 @@
+import ChardIO
 import Testing
 
 @testable import CeleryMonitor
@@ -22,7 +23,7 @@ import Testing
         let access = found.settings.access
         #expect(access.users.map(\.name) == ["ann", "bob"] && access.isConfigured)
         #expect(access.users[0].password.matches("se:cret") && access.users[0].role == .operator_)
-        #expect(found.settings.isReadOnly && access.tls?.certificate == "/c" && access.tls?.key == "/k")
+        #expect(found.settings.isReadOnly && access.tls?.certificatePath == "/c" && access.tls?.keyPath == "/k")
         #expect(found.warnings.isEmpty)
     }
 

@@ -25,7 +25,7 @@ extension HealthCheckAPI {
     }
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async -> APIAnswer {
-        let answer = await HealthAnswer.make(check, of: MonitorHealth(monitor))
+        let answer = await HealthAnswer.make(check, of: MonitorHealth(monitor), certificates: monitor.certificates)
         return APIAnswer(
             status: HTTPResponse.Status(code: answer.status),
             contentType: answer.contentType,

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardIO
 import ChardWeb
 import Foundation
 import Logging
@@ -14,7 +15,7 @@ struct FlowerVariables: Sendable {
     private static let refused = [
         "AUTH": "monitor.access.oidc", "AUTH_PROVIDER": "monitor.access.oidc", "OAUTH2_KEY": "monitor.access.oidc",
         "OAUTH2_SECRET": "monitor.access.oidc", "OAUTH2_REDIRECT_URI": "monitor.access.oidc",
-        "CA_CERTS": "a proxy that requires client certificates", "UNIX_SOCKET": "monitor.address and monitor.access",
+        "CA_CERTS": "monitor.tls.require_client_certificate", "UNIX_SOCKET": "monitor.address and monitor.access",
         "CONF": "the equivalent settings under monitor",
     ]
     /// What protects nothing: the setting in its place, empty where there is none.
@@ -55,7 +56,10 @@ struct FlowerVariables: Sendable {
             settings.isReadOnly = settings.isReadOnly || flag
         }
         switch (value("CERTFILE"), value("KEYFILE")) {
-        case (let certificate?, let key?): settings.access.tls = settings.access.tls ?? (certificate, key)
+        case (let certificate?, let key?):
+            var tls = TLSSettings(certificatePath: certificate, keyPath: key)
+            tls.minimumVersion = settings.minimumTLSVersion
+            settings.access.tls = settings.access.tls ?? tls
         case (nil, nil): break
         case (nil, _): throw Self.problem("KEYFILE", "requires FLOWER_CERTFILE")
         case (_, nil): throw Self.problem("CERTFILE", "requires FLOWER_KEYFILE")

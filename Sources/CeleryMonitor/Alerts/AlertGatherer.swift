@@ -35,7 +35,10 @@ final class AlertGatherer: Sendable {
         inputs.isListening = monitor.fleet.isListening
         inputs.dependencies = monitor.dependencies.all
         inputs.workers = monitor.fleet.workers
-        if wants(WorkerCPURule.self) != nil || wants(WorkerMemoryRule.self) != nil || wants(WorkerLostRule.self) != nil {
+        if wants(CertificateRule.self) != nil { inputs.certificates = monitor.certificates.stats }
+        if wants(WorkerCPURule.self) != nil || wants(WorkerMemoryRule.self) != nil || wants(WorkerLostRule.self) != nil
+            || wants(CertificateRule.self) != nil
+        {
             inputs.reports = monitor.inspector.known(age: 30)
         }
         if let rule = wants(ErrorRateRule.self) {

@@ -16,6 +16,8 @@ struct AlertInputs: Sendable {
     var dependencies: [DependencyStatus] = []
     var workers: [WorkerStatus] = []
     var reports: [String: WorkerReport] = [:]
+    /// The monitor's own, in the form of a worker's `stats`.
+    var certificates: CeleryValue?
     /// Of the error rate's time: see `ErrorRateRule.window`; nil: the history did not answer.
     var recent: TaskCounts?
     /// Samples of the dead-letter queues, oldest first; nil: the history did not answer.

@@ -7,6 +7,7 @@ enum AlertRules {
         AutoscalerLimitRule.self, StuckProcessRule.self, ProcessDecisionRule.self,
         DependencyRule.self, NoProgressRule.self,
         ProcessFailedRule.self, ProcessCompletedRule.self, ParkedTasksRule.self, StuckDelaysRule.self,
+        CertificateRule.self,
     ]
 
     /// Those that tell what has happened.

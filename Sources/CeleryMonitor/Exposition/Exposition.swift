@@ -35,6 +35,10 @@ struct Exposition: Sendable {
         writeDependencies(to: &text)
         await writeCluster(to: &text)
         await writeMonitor(state, to: &text)
+        for metric in monitor.certificates.metrics {
+            text.family(metric.name, .gauge, metric.help)
+            for sample in metric.samples { text.sample(sample.labels, sample.value) }
+        }
         Self.writeProcess(to: &text)
         try await send(text.take())
     }

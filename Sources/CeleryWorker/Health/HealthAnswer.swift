@@ -20,17 +20,25 @@ package struct HealthAnswer: Sendable {
         case metrics = "/metrics"
     }
 
-    package static func make(_ path: Path, of source: any HealthSource) async -> HealthAnswer {
-        let report = await source.health()
+    package static func make(
+        _ path: Path,
+        of source: any HealthSource,
+        certificates: CertificateReport = CertificateReport([])
+    ) async -> HealthAnswer {
+        var report = await source.health()
+        if let verdict = certificates.verdict { report.checks.append(.init("certificates", verdict)) }
+        func json(isGood: Bool, status: String? = nil) -> HealthAnswer {
+            Self.json(report, of: source, isGood: isGood, status: status, certificates: certificates)
+        }
         switch path {
-        case .health: return json(report, of: source, isGood: report.isHealthy)
-        case .ready: return json(report, of: source, isGood: report.isReady)
-        case .live: return json(report, of: source, isGood: report.isLive, status: report.isLive ? "ok" : "hung")
+        case .health: return json(isGood: report.isHealthy)
+        case .ready: return json(isGood: report.isReady)
+        case .live: return json(isGood: report.isLive, status: report.isLive ? "ok" : "hung")
         case .metrics:
             return HealthAnswer(
                 status: 200,
                 contentType: PrometheusText.contentType,
-                body: text(report, source).bytes
+                body: text(report, source, certificates).bytes
             )
         }
     }
@@ -40,7 +48,8 @@ package struct HealthAnswer: Sendable {
         _ report: ProcessHealth,
         of source: any HealthSource,
         isGood: Bool,
-        status: String? = nil
+        status: String?,
+        certificates: CertificateReport
     ) -> HealthAnswer {
         let status =
             status
@@ -49,6 +58,9 @@ package struct HealthAnswer: Sendable {
                 : !report.isHealthy ? "failing" : report.isStopping ? "stopping" : report.isReady ? "ok" : "impaired")
         var checks: CeleryMap = [:]
         for check in report.checks { checks[check.name] = .string(word(check.verdict)) }
+        if certificates.verdict == .fine, let warning = certificates.warning {
+            checks["certificates"] = .string("warning: \(warning)")
+        }
         let map: CeleryMap = [
             "status": .string(status), "kind": .string(source.kind), "name": .string(source.name),
             "version": .string(ChardVersion.current), "checks": .map(checks),
@@ -69,13 +81,17 @@ package struct HealthAnswer: Sendable {
         }
     }
 
-    private static func text(_ report: ProcessHealth, _ source: any HealthSource) -> PrometheusText {
+    private static func text(
+        _ report: ProcessHealth,
+        _ source: any HealthSource,
+        _ certificates: CertificateReport
+    ) -> PrometheusText {
         var text = PrometheusText(reserving: 4096)
         text.family("chard_info", .gauge, "Always 1; the labels identify the program")
         text.sample([("kind", source.kind), ("name", source.name), ("version", ChardVersion.current)], 1)
         text.family("chard_health", .gauge, "1 if the health check passes")
         for check in report.checks { text.sample([("check", check.name)], check.verdict == .fine ? 1 : 0) }
-        for metric in source.metrics() {
+        for metric in source.metrics() + certificates.metrics {
             let kind: PrometheusText.Kind = metric.isCounter ? .counter : .gauge
             text.family(metric.name, metric.distributions.isEmpty ? kind : .histogram, metric.help)
             for sample in metric.samples { text.sample(sample.labels, sample.value) }

@@ -31,11 +31,11 @@ package struct PythonProgram: Sendable {
     func request(_ mode: Mode) -> SpawnRequest {
         let start = Self.script.map { [$0] } ?? ["-m", "chard_worker"]
         var environment = ProcessInfo.processInfo.environment
-        // Only the worker may report to systemd.
-        environment["NOTIFY_SOCKET"] = nil
         let deployment = DeploymentEnvironment.beforeImport(arguments: arguments, variables: environment)
         environment[DeploymentEnvironment.variable] = mode == .export ? nil : deployment.name
         environment[DeploymentEnvironment.variable + ConfigKeys.fileSuffix] = nil
+        let settings = DeploymentEnvironment.settingsBeforeImport(arguments: arguments, variables: environment)
+        environment[PythonTLS.variable] = mode == .export ? nil : PythonTLS.text(settings)
         return SpawnRequest(
             program: interpreter,
             arguments: [interpreter] + start + [mode.rawValue] + arguments,

@@ -46,7 +46,9 @@ final class GatewayHealth: HealthSource {
     }
 
     func reply(to path: HealthAnswer.Path) async -> Reply {
-        var answer = await HealthAnswer.make(path, of: self)
+        let site = gateway.site
+        let files = site.celery.configuration.certificateFiles(of: kind, servers: [kind: site.settings.tls])
+        var answer = await HealthAnswer.make(path, of: self, certificates: CertificateReport(files, isDetailed: false))
         // An impairment, such as an outage of one further environment, affects all replicas alike. A load balancer that
         // dropped them all would turn it into a full outage.
         if path == .ready, answer.status != 200 {

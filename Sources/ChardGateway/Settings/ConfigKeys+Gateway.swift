@@ -31,12 +31,12 @@ extension ConfigKeys {
         )
         static let certificate = ConfigKey(
             "tls_certificate",
-            "A PEM file with the certificate chain, which makes the gateway serve HTTPS. It is reloaded when it changes."
+            "Another name for `tls.certificate`."
         )
-        static let privateKey = ConfigKey("tls_key", "A PEM file with the certificate's private key.")
+        static let privateKey = ConfigKey("tls_key", "Another name for `tls.key`.")
         static let all = [
             address, port, timeout, retention, maxWait, maxConnections, drainDelay, checkTaskNames, corsOrigins,
-            certificate, privateKey,
+            ServerTLS.block, certificate, privateKey,
         ]
     }
 }

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardIO
 
 /// The section `gateway` of queues.yaml.
 package struct GatewaySettings: SettingsSection {
@@ -19,7 +20,8 @@ package struct GatewaySettings: SettingsSection {
     var corsOrigins: [String] = []
     var access = AccessSettings()
     var routing = RoutingSettings()
-    var tls: (certificate: String, key: String)?
+    /// Nil stands for plain HTTP.
+    package var tls: TLSSettings?
 
     package init(reading reader: SettingsReader) {
         let keys = ConfigKeys.Gateway.self
@@ -34,12 +36,14 @@ package struct GatewaySettings: SettingsSection {
         maxConnections = reader.integer(keys.maxConnections, in: 1...1_000_000) ?? maxConnections
         drainDelay = reader.duration(keys.drainDelay, in: .zero ... .seconds(60)) ?? drainDelay
         checksTaskNames = reader.flag(keys.checkTaskNames) ?? checksTaskNames
+        var former: (certificate: String, key: String)?
         switch (reader.text(keys.certificate)?.text, reader.text(keys.privateKey)?.text) {
-        case (let certificate?, let key?): tls = (certificate, key)
+        case (let certificate?, let key?): former = (certificate, key)
         case (nil, nil): break
         case (nil, _): reader.problem("is missing; tls_key needs it", keys.certificate)
         case (_, nil): reader.problem("is missing; tls_certificate needs it", keys.privateKey)
         }
+        tls = reader.serverTLS(former: former)
         for origin in reader.values(keys.corsOrigins) ?? [] {
             if CrossOrigin.isValid(origin.text) {
                 corsOrigins.append(origin.text.lowercased())

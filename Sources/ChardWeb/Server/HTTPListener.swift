@@ -1,3 +1,5 @@
+import ChardIO
+import ChardNIOTLS
 import Foundation
 import Hummingbird
 import HummingbirdCore
@@ -9,12 +11,12 @@ package enum HTTPListener {
     /// An HTTP/1.1 server that accepts 32 KiB of headers and closes connections whose client does not read.
     ///
     /// - Parameters:
-    ///   - tls: PEM files, which are reloaded when they change. Without them the server speaks plain HTTP.
+    ///   - tls: Its files are reloaded when they change. Without it the server speaks plain HTTP.
     ///   - name: The server's name in the log.
     ///   - idleTimeout: The longest wait for the next part of a request.
-    /// - Throws: `WebError` if the certificate cannot be loaded.
+    /// - Throws: `TLSError` if the certificate cannot be loaded.
     package static func server(
-        tls: (certificate: String, key: String)?,
+        tls: TLSSettings?,
         name: String,
         idleTimeout: TimeAmount = .seconds(15),
         logger: Logger

@@ -309,6 +309,15 @@ import Testing
         #expect(readings?.map(\.level) == [.near])
     }
 
+    @Test func anExpiringCertificateWarnsAndAnExpiredOneIsCritical() {
+        let entries: [CeleryValue] = [("/a", "ok"), ("/b", "expiring"), ("/c", "expired"), ("/c", "ok")].map {
+            .map(["file": .string($0.0), "state": .string($0.1), "text": .string($0.1)])
+        }
+        let readings = read(CertificateRule.self) { $0.certificates = .array(entries) }
+        #expect(readings?.map(\.level) == [.good, .bad, .bad])
+        #expect(readings?.dropFirst().map(\.severityLimit) == [.warning, .critical])
+    }
+
     @Test func namesAreUnique() {
         let names = AlertRules.all.map { $0.name }
         #expect(Set(names).count == names.count)

@@ -5,6 +5,11 @@ import Testing
 
 /// What systemd hears of a service.
 struct ServiceManagerTests {
+    @Test func childrenCannotReportToIt() {
+        let request = SpawnRequest(program: "true", arguments: [], environment: ["NOTIFY_SOCKET": "/run/n", "A": "1"])
+        #expect(request.environment == ["A": "1"])
+    }
+
     @Test(arguments: [false, true])
     func readiness(isAbstract: Bool) throws {
         let name = "chard-\(UUID().uuidString)"

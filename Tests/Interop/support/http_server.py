@@ -9,8 +9,8 @@ class Endpoint:
     """`answers`: per path a list of (status, body, headers), taken in turn, the last one for ever; a body may be bytes,
     text, a value for JSON, or a number of seconds to be silent for."""
 
-    def __init__(self, port=0):
-        self.requests, self.answers = [], {}
+    def __init__(self, port=0, tls=None):
+        self.requests, self.answers, self.tls = [], {}, tls
         outer = self
 
         class Handler(BaseHTTPRequestHandler):
@@ -28,7 +28,9 @@ class Endpoint:
 
         self.server = ThreadingHTTPServer(("127.0.0.1", port), Handler)
         self.server.daemon_threads = True
-        self.url = f"http://127.0.0.1:{self.server.server_port}"
+        if tls:
+            self.server.socket = tls.wrap_socket(self.server.socket, server_side=True, do_handshake_on_connect=False)
+        self.url = f"http{'s' if tls else ''}://127.0.0.1:{self.server.server_port}"
         threading.Thread(target=self.server.serve_forever, daemon=True).start()
 
     def on(self, path, *answers):

@@ -1,4 +1,3 @@
-import ChardNIOTLS
 import HummingbirdCore
 import Logging
 import NIOCore

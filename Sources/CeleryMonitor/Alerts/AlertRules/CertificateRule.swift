@@ -1,0 +1,42 @@
+import CeleryProtocol
+import CeleryWorker
+
+/// Certificates of the monitor and of Chard workers that were not renewed in time.
+enum CertificateRule: AlertRule {
+    static let name = "certificate-expiry"
+    static let summary = "A certificate of the monitor or of a Chard worker expires soon, has expired or cannot be used"
+    static let unit = AlertUnit.flag
+    static let defaults = AlertRuleSettings(hold: 60, severity: .critical)
+
+    /// One reading per path, so that a file that a hundred workers share raises one alert.
+    static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
+        let workers = inputs.workers.filter(\.isAlive).map {
+            ($0.name, inputs.reports[$0.name]?.stats?["chard"]?["certificates"])
+        }
+        var worst: [String: (level: CertificateStatus.Level, text: String)] = [:]
+        for (holder, entries) in [("the monitor", inputs.certificates)] + workers {
+            for entry in entries?.arrayValue ?? [] {
+                guard let path = entry["file"]?.stringValue, let text = entry["text"]?.stringValue,
+                    let level = entry["state"]?.stringValue.flatMap({ CertificateStatus.Level(rawValue: $0) })
+                else { continue }
+                if let known = worst[path]?.level, known != .ok, level != .expired { continue }
+                worst[path] = (level, "on \(holder), \(text)")
+            }
+        }
+        return worst.sorted { $0.key < $1.key }.map { path, found in
+            AlertReading(
+                subject: path,
+                value: found.level == .ok ? 0 : 1,
+                level: found.level == .ok ? .good : .bad,
+                text: found.text,
+                advice: "check the job that renews the certificates; Chard uses new files without a restart",
+                severityLimit: found.level == .expired ? .critical : .warning
+            )
+        }
+    }
+
+    /// A monitor that has just started has not heard from all workers yet.
+    static func canTell(_ subject: String, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
+        inputs.watched >= 60
+    }
+}

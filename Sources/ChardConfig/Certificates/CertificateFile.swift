@@ -1,0 +1,53 @@
+import ChardIO
+
+/// A certificate or CA file that the settings name.
+package struct CertificateFile: Sendable, Hashable {
+    /// The connection or server that uses it, such as `broker`.
+    package var setting: String
+    package var path: String
+    package var isAuthority: Bool
+    /// The key that must match the certificate.
+    package var keyPath: String?
+
+    package init(setting: String, path: String, isAuthority: Bool = false, keyPath: String? = nil) {
+        self.setting = setting
+        self.path = path
+        self.isAuthority = isAuthority
+        self.keyPath = keyPath
+    }
+
+    static func all(in tls: TLSSettings?, setting: String) -> [CertificateFile] {
+        [
+            tls?.certificatePath.map { CertificateFile(setting: setting, path: $0, keyPath: tls?.keyPath) },
+            tls?.authorityPath.map { CertificateFile(setting: setting, path: $0, isAuthority: true) },
+        ].compactMap { $0 }
+    }
+}
+
+extension WorkerConfiguration {
+    /// The sections that only one kind of program uses. Their files need not exist on other machines.
+    private static let owners = [
+        "monitor": "monitor", "gateway": "gateway", "relay": "relay", "autoscale": "autoscaler",
+    ]
+
+    /// The certificate files in these settings. A file that several settings share is listed once.
+    ///
+    /// - Parameters:
+    ///   - kind: The `HealthSource.kind` of the program, or nil for all programs.
+    ///   - servers: The TLS settings of the program's own servers, by section.
+    package func certificateFiles(of kind: String?, servers: [String: TLSSettings?]) -> [CertificateFile] {
+        let used = connections.filter { connection in
+            guard let kind, let owner = Self.owners[String(connection.setting.prefix { $0 != "." })] else {
+                return true
+            }
+            return owner == kind
+        }
+        var files = used.flatMap { CertificateFile.all(in: $0.tls, setting: $0.setting) }
+        for (name, tls) in servers.sorted(by: { $0.key < $1.key }) {
+            files += CertificateFile.all(in: tls, setting: name)
+        }
+        if let path = signing?.certificate { files.append(CertificateFile(setting: "signing", path: path)) }
+        var seen: Set<String> = []
+        return files.filter { seen.insert($0.path).inserted }
+    }
+}

@@ -1,0 +1,75 @@
+import ChardIO
+import Foundation
+import Logging
+import Synchronization
+
+/// A server's certificate and its CA for clients. New connections check the files for changes, at most once a second.
+///
+/// Unusable files, such as a certificate that was replaced before its key, leave the previous ones in use.
+package final class Certificate: Sendable {
+    private struct State {
+        var used: TLSContext
+        /// Of the files that were read last, whether they could be used or not.
+        var stamps: [FileStamp?]
+        var looked: Double
+    }
+
+    private let settings: TLSSettings
+    /// The server's section in the settings.
+    private let name: String
+    private let logger: Logger
+    private let state: Mutex<State>
+
+    /// - Throws: `TLSError` if the files cannot be used.
+    package init(_ settings: TLSSettings, name: String, logger: Logger) throws {
+        self.settings = settings
+        self.name = name
+        self.logger = logger
+        let stamps = Self.stamps(settings)
+        state = Mutex(State(used: try Self.read(settings, name), stamps: stamps, looked: WallClock.seconds))
+    }
+
+    /// For a connection that begins now.
+    package func current() -> TLSContext {
+        state.withLock { state in
+            let now = WallClock.seconds
+            guard abs(now - state.looked) >= 1 else { return state.used }
+            state.looked = now
+            let stamps = Self.stamps(settings)
+            guard stamps != state.stamps else { return state.used }
+            state.stamps = stamps
+            do {
+                state.used = try Self.read(settings, name)
+                logger.notice("\(name): reloaded the certificate \(settings.certificatePath ?? "") for new connections")
+            } catch {
+                logger.error("\(name): still using the previous certificate: \(error)")
+            }
+            return state.used
+        }
+    }
+
+    /// - Throws: `TLSError` that says how to fix the files of the server with this name.
+    package static func read(_ settings: TLSSettings, _ name: String) throws(TLSError) -> TLSContext {
+        do {
+            return try TLSContext(server: settings)
+        } catch {
+            switch error.cause {
+            case .authority: throw TLSError("cannot load \(error); \(name).tls.ca must contain the clients' CA")
+            case .refusal:
+                throw TLSError(
+                    "cannot use \(error); set \(name).tls.certificate and \(name).tls.key, "
+                        + "or set \(name).tls.enabled: false for plain HTTP"
+                )
+            default:
+                throw TLSError(
+                    "cannot load \(settings.certificatePath ?? "") and \(settings.keyPath ?? ""): \(error); "
+                        + "they must be a matching certificate and key in PEM format"
+                )
+            }
+        }
+    }
+
+    private static func stamps(_ settings: TLSSettings) -> [FileStamp?] {
+        [settings.certificatePath, settings.keyPath, settings.authorityPath].map { $0.flatMap { FileStamp($0) } }
+    }
+}
