@@ -1,5 +1,6 @@
 import ArgumentParser
 import ChardAMQP
+import ChardChildProcesses
 import ChardIO
 import Foundation
 
@@ -16,6 +17,7 @@ extension Celery {
         companion: @Sendable (Celery) throws -> (any ProcessCompanion)? = { _ in nil },
         _ register: @Sendable (Celery) throws -> Void
     ) async -> Never {
+        OwnProcess.actAsInitIfFirst()
         do {
             let arguments = try PythonApp.resolve(Array(CommandLine.arguments.dropFirst()), isWorkerProgram: true)
             if arguments == ["--version"] { throw CleanExit.message(ChardVersion.current) }

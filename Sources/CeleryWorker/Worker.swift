@@ -43,6 +43,7 @@ public final class Worker: Service {
         try celery.registry.check()
         core = try WorkerCore(celery: celery, configuration: configuration, nodename: nodename, logger: logger)
         try FlowKeyCheck.check(celery.registry, configuration.catalogue)
+        try core.prepareStartupChecks()
         follower = SettingsFollower(core)
         let core = core
         core.pool.runners.connect(
@@ -107,6 +108,7 @@ public final class Worker: Service {
             try await withGracefulShutdownHandler {
                 try await waitForConnection()
                 _ = await waitUntil(.seconds(2)) { core.control.isReady(core) }
+                guard await core.passStartupChecks() else { return }
                 await core.partitions?.start()
                 logger.notice("\(nodename) ready.")
                 ServiceManager.tellReady()
@@ -178,11 +180,21 @@ public final class Worker: Service {
 
     /// Waits until the worker consumes; throws what the broker refused it with.
     private func waitForConnection() async throws {
+        // The worker waits for its broker without limit, but systemd would kill it after 90 s. A rejected login is
+        // known sooner, and still fails `systemctl start`.
+        let notice = Task {
+            guard (try? await Task.sleep(for: .seconds(5))) != nil else { return false }
+            ServiceManager.tellStatus("waiting for the broker")
+            ServiceManager.tellReady()
+            return true
+        }
         let result = await withCheckedContinuation { continuation in
             let once = Once<Result<Void, any Error>> { continuation.resume(returning: $0) }
             core.broker.onFirstConnection { once.call($0.mapError { $0 }) }
             shutdown.onBegin { once.call(.failure(ShutdownBeforeStart())) }
         }
+        notice.cancel()
+        if await notice.value { ServiceManager.tellStatus("") }
         try result.get()
     }
 

@@ -14,6 +14,7 @@ final class WorkerCore: WorkerPart {
     let isPythonReady = Atomic<Bool>(false)
     let control: ControlPlane
     let shutdown = Shutdown()
+    let suspension = Mutex(Suspension())
 
     init(
         celery: Celery,

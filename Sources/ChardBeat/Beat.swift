@@ -43,9 +43,8 @@ public final class Beat: Service {
     /// The lock that the settings ask for.
     static func lock(_ celery: Celery) throws -> any LeaderLock {
         let settings = celery.configuration.beat
-        guard let lock = try celery.leaderLock(settings.lock, prefix: settings.keyPrefix, ttl: settings.lockTTL) else {
-            throw BeatError.noRedis
-        }
+        let lock = try celery.leaderLock(settings.lock, prefix: settings.keyPrefix, ttl: settings.lockTTL, lease: settings.lease)
+        guard let lock else { throw BeatError.noRedis }
         return lock
     }
 

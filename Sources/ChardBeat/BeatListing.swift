@@ -47,8 +47,13 @@ public struct BeatListing: Sendable {
             entries = settings.entries(with: try await store.liveEntries())
             let overlaps = OverlapGuard(store: store, sender: sender)
             for entry in entries { blockers[entry.name] = try await overlaps.blocker(of: entry) }
-            leader = try await Beat.lock(celery).holder()
-            knowsLeader = true
+            do {
+                leader = try await Beat.lock(celery).holder()
+                knowsLeader = true
+            } catch  where settings.lock == .kubernetes {
+                // The schedule is also listed from outside the cluster, and by pods without a token.
+                celery.logger.debug("cannot read beat's Lease: \(error)")
+            }
         } else {
             memory = BeatMemory()
         }

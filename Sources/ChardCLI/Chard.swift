@@ -28,7 +28,7 @@ struct Chard: AsyncParsableCommand {
             DocumentCommand<SessionKind>.self, DocumentCommand<AgentKind>.self, WeightsCommand.self, MetricCommand.self,
             StatusCommand.self, InspectCommand.self, ControlCommand.self,
             EventsCommand.self, DeadCommand.self, PartitionsCommand.self, ShardsCommand.self, MonitorCommand.self,
-            GatewayCommand.self,
+            GatewayCommand.self, EncryptionCommand.self, ProbeCommand.self,
         ]
     )
 
@@ -39,6 +39,7 @@ struct Chard: AsyncParsableCommand {
     }
 
     static func main() async {
+        OwnProcess.actAsInitIfFirst()
         ProcessImage.rememberPath()
         WorkerConfiguration.register(sections: Sections.all)
         do {

@@ -17,6 +17,17 @@ package enum OwnProcess {
         signal(SIGHUP) { _ in }
     }
 
+    /// As a container's first process, runs the program again as a child, acts as its init and never returns.
+    ///
+    /// PID 1 must reap orphans, and Linux drops the signals that it does not handle. A separate process does this without
+    /// taking the exit status of a child that the worker waits for.
+    package static func actAsInitIfFirst() {
+        guard getpid() == 1, let path = ProcessImage.path else { return }
+        let pointers = CommandLine.arguments.map { strdup($0) } + [nil]
+        defer { for pointer in pointers { free(pointer) } }
+        chard_supervise(path, pointers)
+    }
+
     /// Appends standard error to a file from now on.
     package static func redirectErrors(to path: String) throws(ProcessError) {
         let file = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o666)

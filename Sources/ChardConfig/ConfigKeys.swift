@@ -18,6 +18,17 @@ public enum ConfigKeys {
             "A name such as staging that separates this deployment from others on the same servers. It selects the "
                 + "virtual host, Redis keys, Consul names, databases and vector collections. Default: none."
         )
+        public static let tls = ConfigKey(
+            "tls",
+            "Default TLS settings for all connections. A connection's own `tls` block overrides them key by key.",
+            isScalar: false
+        )
+        public static let proxy = ConfigKey("proxy", "A forward proxy for all outgoing HTTP requests.", isScalar: false)
+        static let reload = ConfigKey(
+            "reload",
+            "Whether long-running programs restart to apply this file when it changes and is valid. Default: true in a "
+                + "Kubernetes pod, otherwise false."
+        )
         public static let broker = ConfigKey("broker", "The connection to RabbitMQ.", isScalar: false)
         public static let resultBackend = ConfigKey(
             "result_backend",
@@ -59,9 +70,11 @@ public enum ConfigKeys {
             isScalar: false
         )
         public static let all = [
-            environment,
+            environment, reload, tls, proxy,
             broker, resultBackend, management, worker, defaults, queues, tasks, beat, partitions, consul, health,
-            telemetry,
+            ConfigKeys.Kubernetes.section, telemetry,
+            Encryption.section,
+            Signing.section, Control.section,
         ]
         /// Those, and the sections of an application's own parts.
         static let allowed = all + SettingsSections.names.map { ConfigKey($0, "", isScalar: false) }
@@ -100,6 +113,11 @@ public enum ConfigKeys {
             "Whether producers emit a task-sent event for each task (task_send_sent_event). Default: false."
         )
         public static let tls = ConfigKey("tls", "TLS settings for amqps:// URLs.", isScalar: false)
+        public static let loginMethod = ConfigKey(
+            "login_method",
+            "How to log in (broker_login_method): plain (user and password) or external (client certificate). "
+                + "Default: plain."
+        )
         public static let controlExchange = ConfigKey(
             "control_exchange",
             "Base name of the remote control exchanges (control_exchange). It must be the same for all of an app's "
@@ -111,20 +129,21 @@ public enum ConfigKeys {
                 + "Default: celeryev."
         )
         public static let all = [
-            url, urls, heartbeat, connectTimeout, publishTimeout, failover, sendSentEvent, tls, controlExchange, eventExchange,
+            url, urls, heartbeat, connectTimeout, publishTimeout, failover, sendSentEvent, tls, loginMethod,
+            controlExchange, eventExchange,
         ]
     }
 
     public enum TLS {
         public static let authority = ConfigKey(
             "ca",
-            "PEM file with the trusted CA certificates. Default: the system's CAs."
+            "PEM file with the trusted CA certificates, or system. Default: the system's CAs."
         )
         public static let certificate = ConfigKey(
             "certificate",
-            "PEM file with the client certificate. Requires `key`."
+            "PEM file with the certificate to present, or none. Requires `key`."
         )
-        public static let key = ConfigKey("key", "PEM file with the client's private key. Requires `certificate`.")
+        public static let key = ConfigKey("key", "PEM file with the certificate's private key. Requires `certificate`.")
         public static let verify = ConfigKey(
             "verify",
             "Whether the server's certificate must be signed by a trusted CA. Default: true."
@@ -133,7 +152,21 @@ public enum ConfigKeys {
             "verify_hostname",
             "Whether the server's certificate must match its host name. Default: the value of `verify`."
         )
-        public static let all = [authority, certificate, key, verify, verifyHostname]
+        public static let minVersion = ConfigKey("min_version", "The oldest accepted TLS version: 1.2 or 1.3. Default: 1.2.")
+        public static let requireClientCertificate = ConfigKey(
+            "require_client_certificate",
+            "Whether Chard's servers accept only clients with a certificate from `ca`. Default: false."
+        )
+        /// The keys of an outgoing connection's block.
+        public static let all = [authority, certificate, key, verify, verifyHostname, minVersion]
+        /// The keys of the top-level block.
+        public static let shared = all + [requireClientCertificate]
+        /// The block's own key in a connection's section.
+        public static let block = ConfigKey(
+            "tls",
+            "TLS settings for this connection. They override the top-level `tls` block key by key.",
+            isScalar: false
+        )
     }
 
     public enum ResultBackend {
@@ -166,7 +199,7 @@ public enum ConfigKeys {
             "persistent",
             "With rpc://, whether result messages survive a broker restart (result_persistent). Default: false."
         )
-        public static let all = [url, expires, keyPrefix, extended, chordOrdered, timeout, persistent]
+        public static let all = [url, expires, keyPrefix, extended, chordOrdered, timeout, persistent, TLS.block]
     }
 
     public enum Management {
@@ -182,14 +215,14 @@ public enum ConfigKeys {
             "The type of queues that are declared without one: classic or quorum. `chard topology apply` sets it for "
                 + "the virtual host. Requires RabbitMQ 3.12 or later. Default: unchanged."
         )
-        public static let all = [url, timeout, defaultQueueType]
+        public static let all = [url, timeout, defaultQueueType, TLS.block]
     }
 
     public enum Worker {
         public static let hostname = ConfigKey(
             "hostname",
             "The node name. %h is the full host name, %n the name without the domain, and %d the domain. Default: "
-                + "celery@%h."
+                + "celery@%h, or celery@POD.NAMESPACE in a Kubernetes pod."
         )
         public static let queues = ConfigKey(
             "queues",
@@ -218,8 +251,8 @@ public enum ConfigKeys {
         )
         public static let gracePeriod = ConfigKey(
             "grace_period",
-            "How long running tasks have to finish during a graceful (warm) shutdown, 0 to 30d. Default: 30s, or 30d "
-                + "with -A."
+            "How long running tasks have to finish during a graceful (warm) shutdown, 0 to 30d. Default: 30s, 25s in "
+                + "a Kubernetes pod, and 30d with -A."
         )
         public static let softShutdownTimeout = ConfigKey(
             "soft_shutdown_timeout",

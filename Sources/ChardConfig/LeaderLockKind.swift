@@ -4,4 +4,6 @@ public enum LeaderLockKind: String, Sendable, CaseIterable {
     case redis
     /// A session of Consul's, which a majority of its servers keeps.
     case consul
+    /// A Kubernetes Lease.
+    case kubernetes
 }

@@ -13,6 +13,15 @@ package enum SecretFiles {
         hashes.withLock { $0[path] = Digest.sha256(Array(text.utf8)) }
     }
 
+    /// For settings that are only checked: the process still uses the secrets that it read before.
+    static func withoutRecording<Value>(_ body: () -> Value) -> Value {
+        let known = hashes.withLock { $0 }
+        defer { hashes.withLock { $0 = known } }
+        return body()
+    }
+
+    package static var paths: [String] { hashes.withLock { $0.keys.sorted() } }
+
     static var areUsed: Bool { hashes.withLock { !$0.isEmpty } }
 
     /// Waits until somebody has changed one while a broker refuses a login or this process can't do its work, and says so.

@@ -1,8 +1,13 @@
+import ChardHTTP
+import ChardIO
+
 /// What all readers of one load share: the layers above the file, and what was found to be wrong.
 package final class SettingsContext {
     /// The file as problems name it.
     let file: String
     let environment: [String: String]
+    /// Nil outside Kubernetes.
+    let pod: Pod?
     /// Values by setting path, each with the option that gave it; they win over the environment.
     let overrides: [String: (text: String, option: String)]
     private(set) var problems: [ConfigurationProblem] = []
@@ -11,6 +16,12 @@ package final class SettingsContext {
     package internal(set) var hasConsul = false
     /// The `environment` setting, which is read before all sections.
     package internal(set) var deployment = DeploymentEnvironment()
+    /// The top-level `tls` block and `proxy`, which are read before all sections.
+    package internal(set) var sharedTLS = TLSBlock()
+    package internal(set) var proxy: HTTPProxy?
+    package var tls: TLSSettings { sharedTLS.settings }
+    /// The outgoing connections that were read so far.
+    var connections: [ConnectionSecurity] = []
     /// What each section may hold, as it is read; nil when nobody wants to know.
     var sections: [(path: String, known: [ConfigKey])]?
     /// The forms that each setting accepts, by path; nil unless a schema is being generated.
@@ -22,7 +33,8 @@ package final class SettingsContext {
 
     package init(file: String, environment: [String: String], overrides: [String: (text: String, option: String)]) {
         self.file = file
-        self.environment = Self.named(environment)
+        self.environment = ServiceLinks.removed(from: Self.named(environment))
+        pod = Pod(environment: environment)
         self.overrides = overrides
     }
 

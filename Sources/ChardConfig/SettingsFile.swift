@@ -25,6 +25,12 @@ package enum SettingsFile {
         return try text(of: Array(data))
     }
 
+    /// False for a pipe or a device, which cannot be read twice.
+    static func isRegular(_ path: String) -> Bool {
+        var status = stat()
+        return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
+    }
+
     /// UTF-8, or UTF-16 as Windows saves it; lines end with `\n`, and no byte order mark is left.
     package static func text(of bytes: [UInt8]) throws(Problem) -> String {
         if let isBigEndian = utf16Order(bytes) {

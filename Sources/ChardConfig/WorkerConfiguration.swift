@@ -1,3 +1,5 @@
+import ChardHTTP
+import ChardIO
 import Foundation
 import Yams
 
@@ -11,6 +13,12 @@ public struct WorkerConfiguration: Sendable {
     public internal(set) var environment = DeploymentEnvironment()
     /// Nil for settings that were built in code.
     var rereading: Rereading?
+    /// The top-level `tls` block and `proxy`. The settings of each connection already include them.
+    package private(set) var sharedTLS = TLSBlock()
+    package private(set) var proxy: HTTPProxy?
+    package var tls: TLSSettings { sharedTLS.settings }
+    /// Every outgoing connection in the settings.
+    package private(set) var connections: [ConnectionSecurity] = []
     public var broker = BrokerSettings()
     public var resultBackend = ResultBackendSettings()
     public var management = ManagementSettings()
@@ -20,6 +28,18 @@ public struct WorkerConfiguration: Sendable {
     public var consul = ConsulSettings()
     public var health = HealthSettings()
     public var telemetry = TelemetrySettings()
+    /// Nil if messages are neither signed nor verified.
+    package var signing: SigningSettings?
+    package var control = ControlSettings()
+    /// Encryption at rest; off by default.
+    public var encryption = EncryptionSettings()
+    package var kubernetes = KubernetesSettings()
+    /// Whether a long-running program restarts when the file changes.
+    var reloads = false
+    /// Nil unless the settings were loaded with ``load(overrides:environment:directory:)``.
+    package var source: SettingsSource?
+    /// Checks another text for the file, with the same environment and command line.
+    var check: SettingsChanges.Check?
     /// What ``SettingsSection``s read, by their keys.
     var sections: [String: any SettingsSection] = [:]
     /// The queues this worker consumes, after `-Q` and `-X`.
@@ -52,6 +72,15 @@ public struct WorkerConfiguration: Sendable {
         let environment = environment ?? ProcessInfo.processInfo.environment
         let named = overrides.file ?? environment[ConfigKeys.fileVariable].flatMap { $0.isEmpty ? nil : $0 }
         let app = PythonApp.current
+        func read(_ source: SettingsSource) throws(ConfigurationError) -> WorkerConfiguration {
+            var settings = try parse(source.text, file: source.path, app: app, overrides: overrides, environment: environment)
+            settings.source = source
+            settings.check = { (text) throws(ConfigurationError) in
+                _ = try parse(text, file: source.path, app: app, overrides: overrides, environment: environment)
+            }
+            return settings
+        }
+        if let source = SettingsSource.inherited, source.requested == named { return try read(source) }
         let folder = app?.manifest.workingDirectory ?? directory
         let own = folder == "." ? "queues.yaml" : "\(folder)/queues.yaml"
         let files = FileManager.default
@@ -60,7 +89,7 @@ public struct WorkerConfiguration: Sendable {
         let takesInstalled = mayTakeInstalled && !files.fileExists(atPath: own) && files.isReadableFile(atPath: installed)
         let path = named ?? (takesInstalled ? installed : own)
         guard named != nil || FileManager.default.fileExists(atPath: path) else {
-            var settings = try parse(nil, file: "queues.yaml", app: app, overrides: overrides, environment: environment)
+            var settings = try read(SettingsSource(requested: nil, path: "queues.yaml", text: nil))
             let other = String(path.dropLast("yaml".count)) + "yml"
             if FileManager.default.fileExists(atPath: other) {
                 settings.warnings.append("\(other) is ignored: rename it to queues.yaml, or pass it with --config")
@@ -84,7 +113,7 @@ public struct WorkerConfiguration: Sendable {
                 ConfigurationProblem(source: option, key: "", message: "\(path) is empty; add your settings to it")
             ])
         }
-        return try parse(text, file: path, app: app, overrides: overrides, environment: environment)
+        return try read(SettingsSource(requested: named, path: path, text: text))
     }
 
     /// Reads settings from the text of a queues.yaml; nil stands for no file.
@@ -133,6 +162,10 @@ public struct WorkerConfiguration: Sendable {
         self.file = file
         environment = DeploymentEnvironment(reading: root, replacing: replaced)
         root.context.deployment = environment
+        sharedTLS = TLSBlock(shared: root)
+        root.context.sharedTLS = sharedTLS
+        proxy = HTTPProxy.read(root.section(keys.proxy, known: ConfigKeys.Proxy.all))
+        root.context.proxy = proxy
         broker = BrokerSettings(reading: root.section(keys.broker, known: ConfigKeys.Broker.all))
         resultBackend = ResultBackendSettings(
             reading: root.section(keys.resultBackend, known: ConfigKeys.ResultBackend.all)
@@ -148,10 +181,16 @@ public struct WorkerConfiguration: Sendable {
         applyEnvironment(root)
         health = HealthSettings(reading: root.section(keys.health, known: ConfigKeys.Health.all), consul: consul)
         telemetry = TelemetrySettings(reading: root.section(keys.telemetry, known: ConfigKeys.Telemetry.all))
+        kubernetes = KubernetesSettings(reading: root.section(ConfigKeys.Kubernetes.section, known: ConfigKeys.Kubernetes.all))
+        reloads = root.flag(keys.reload) ?? (root.context.pod != nil)
+        encryption = EncryptionSettings(reading: root.section(ConfigKeys.Encryption.section, known: ConfigKeys.Encryption.all))
         beat = BeatSettings(reading: root.section(keys.beat, known: ConfigKeys.Beat.all), consul: consul)
+        signing = SigningSettings(reading: root.section(ConfigKeys.Signing.section, known: ConfigKeys.Signing.all))
+        control = ControlSettings(reading: root.section(ConfigKeys.Control.section, known: ConfigKeys.Control.all))
         for section in SettingsSections.all {
             sections[section.key.name] = section.init(reading: root.section(section.key, known: section.known))
         }
+        connections = root.context.connections
         warnOfPolicies(root.context)
         root.context.warnOfUnknownVariables()
         warnings = root.context.warnings

@@ -71,7 +71,7 @@ public struct WorkerSettings: Sendable, Hashable {
 
     init(reading reader: SettingsReader) {
         let keys = ConfigKeys.Worker.self
-        hostname = reader.text(keys.hostname)?.text ?? hostname
+        hostname = reader.text(keys.hostname)?.text ?? reader.context.pod?.nodename ?? hostname
         queues = reader.values(keys.queues).map { $0.map(\.text) }
         excludeQueues = reader.values(keys.excludeQueues)?.map(\.text) ?? []
         createMissingQueues = reader.flag(keys.createMissingQueues) ?? createMissingQueues
@@ -79,6 +79,8 @@ public struct WorkerSettings: Sendable, Hashable {
         autoscale = Self.autoscale(reader)
         prefetchMultiplier = reader.integer(keys.prefetchMultiplier, in: 0...65535)
         isPrefetchMultiplierForced = reader.context.overrides[reader.path(of: keys.prefetchMultiplier)] != nil
+        // Kubernetes kills a pod after 30 s by default, and the worker needs time to requeue its tasks.
+        if reader.context.pod != nil { gracePeriod = .seconds(25) }
         gracePeriod = reader.duration(keys.gracePeriod, in: .zero ... .seconds(30 * 86400)) ?? gracePeriod
         softShutdownTimeout =
             reader.duration(keys.softShutdownTimeout, in: .zero ... .seconds(30 * 86400)) ?? softShutdownTimeout

@@ -1,9 +1,11 @@
 #include "ChardSystemCalls.h"
 
+#include <errno.h>
 #include <grp.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 long chard_send_descriptor(int socket, const void *bytes, long count, int descriptor) {
@@ -33,4 +35,38 @@ void chard_exec(char *const *arguments) {
   sigemptyset(&none);
   pthread_sigmask(SIG_SETMASK, &none, 0);
   execvp(arguments[0], arguments);
+}
+
+static volatile pid_t supervised;
+
+// A terminal sends its signals to the whole process group, so the child has those already.
+static void forward(int number, siginfo_t *info, void *context) {
+  (void)context;
+  int saved = errno;
+  if (info->si_code != SI_KERNEL || number == SIGHUP) kill(supervised, number);
+  errno = saved;
+}
+
+void chard_supervise(const char *path, char *const *arguments) {
+  static const int forwarded[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
+  sigset_t none;
+  sigemptyset(&none);
+  signal(SIGCHLD, SIG_DFL);
+  pid_t child = fork();
+  if (child < 0) return;
+  if (child == 0) {
+    sigprocmask(SIG_SETMASK, &none, 0);
+    execv(path, arguments);
+    _exit(127);
+  }
+  supervised = child;
+  struct sigaction action = {.sa_sigaction = forward, .sa_flags = SA_SIGINFO | SA_RESTART};
+  for (unsigned i = 0; i < sizeof forwarded / sizeof *forwarded; i++) sigaction(forwarded[i], &action, 0);
+  pthread_sigmask(SIG_SETMASK, &none, 0);
+  for (;;) {
+    int status;
+    pid_t ended = waitpid(-1, &status, 0);
+    if (ended == child) _exit(WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
+    if (ended < 0 && errno != EINTR) _exit(1);
+  }
 }

@@ -17,7 +17,7 @@ from celery.bin import worker as worker_command
 from celery.bin.celery import celery as celery_command
 from celery.platforms import maybe_drop_privileges, parse_gid, parse_uid
 
-from . import environment, manifest
+from . import environment, manifest, signing, tls
 from .command_line import CommandLine
 from .loader import Loader
 from .settings import Unsupported
@@ -38,6 +38,8 @@ def run(mode: str, arguments: list[str]) -> NoReturn:
     try:
         _read_secret_files()
         environment.install()
+        tls.install()
+        signing.follow_celery()
         if is_daemon:
             _load_daemon(line, loader, serves=mode == "run")
         else:
@@ -90,7 +92,17 @@ def _load_daemon(line: CommandLine, loader: Loader, serves: bool) -> None:
     Worker.start = start_worker
     Beat.run = lambda beat: loader.report(manifest.of_beat(beat, line, own))
     worker_command.maybe_drop_privileges = beat_command.maybe_drop_privileges = _drop_privileges
-    _run_celery([*line.globals, line.command, *line.rest])
+    defaults = _pod_options() if line.command == "worker" else []
+    _run_celery([*line.globals, line.command, *defaults, *line.rest])
+
+
+def _pod_options() -> list[str]:
+    """In Kubernetes, the default node name includes the namespace. A later --hostname overrides it."""
+    if not os.environ.get("KUBERNETES_SERVICE_HOST") or os.environ.get("CELERY_WORKER_HOSTNAME"):
+        return []
+    file = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
+    namespace = os.environ.get("POD_NAMESPACE") or (file.read_text().strip() if os.access(file, os.R_OK) else "")
+    return ["--hostname", f"celery@{os.environ.get('POD_NAME') or '%n'}.{namespace}"] if namespace else []
 
 
 def _drop_privileges(uid: str | None = None, gid: str | None = None) -> None:

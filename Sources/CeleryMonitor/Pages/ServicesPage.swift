@@ -118,7 +118,7 @@ struct ServicesPage: Page {
             leaderText: record.holder ?? "none",
             leaderKind: record.holder == nil ? "off" : "good",
             since: Format.time(record.since, now: now),
-            place: record.isInConsul ? "Consul" : "Redis",
+            place: record.isInConsul ? "Consul" : record.isLease ? "Kubernetes" : "Redis",
             lockKey: record.key
         )
     }

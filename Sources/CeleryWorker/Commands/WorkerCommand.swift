@@ -128,7 +128,7 @@ public struct WorkerCommand: AsyncParsableCommand {
         let beating = Task { await beat?.run() }
         let decisions = Decisions()
         let signals = Task { [logger = celery.logger] in await Self.obeySignals(worker, decisions, logger) }
-        let renewal = Task { if await worker.core.hasNewSecret() { kill(celery.processID, SIGHUP) } }
+        let renewal = Task { if await worker.core.needsRestart() { kill(celery.processID, SIGHUP) } }
         defer {
             signals.cancel()
             renewal.cancel()
@@ -167,7 +167,11 @@ public struct WorkerCommand: AsyncParsableCommand {
         // One reload at a time, and beside the other signals: importing an app may take long.
         let (reloads, reload) = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
         let reloading = Task {
-            for await _ in reloads where await worker.core.reloadPython() {
+            for await _ in reloads {
+                guard await worker.core.reloadPython() else {
+                    worker.core.resume(after: .reload)
+                    continue
+                }
                 if decisions.value.withLock({ $0.receive(.hup) }) == .warm { worker.stop() }
             }
         }

@@ -17,6 +17,7 @@ enum ControlCommands {
         AutoscaleCommand.self,
         CancelConsumer.self,
         ConfigurationCommand.self,
+        DrainCommand.self,
         MemoryDump.self,
         MemorySample.self,
         ObjectGraph.self,
@@ -36,12 +37,18 @@ enum ControlCommands {
         StatsCommand.self,
         TerminateCommand.self,
         TimeLimitCommand.self,
+        UndrainCommand.self,
     ]
 
     private static let byName = Dictionary(
         all.flatMap { type in type.names.map { ($0, type) } },
         uniquingKeysWith: { $1 }
     )
+
+    static func knows(_ name: String) -> Bool { byName[name] != nil }
+
+    /// The name with its aliases.
+    static func names(of name: String) -> [String] { byName[name]?.names ?? [name] }
 
     /// Carries out one request; whatever goes wrong becomes the answer `{"error": repr}` (`kombu/pidbox.py`,
     /// `Node.dispatch`).

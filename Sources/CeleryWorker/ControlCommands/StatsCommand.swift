@@ -21,7 +21,9 @@ struct StatsCommand: ControlCommand {
         stats["prefetch_count"] = .int(Self.prefetch(core))
         stats["rusage"] = ProcessUsage.current.map { .map(Self.usage($0)) } ?? "N/A"
         stats["sessions"] = core.sessionStats
-        stats["chard"] = .map(Self.own(core))
+        var own = Self.own(core)
+        own["certificates"] = CertificateReport(core.configuration.certificateFiles(of: "worker")).stats
+        stats["chard"] = .map(own)
         return .map(stats)
     }
 
@@ -55,7 +57,7 @@ struct StatsCommand: ControlCommand {
         let stuck = core.runs.stuck.all.map { CeleryValue.map(["id": .string($0.id), "name": .string($0.task)]) }
         var slots: CeleryMap = [:]
         for lane in core.pool.consumed { slots[lane.queue.name] = .int(lane.queue.concurrency) }
-        return [
+        var own: CeleryMap = [
             "slots": .map(slots),
             "running": .int(counts.running), "waiting": .int(counts.waiting), "threads": .int(counts.threads),
             "stuck": .array(stuck), "events-dropped": .int(core.events.droppedCount.load(ordering: .relaxed)),
@@ -63,6 +65,10 @@ struct StatsCommand: ControlCommand {
             // The longest of the tasks that run; null: one of them has none.
             "time-limit": limits.contains(nil) ? .null : .double(longest),
         ]
+        if let pod = core.configuration.kubernetes.pod {
+            own["pod"] = ["name": .string(pod.name), "namespace": pod.namespace.map(CeleryValue.string) ?? .null]
+        }
+        return own
     }
 
     private static func usage(_ usage: ProcessUsage) -> CeleryMap {

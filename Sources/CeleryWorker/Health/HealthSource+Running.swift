@@ -5,7 +5,7 @@ import UnixSignals
 
 extension HealthSource {
     /// Works until TERM or Ctrl-C, while a companion answers for it; a second Ctrl-C ends the process at once. Ends, too, when
-    /// it can't do its work and a file with a password has changed.
+    /// it can't do its work and a file with a password has changed, or when queues.yaml is to be reloaded.
     ///
     /// - Parameters:
     ///   - companion: begins before the work, withdraws with the signal and ends after the work.
@@ -14,10 +14,11 @@ extension HealthSource {
     /// - Throws: What keeps the companion from answering.
     package func runUntilSignal(
         companion: (any ProcessCompanion)?,
-        logger: Logger,
+        celery: Celery,
         _ work: @escaping @Sendable (Self) async -> Void
     ) async throws -> Bool {
         BrokenPipes.areSurvived()
+        let logger = celery.logger
         do { try await companion?.begin(self) } catch {
             await companion?.end()
             throw error
@@ -39,7 +40,7 @@ extension HealthSource {
             }
         }
         let renewal = Task {
-            let isChanged = await SecretFiles.haveChanged("\(kind) is unhealthy", logger: logger) {
+            let isChanged = await celery.needsRestart("\(kind) is unhealthy") {
                 await !self.health().isReady
             }
             if isChanged { work.cancel() }

@@ -36,6 +36,7 @@ extension WorkerCore {
 
     /// To consume nothing may be an operator's wish (`cancel_consumer`), so it is no failure.
     private var consumingVerdict: ProcessHealth.Verdict {
+        if let verdict = suspensionVerdict { return verdict }
         guard pool.consumed.isEmpty, partitions == nil, !shutdown.hasBegun else { return .fine }
         return .impaired("not consuming any queue: all consumers were cancelled")
     }

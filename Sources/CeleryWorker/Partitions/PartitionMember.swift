@@ -58,7 +58,7 @@ final class PartitionMember: Sendable {
                 first worker that consumes it
                 """
             )
-            return servePartitions(Set(0..<settings.count))
+            return followSuspension()
         }
         await turn()
         let loop = Task { [settings] in
@@ -81,14 +81,21 @@ final class PartitionMember: Sendable {
     /// Leaves the partitions to others, or takes part again (`cancel_consumer`, `add_consumer` with the exchange).
     func pause(_ pauses: Bool) {
         isPaused.store(pauses, ordering: .relaxed)
-        if table == nil { servePartitions(pauses ? [] : Set(0..<settings.count)) }
+        followSuspension()
     }
+
+    /// With Redis, the next heartbeat does this.
+    func followSuspension() {
+        if table == nil { servePartitions(isLeaving ? [] : Set(0..<settings.count)) }
+    }
+
+    private var isLeaving: Bool { isPaused.load(ordering: .relaxed) || pool.isSuspended }
 
     // MARK: A heartbeat
 
     private func turn() async {
         guard let table else { return }
-        if isPaused.load(ordering: .relaxed) {
+        if isLeaving {
             if state.withLock({ $0.lastBeat != nil }) { await leave() }
             return serve([])
         }

@@ -21,6 +21,8 @@ final class PoolServer: Sendable {
     /// Serves, if this process was started as a worker's child; returns if it was not.
     static func serveIfChild(_ celery: Celery) async throws {
         guard let membership = PoolMembership.current else { return }
+        // Takes the first frame if the program has not loaded its settings from a file.
+        _ = SettingsSource.inherited
         guard let socket = ParentSocket(descriptor: membership.descriptor, parent: membership.parent) else {
             throw CeleryError.notRunning(
                 "\(PoolMembership.variable) is set, but this process is not a child of a worker; unset it"

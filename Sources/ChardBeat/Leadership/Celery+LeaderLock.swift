@@ -4,8 +4,13 @@ extension Celery {
     /// - Parameters:
     ///   - prefix: Before the lock's keys, and itself behind `result_backend.key_prefix`.
     ///   - ttl: How long a leader that has died keeps the others from taking over.
-    /// - Throws: What keeps Consul's client from being made.
-    package func leaderLock(_ kind: LeaderLockKind, prefix: String, ttl: Duration) throws -> (any LeaderLock)? {
+    ///   - lease: The name of the Kubernetes Lease, if the settings give one.
+    /// - Throws: An error if the client for Consul or Kubernetes cannot be created.
+    package func leaderLock(_ kind: LeaderLockKind, prefix: String, ttl: Duration, lease: String?) throws -> (any LeaderLock)? {
+        if kind == .kubernetes {
+            let name = configuration.leaseName(lease, prefix: prefix)
+            return KubernetesLeaderLock(client: try configuration.kubernetes.client(), name: name, ttl: ttl)
+        }
         let prefix = configuration.resultBackend.keyPrefix + prefix
         guard kind == .consul else {
             return resultClient.map { RedisLeaderLock(client: $0, prefix: prefix, ttl: ttl) }
@@ -15,4 +20,13 @@ extension Celery {
         let key = "\(configuration.consul.leadersPrefix)\(prefix.replacing(":", with: "/"))lock"
         return ConsulLeaderLock(client: consul, key: key, ttl: ttl)
     }
+}
+
+extension WorkerConfiguration {
+    package func leaseName(_ configured: String?, prefix: String) -> String {
+        configured ?? KubernetesLeaderLock.name(for: resultBackend.keyPrefix + prefix)
+    }
+
+    /// Nil unless beat's lock is a Kubernetes Lease.
+    package var beatLease: String? { beat.lock == .kubernetes ? leaseName(beat.lease, prefix: beat.keyPrefix) : nil }
 }

@@ -7,6 +7,8 @@ package struct LeaderRecord: Sendable, Hashable {
     /// The key, in Consul's store or in Redis.
     package var key: String
     package var isInConsul: Bool
+    /// Whether `key` is the name of a Kubernetes Lease.
+    package var isLease = false
     /// Host and process; nil: nobody leads.
     package var holder: String?
     /// Seconds since 1970; nil: the lock does not tell.
@@ -43,9 +45,14 @@ package struct LeaderRecord: Sendable, Hashable {
             ?? "an unnamed process"
     }
 
-    /// The lock of the beats, where it is in Redis; nil: it is elsewhere, or there is nothing to send.
+    /// The lock of the beats, where it is in Redis or Kubernetes; nil: it is elsewhere, or there is nothing to send.
     package static func beat(_ celery: Celery) async throws -> LeaderRecord? {
         let settings = celery.configuration.beat
+        if let lease = celery.configuration.beatLease, !settings.entries.isEmpty {
+            var record = LeaderRecord(name: "beat", key: lease, isInConsul: false, holder: try await Beat.lock(celery).holder())
+            record.isLease = true
+            return record
+        }
         guard settings.lock == .redis, !settings.entries.isEmpty, let client = celery.results?.client else {
             return nil
         }

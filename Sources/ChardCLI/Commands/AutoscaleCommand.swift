@@ -2,14 +2,14 @@ import ArgumentParser
 import CeleryWorker
 import Cluster
 
-/// `chard autoscale`: lets Docker Swarm services follow the work in their queues.
+/// `chard autoscale`: lets Kubernetes Deployments or Docker Swarm services follow the work in their queues.
 struct AutoscaleCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "autoscale",
-        abstract: "Scale the Docker Swarm services in queues.yaml to match the load on their queues.",
+        abstract: "Scale Kubernetes Deployments or Docker Swarm services to match the load on their queues.",
         discussion: """
-            You can run several autoscalers against one Redis or Consul. Only one is active, and another takes over \
-            if it dies. Stop it with SIGTERM or Ctrl-C. To scale a single worker's concurrency, use chard worker \
+            You can run several autoscalers with a lock in Redis, Consul or Kubernetes. Only one is active, and \
+            another takes over if it dies. Stop it with SIGTERM or Ctrl-C. To scale a single worker's concurrency, use chard worker \
             --autoscale.
             """
     )
@@ -31,7 +31,7 @@ struct AutoscaleCommand: AsyncParsableCommand {
         // In Consul and at its port it would stand for the one that scales.
         let companion = dryRun ? nil : try ClusterMember.companion(for: celery)
         await companion?.prepare()
-        let restarts = try await autoscaler.runUntilSignal(companion: companion, logger: celery.logger) { await $0.run() }
+        let restarts = try await autoscaler.runUntilSignal(companion: companion, celery: celery) { await $0.run() }
         if restarts { await celery.restartProgram() }
     }
 }

@@ -11,9 +11,18 @@ struct CheckCommand: AsyncParsableCommand {
     @OptionGroup var settings: SettingsOptions
     @OptionGroup var output: JSONOption
 
+    @Flag(help: "Instead, list what is unencrypted, unauthenticated or over-privileged, with the fixes.")
+    var security = false
+
     func run() async throws {
         let configuration = try settings.load()
+        if security {
+            let findings = await SecurityAudit(configuration: configuration).findings()
+            SecurityAudit.show(findings, asJSON: output.json)
+            return try exit(problems: findings.count { $0.level == .problem })
+        }
         var findings = Self.settings(configuration)
+        findings += CheckCertificates.findings(configuration)
         findings += await EnvironmentSetup.findings(configuration)
         findings += await CheckBroker.findings(configuration)
         findings = SettingsCheck.adding(await CheckFlow.held(configuration), to: findings)
@@ -23,6 +32,7 @@ struct CheckCommand: AsyncParsableCommand {
         findings += await EnvironmentSetup.gatewayFindings(configuration)
         findings += await CheckGateway.findings(configuration)
         findings += await CheckConsul.findings(configuration)
+        findings += await CheckKubernetes.findings(configuration)
         let count = findings.count { $0.level == .problem }
         var table = TextTable("state", "what", "finding")
         for finding in findings {
@@ -31,6 +41,10 @@ struct CheckCommand: AsyncParsableCommand {
             table.add(state, output.reworded(finding.subject), output.reworded(finding.text))
         }
         output.show(table)
+        try exit(problems: count)
+    }
+
+    private func exit(problems count: Int) throws {
         guard count > 0 else { return }
         if !output.json { print("\n\(count) problem\(count == 1 ? "" : "s")") }
         throw ExitCode.failure

@@ -82,8 +82,8 @@ struct MonitorCommand: AsyncParsableCommand {
             }
         }
         defer { signals.cancel() }
-        let renewal = Task { [health = server.health, logger = celery.logger] in
-            let isChanged = await SecretFiles.haveChanged("the monitor cannot connect to a server", logger: logger) {
+        let renewal = Task { [health = server.health] in
+            let isChanged = await celery.needsRestart("the monitor cannot connect to a server") {
                 await !health.health().isReady
             }
             if isChanged { await services.triggerGracefulShutdown() }

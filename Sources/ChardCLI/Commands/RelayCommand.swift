@@ -2,6 +2,7 @@ import ArgumentParser
 import CeleryWorker
 import ChardPostgres
 import Cluster
+import ProcessEngine
 
 /// `chard relay`: publishes what transactions have put into a database's outbox.
 struct RelayCommand: AsyncParsableCommand {
@@ -25,8 +26,9 @@ struct RelayDatabase: ParsableArguments {
     var database: String?
 
     func url(_ configuration: WorkerConfiguration) throws -> PostgresURL {
-        if let database { return try PostgresURL(database, database: configuration.environment.database) }
-        guard let url = configuration.section(RelaySettings.self).url else {
+        let relay = configuration.section(RelaySettings.self)
+        if let database { return try PostgresURL(database, in: configuration.environment, tls: relay.tls) }
+        guard let url = relay.url else {
             throw ValidationError("no database is configured; set relay.url or CHARD_RELAY_URL, or pass --database")
         }
         return url
@@ -51,7 +53,7 @@ struct RelayRunCommand: AsyncParsableCommand {
         let relay = Relay(celery, try database.url(celery.configuration), interval: interval)
         let companion = try ClusterMember.companion(for: celery)
         await companion?.prepare()
-        let restarts = try await relay.runUntilSignal(companion: companion, logger: celery.logger) { await $0.run() }
+        let restarts = try await relay.runUntilSignal(companion: companion, celery: celery) { await $0.run() }
         if restarts { await celery.restartProgram() }
     }
 }

@@ -32,6 +32,12 @@ enum SystemHealth {
         let measured: CeleryValue = [
             "1m": .double(numbers[0]), "5m": .double(numbers[1]), "15m": .double(numbers[2]), "cores": .int(cores),
         ]
+        if Machine.isContainer {
+            // With a load of 4 per core, processes wait for three quarters of the time.
+            guard let pressure = Machine.cpuPressure, pressure > 100 - 100 / mostLoadPerCore else { return measured }
+            let reason = "the container waited for a core for \(pressure) % of the last minute"
+            throw HealthProbe.Unhealthy(reason: reason, measured: measured)
+        }
         guard numbers[0] / Double(cores) <= mostLoadPerCore else {
             let reason = "the 1-minute load average of \(numbers[0]) is high for \(cores) cores"
             throw HealthProbe.Unhealthy(reason: reason, measured: measured)

@@ -72,6 +72,13 @@ extension RemoteCommand {
             ["queue": .text]
         ),
         RemoteCommand(.control, "disable_events", help: "Tell worker(s) to stop sending task-related events."),
+        RemoteCommand(
+            .control,
+            "drain",
+            "[seconds=3600]",
+            help: "Take no new tasks for that long, and finish the running ones (Chard only).",
+            ["seconds": .number]
+        ),
         RemoteCommand(.control, "election", help: "Hold election."),
         RemoteCommand(.control, "enable_events", help: "Tell worker(s) to send task-related events."),
         RemoteCommand(.control, "heartbeat", help: "Tell worker(s) to send event heartbeat immediately."),
@@ -115,6 +122,7 @@ extension RemoteCommand {
             help: "Tell worker(s) to modify the time limit for task by type.",
             ["task_name": .text, "soft": .number, "hard": .number]
         ),
+        RemoteCommand(.control, "undrain", help: "End a drain (Chard only)."),
     ]
 
     /// One line per command, for the help.

@@ -24,6 +24,20 @@ package enum Machine {
         return getloadavg(&loads, 3) == 3 ? loads : nil
     }
 
+    /// Whether this process runs in a container, where the load average is that of the whole host.
+    package static let isContainer =
+        ProcessInfo.processInfo.environment["KUBERNETES_SERVICE_HOST"] != nil
+        || ["/.dockerenv", "/run/.containerenv"].contains { FileManager.default.fileExists(atPath: $0) }
+
+    /// The percentage of the last minute in which all runnable processes of the control group waited for a core. Nil without
+    /// cgroup v2's pressure information.
+    package static var cpuPressure: Double? { pressure(in: text("/sys/fs/cgroup/cpu.pressure") ?? "") }
+
+    static func pressure(in text: String) -> Double? {
+        let words = text.split(separator: "\n").first { $0.hasPrefix("full ") }?.split(separator: " ")
+        return words?.first { $0.hasPrefix("avg60=") }.flatMap { Double($0.dropFirst("avg60=".count)) }
+    }
+
     /// Those that are in use.
     package static var processors: Int { max(1, sysconf(Int32(_SC_NPROCESSORS_ONLN))) }
 

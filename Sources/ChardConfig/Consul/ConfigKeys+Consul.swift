@@ -119,6 +119,11 @@ extension ConfigKeys {
             "The port for these endpoints. 0 selects a free port. Default: none (disabled), or 0 when registering "
                 + "with Consul."
         )
-        public static let all = [address, port]
+        public static let startupTask = ConfigKey(
+            "startup_task",
+            "A task without arguments that each worker must run successfully before it consumes its queues and becomes "
+                + "ready. Default: none."
+        )
+        public static let all = [address, port, startupTask, ServerTLS.block]
     }
 }

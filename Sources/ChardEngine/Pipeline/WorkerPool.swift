@@ -27,6 +27,7 @@ package final class WorkerPool: WorkerPart {
     package let prefetch: Int
     /// Whether more results wait for Redis than should be in memory.
     package let hasBacklog = Atomic<Bool>(false)
+    private let suspended = Atomic<Bool>(false)
     private let broker: BrokerSide
     private let state: Mutex<Size>
 
@@ -49,7 +50,7 @@ package final class WorkerPool: WorkerPart {
             maxRunners: min(slots + 4, 1024),
             hasThreads: hasThreads
         )
-        processes = ProcessPool(configuration.worker, logger: site.logger) { events.passOn($0, $1) }
+        processes = ProcessPool(configuration.worker, source: configuration.source, logger: site.logger) { events.passOn($0, $1) }
         python = PythonPool(configuration, size: initialSize ?? slots, logger: site.logger)
         disablesPrefetch = python?.app.manifest.disablesPrefetch ?? false
     }
@@ -78,6 +79,24 @@ package final class WorkerPool: WorkerPart {
         broker.submit(.cancelConsumer(lane))
     }
 
+    /// Whether the worker takes no new tasks, for example because it is draining.
+    package var isSuspended: Bool { suspended.load(ordering: .relaxed) }
+
+    /// Partitions are not affected here, because they must be handed over in order.
+    package func setSuspended(_ isSuspended: Bool) {
+        suspended.store(isSuspended, ordering: .relaxed)
+        for lane in consumed where !lane.isPartition && !lane.queue.isForStartup {
+            // A worker's own queue expires without a consumer, so it is declared again.
+            broker.submit(!isSuspended && lane.queue.broadcast != nil ? .consume(lane) : .adjust(lane))
+        }
+    }
+
+    package var hasProcessTasks: Bool {
+        celery.registry.all.contains { task in
+            task.python == nil && (configuration.catalogue.settings(forTask: task.name)?.pool ?? task.options.pool) == .processes
+        }
+    }
+
     // MARK: Slots
 
     /// How many tasks may run at once in all, as `inspect stats` reports it.
@@ -85,7 +104,7 @@ package final class WorkerPool: WorkerPart {
 
     /// As the settings say, before pool control.
     package var configuredSize: Int {
-        configuration.worker.concurrency ?? lanes.all.reduce(0) { $0 + $1.queue.concurrency }
+        configuration.worker.concurrency ?? lanes.all.reduce(0) { $0 + ($1.queue.isForStartup ? 0 : $1.queue.concurrency) }
     }
 
     /// Sets how many tasks may run at once in all, at least one. What runs goes on. A queue keeps its own limit where that is the
@@ -113,6 +132,7 @@ package final class WorkerPool: WorkerPart {
     package func isHeldUp(_ lane: Lane) -> Bool {
         lane.isPaused.load(ordering: .relaxed) || isFull(lane) || areChildrenBusy
             || lane.hasEarlyAcknowledgements && hasBacklog.load(ordering: .relaxed)
+            || isSuspended && !lane.isPartition && !lane.queue.isForStartup
     }
 
     /// Whether prefetching is disabled and every Python child has a task, so that no message may wait here.

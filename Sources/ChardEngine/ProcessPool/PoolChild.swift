@@ -51,7 +51,8 @@ final class PoolChild: Sendable, RunProcess {
         process = try FramedChild()
     }
 
-    func start(_ request: SpawnRequest, _ callbacks: Callbacks) {
+    func start(_ request: SpawnRequest, settings: [UInt8]? = nil, _ callbacks: Callbacks) {
+        if let settings { process.send(settings) }
         process.start(
             request,
             threadName: "chard-pool-\(number)",

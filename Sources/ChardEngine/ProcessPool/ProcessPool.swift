@@ -37,10 +37,18 @@ package final class ProcessPool: Sendable {
     let logger: Logger
     /// How many children there may be by the settings.
     let initialLimit: Int
+    /// The first frame for each child; see ``SettingsSource``.
+    private let settingsFrame: [UInt8]?
     private let state: Mutex<State>
 
     /// - Parameter onEvent: Called with what children tell monitors.
-    init(_ settings: WorkerSettings, logger: Logger, onEvent: @escaping EventSink.Relay = { _, _ in }) {
+    init(
+        _ settings: WorkerSettings,
+        source: SettingsSource? = nil,
+        logger: Logger,
+        onEvent: @escaping EventSink.Relay = { _, _ in }
+    ) {
+        settingsFrame = source?.frame
         self.onEvent = onEvent
         maxTasksPerChild = settings.maxTasksPerChild
         maxMemoryPerChild = settings.maxMemoryPerChild
@@ -105,13 +113,27 @@ package final class ProcessPool: Sendable {
 
     // MARK: Children
 
+    /// Starts a child before a task needs one. Returns whether it became ready.
+    package func startChild(unless isCancelled: () -> Bool) async -> Bool {
+        let child = state.withLock { state in
+            let child = takeFree(&state)
+            if let child { state.idle.append(child) }
+            return child
+        }
+        while let child, !isCancelled(), state.withLock({ $0.children.contains { $0 === child } }) {
+            if child.isReady { return true }
+            guard (try? await Task.sleep(for: .milliseconds(20))) != nil else { break }
+        }
+        return false
+    }
+
     private func makeChild(_ state: inout State) -> PoolChild? {
         state.nextNumber += 1
         do throws(ProcessError) {
             let child = try PoolChild(number: state.nextNumber)
             state.children.append(child)
             state.counts.started += 1
-            child.start(request(number: child.number), callbacks)
+            child.start(request(number: child.number), settings: settingsFrame, callbacks)
             watchStart(of: child)
             return child
         } catch {
@@ -125,6 +147,7 @@ package final class ProcessPool: Sendable {
         var environment = ProcessInfo.processInfo.environment
         let membership = PoolMembership(parent: ProcessInfo.processInfo.processIdentifier, number: number)
         environment[PoolMembership.variable] = membership.text
+        environment[SettingsSource.variable] = settingsFrame.map { "\($0.count)" }
         var request = SpawnRequest.itself(arguments: CommandLine.arguments, environment: environment)
         request.ignoresTermination = true
         return request

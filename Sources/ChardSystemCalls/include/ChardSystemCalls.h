@@ -10,3 +10,7 @@ int chard_become_user(unsigned user, unsigned group, const unsigned *groups, lon
 
 // Replaces the program, with no signal blocked. Returns only on failure.
 void chard_exec(char *const *arguments);
+
+// Runs the program at `path` as a child, forwards signals to it, reaps orphans and exits with the child's status.
+// Returns only if there can be no child.
+void chard_supervise(const char *path, char *const *arguments);

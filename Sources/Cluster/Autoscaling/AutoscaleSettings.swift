@@ -1,10 +1,11 @@
 import CeleryWorker
 import ChardDocker
+import ChardHTTP
 import ChardIO
 
-/// Which Swarm services are scaled, and by which rules (`autoscale:` in queues.yaml).
+/// Which Swarm services or Kubernetes Deployments are scaled, and by which rules (`autoscale:` in queues.yaml).
 package struct AutoscaleSettings: SettingsSection {
-    package static let key = ConfigKey("autoscale", "Autoscaling of Swarm services.", isScalar: false)
+    package static let key = ConfigKey("autoscale", "Autoscaling of Kubernetes Deployments or Swarm services.", isScalar: false)
     package static let known: [ConfigKey]? = ConfigKeys.Autoscale.all
 
     struct Service: Sendable, Hashable {
@@ -14,11 +15,18 @@ package struct AutoscaleSettings: SettingsSection {
         var rules: ScalingRules
     }
 
+    enum Platform: String, CaseIterable {
+        case swarm, kubernetes
+    }
+
+    var platform = Platform.swarm
     var docker = DockerURL.local
     var tls = TLSSettings()
+    var proxy: HTTPProxy?
     /// Seconds between two looks.
     var interval = 10.0
     var lock = LeaderLockKind.redis
+    var lease: String?
     var lockTTL: Duration = .seconds(15)
     /// Behind `result_backend.key_prefix`.
     var keyPrefix = "{chard:autoscaler}:"
@@ -28,7 +36,11 @@ package struct AutoscaleSettings: SettingsSection {
 
     package init(reading reader: SettingsReader) {
         let keys = ConfigKeys.Autoscale.self
+        platform = reader.choice(keys.platform, of: Platform.self) ?? platform
         readDocker(reader)
+        for key in [keys.docker, keys.tls, keys.stack] where platform == .kubernetes && reader.has(key) {
+            reader.problem("applies only to platform: swarm; the `kubernetes` section configures the connection", key)
+        }
         interval = reader.duration(keys.interval, in: .milliseconds(500) ... .seconds(600))?.secondsValue ?? interval
         lockTTL = reader.duration(keys.lockTTL, in: .seconds(1) ... .seconds(600)) ?? lockTTL
         lock = reader.choice(keys.lock, of: LeaderLockKind.self) ?? lock
@@ -39,17 +51,21 @@ package struct AutoscaleSettings: SettingsSection {
                 keys.lockTTL
             )
         }
+        lease = reader.leaseName(keys.lease, lock: lock)
         keyPrefix = reader.text(keys.keyPrefix)?.text ?? keyPrefix
         isDryRun = reader.flag(keys.dryRun) ?? isDryRun
         var rules = ScalingRules()
         rules.read(reader.section(keys.defaults, known: ConfigKeys.AutoscaleService.rules))
         let stack = reader.text(keys.stack).map { reader.context.deployment.serviceName($0.text) }
         let list = reader.section(keys.services, known: nil)
-        if stack == nil, !list.names.isEmpty, reader.context.deployment.name != nil {
+        if platform == .swarm, stack == nil, !list.names.isEmpty, reader.context.deployment.name != nil {
             reader.context.warning("autoscale.stack is not set, so autoscale.services are the same in every environment")
         }
         for name in list.names {
             let section = list.section(named: name, known: ConfigKeys.AutoscaleService.all)
+            if platform == .kubernetes, !KubernetesSettings.isObjectName(name) {
+                reader.problem("\(name) is not a Deployment name: use lowercase letters, digits and hyphens", keys.services)
+            }
             services.append(Self.service(name, section, rules, stack: stack))
         }
         for (index, service) in services.enumerated()
@@ -58,13 +74,23 @@ package struct AutoscaleSettings: SettingsSection {
         }
     }
 
+    /// The Kubernetes Deployments that are scaled.
+    package var deployments: [String] { platform == .kubernetes ? services.map(\.name) : [] }
+
+    /// Nil unless the lock is a Kubernetes Lease.
+    package func leaseName(_ configuration: WorkerConfiguration) -> String? {
+        lock == .kubernetes ? configuration.leaseName(lease, prefix: keyPrefix) : nil
+    }
+
     private mutating func readDocker(_ reader: SettingsReader) {
         let keys = ConfigKeys.Autoscale.self
-        let section = reader.section(keys.tls, known: ConfigKeys.TLS.all)
-        tls = TLSSettings(reading: section)
+        let block = reader.tlsBlock()
+        (tls, proxy) = (block.settings, reader.context.proxy)
         guard let value = reader.text(keys.docker) else { return }
         do {
-            docker = try DockerURL(value.text, tls: !section.names.isEmpty)
+            docker = try DockerURL(value.text, tls: block.ownPath != nil)
+            if !docker.isTLS { reader.reject(block, for: value, keys.docker, fix: "use tcp:// or https://") }
+            if value.text.contains("://"), !value.text.hasPrefix("unix:") { reader.noteConnection(docker.isTLS ? tls : nil, url: value.text) }
         } catch {
             reader.problem(error.description, keys.docker, at: value)
         }

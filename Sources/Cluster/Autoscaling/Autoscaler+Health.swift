@@ -9,7 +9,7 @@ extension Autoscaler: HealthSource {
         let condition = condition.withLock { $0 }
         var checks = [ProcessHealth.Check("lock", .fine)]
         if case .failing(let problem) = condition.standing { checks[0].verdict = .failing(problem) }
-        checks.append(.init("docker", condition.dockerProblem.map { .failing($0) } ?? .fine))
+        checks.append(.init(platform.title.lowercased(), condition.platformProblem.map { .failing($0) } ?? .fine))
         checks.append(.init("figures", condition.figuresProblem.map { .impaired($0) } ?? .fine))
         return ProcessHealth(checks: checks, isStopping: condition.isStopping)
     }
@@ -55,7 +55,7 @@ extension Autoscaler: HealthSource {
             HealthMetric(
                 "chard_autoscaler_refused_total",
                 isCounter: true,
-                "Scaling changes that Docker did not apply",
+                "Scaling changes that Docker or Kubernetes did not apply",
                 condition.refused.sorted { $0.key < $1.key }.map { ([("service", $0)], Double($1)) }
             ),
         ]

@@ -4,7 +4,7 @@ import ChardDocker
 import Logging
 import Synchronization
 
-/// Lets Swarm services follow the work in their queues (`autoscale:` in queues.yaml).
+/// Lets Kubernetes Deployments or Swarm services follow the work in their queues (`autoscale:` in queues.yaml).
 ///
 /// Any number of them may run; one leads and scales, the others wait for its lock. A look goes from the figures
 /// (``ServiceSurvey``) over the rules (``ScalingNeed``) to a decision (``ScalingDecision``), which is told and carried out.
@@ -14,7 +14,7 @@ package final class Autoscaler: Sendable {
         var standing = LeaderElection.Standing.waiting
         var isStopping = false
         /// What keeps it from reading or changing services; known of those that wait, too.
-        var dockerProblem: String?
+        var platformProblem: String?
         /// What keeps it from knowing the queues or the workers.
         var figuresProblem: String?
         var services: [ServiceState] = []
@@ -27,7 +27,7 @@ package final class Autoscaler: Sendable {
     let celery: Celery
     let settings: AutoscaleSettings
     let isDryRun: Bool
-    let docker: DockerClient
+    let platform: any ScalingPlatform
     let logger: Logger
     let condition = Mutex(Condition())
     private let election: LeaderElection
@@ -47,9 +47,12 @@ package final class Autoscaler: Sendable {
         settings = celery.configuration.section(AutoscaleSettings.self)
         self.isDryRun = isDryRun || settings.isDryRun
         guard !settings.services.isEmpty else { throw AutoscalerError.noServices }
-        docker = try DockerClient(settings.docker, tls: settings.tls)
+        switch settings.platform {
+        case .swarm: platform = SwarmPlatform(docker: try DockerClient(settings.docker, tls: settings.tls, proxy: settings.proxy))
+        case .kubernetes: platform = KubernetesPlatform(client: try celery.configuration.kubernetes.client())
+        }
         let shared =
-            isSingle ? nil : try celery.leaderLock(settings.lock, prefix: settings.keyPrefix, ttl: settings.lockTTL)
+            isSingle ? nil : try celery.leaderLock(settings.lock, prefix: settings.keyPrefix, ttl: settings.lockTTL, lease: settings.lease)
         guard let lock = isSingle ? SingleLeaderLock() : shared else { throw AutoscalerError.noLock }
         election = LeaderElection(
             lock: lock,
@@ -63,7 +66,7 @@ package final class Autoscaler: Sendable {
     /// Goes on until the task is cancelled.
     package func run() async {
         let names = settings.services.map(\.name).joined(separator: ", ")
-        logger.info("autoscaler: Watching \(names) at \(docker.url)\(isDryRun ? " (dry run, nothing is changed)" : "")")
+        logger.info("autoscaler: Watching \(names) at \(platform.address)\(isDryRun ? " (dry run, nothing is changed)" : "")")
         if celery.configuration.management.url == nil {
             let advice = "queue metrics are unavailable, so only CPU and memory are used"
             logger.warning("autoscaler: management.url (CHARD_MANAGEMENT_URL) is not set: \(advice)")
@@ -72,7 +75,7 @@ package final class Autoscaler: Sendable {
         await election.run { standing in
             condition.withLock { $0.standing = standing }
         } isFit: {
-            condition.withLock { $0.dockerProblem == nil }
+            condition.withLock { $0.platformProblem == nil }
         } lead: { keeper in
             await lead(keeper)
             condition.withLock { condition in
@@ -92,7 +95,7 @@ package final class Autoscaler: Sendable {
         var failures = 0
         while keeper.isHeld, !Task.isCancelled {
             await term.look()
-            failures = condition.withLock { $0.dockerProblem } == nil ? 0 : failures + 1
+            failures = condition.withLock { $0.platformProblem } == nil ? 0 : failures + 1
             guard failures < Self.patience else { return }
             try? await Task.sleep(for: .seconds(settings.interval))
         }
@@ -117,7 +120,7 @@ package final class Autoscaler: Sendable {
 
     private func engineProblem() async -> String? {
         do {
-            _ = try await docker.services(named: settings.services.map(\.name))
+            _ = try await platform.workloads(named: settings.services.map(\.name))
             return nil
         } catch {
             return "\(error)"
@@ -128,22 +131,23 @@ package final class Autoscaler: Sendable {
         let isNews = condition.withLock { condition in
             // Who leads by now finds out by its looks.
             if case .leading = condition.standing { return false }
-            defer { condition.dockerProblem = problem }
-            return (condition.dockerProblem == nil) != (problem == nil)
+            defer { condition.platformProblem = problem }
+            return (condition.platformProblem == nil) != (problem == nil)
         }
         guard isNews else { return }
         if let problem {
-            logger.warning("autoscaler: \(problem); not requesting the lock until Docker is available")
+            logger.warning("autoscaler: \(problem); not requesting the lock until \(platform.title) is available")
         } else {
-            logger.notice("autoscaler: Docker is available again; requesting the lock")
+            logger.notice("autoscaler: \(platform.title) is available again; requesting the lock")
         }
     }
 }
 
-/// What keeps the autoscaler from starting.
+/// Why the autoscaler cannot start, or cannot drain a worker.
 package enum AutoscalerError: Error, Sendable, CustomStringConvertible {
     case noServices
     case noLock
+    case drainRejected(node: String, reason: String)
 
     package var description: String {
         switch self {
@@ -152,7 +156,9 @@ package enum AutoscalerError: Error, Sendable, CustomStringConvertible {
                 + "e.g. {worker-inference: {queues: [inference], max: 10}}"
         case .noLock:
             "cannot start the autoscaler: no store is configured for its lock; set result_backend.url, or "
-                + "consul.url and autoscale.lock: consul, or use --no-lock if this is the only autoscaler"
+                + "autoscale.lock to consul or kubernetes, or use --no-lock if this is the only autoscaler"
+        case .drainRejected(let node, let reason):
+            "\(node) rejected the drain command: \(reason); add drain and undrain to control.allow"
         }
     }
 }

@@ -1,7 +1,7 @@
 import CeleryProtocol
 import CeleryWorker
-import ChardDocker
 import ChardIO
+import ChardKubernetes
 import Logging
 import Synchronization
 
@@ -11,6 +11,7 @@ struct AutoscalerTerm {
     private let keeper: LeaseKeeper
     private var survey: ServiceSurvey
     private var histories: [String: ScalingHistory] = [:]
+    private var drainers: [String: PodDrainer] = [:]
     /// What the log has said of a service last, without its numbers.
     private var said: [String: String] = [:]
     private var nextStatus = 0.0
@@ -18,27 +19,27 @@ struct AutoscalerTerm {
     init(_ autoscaler: Autoscaler, _ keeper: LeaseKeeper) {
         self.autoscaler = autoscaler
         self.keeper = keeper
-        survey = ServiceSurvey(autoscaler.celery, autoscaler.settings, autoscaler.docker)
+        survey = ServiceSurvey(autoscaler.celery, autoscaler.settings, autoscaler.platform)
     }
 
     mutating func look() async {
         let result = await survey.look()
         guard !Task.isCancelled else { return }
-        note("docker", result.dockerProblem)
+        note(autoscaler.platform.title.lowercased(), result.platformProblem)
         note("figures", result.figuresProblem)
         autoscaler.condition.withLock { condition in
-            condition.dockerProblem = result.dockerProblem
+            condition.platformProblem = result.platformProblem
             condition.figuresProblem = result.figuresProblem
         }
         var (states, hasChanged) = ([ServiceState](), false)
         for service in autoscaler.settings.services {
-            guard let (docker, sample) = result.services[service.name] else {
-                let problem = result.dockerProblem ?? "the swarm has no replicated service with this name"
-                if result.dockerProblem == nil { note(service.name, "\(service.name): \(problem)") }
+            guard let (workload, sample) = result.services[service.name] else {
+                let problem = result.platformProblem ?? autoscaler.platform.missingService
+                if result.platformProblem == nil { note(service.name, "\(service.name): \(problem)") }
                 states.append(ServiceState(service: service, problem: problem))
                 continue
             }
-            let (decision, isChange) = await decide(service, docker, sample)
+            let (decision, isChange) = await decide(service, workload, sample)
             hasChanged = hasChanged || isChange
             states.append(ServiceState(service: service, sample: sample, decision: decision))
         }
@@ -52,49 +53,81 @@ struct AutoscalerTerm {
     /// - Returns: What was decided, and whether it has led to anything.
     private mutating func decide(
         _ service: AutoscaleSettings.Service,
-        _ docker: DockerService,
+        _ workload: Workload,
         _ sample: ServiceSample
     ) async -> (ScalingDecision, Bool) {
         let now = MonotonicTime.now.seconds
-        var history = histories[service.name] ?? ScalingHistory(after: Self.lastChange(docker, sample, now: now))
-        history.add(ScalingNeed(service, sample), sample, service.rules, now: now)
-        let decision = ScalingDecision(service, sample, history, now: now)
+        var history = histories[service.name] ?? ScalingHistory(after: Self.lastChange(workload, sample, now: now))
+        let need = ScalingNeed(service, sample)
+        history.add(need, sample, service.rules, now: now)
+        var decision = ScalingDecision(service, sample, history, now: now)
         defer { histories[service.name] = history }
-        guard decision.isDue else {
+        let goal = decision.wanted
+        // A look without metrics is no reason to resume drained workers. If it stays that way, their drains expire.
+        let isBlind = if case .unknown = need.fewest { !decision.isDue } else { false }
+        if let pods = workload.pods, sample.canDrain, !isBlind, !autoscaler.isDryRun, keeper.isHeld {
+            await drain(pods, of: service, &decision, now: now)
+        }
+        guard decision.isDue, decision.wanted != sample.replicas else {
             explain(service, sample, decision)
             return (decision, false)
         }
-        let outcome = autoscaler.isDryRun ? .applied : await apply(decision, to: docker)
-        if outcome == .applied { history.changed(decision, sample, isDryRun: autoscaler.isDryRun, now: now) }
+        let outcome = autoscaler.isDryRun ? .applied : await apply(decision, to: workload)
+        if outcome == .applied, decision.wanted != goal {
+            history.partlyShrunk(to: decision.wanted)
+        } else if outcome == .applied {
+            history.changed(decision, sample, isDryRun: autoscaler.isDryRun, now: now)
+        }
         if outcome == .overtaken { return (decision, false) }
         said[service.name] = nil
         await autoscaler.report(decision, of: service, sample, outcome)
         return (decision, true)
     }
 
-    /// The engine knows when a service was last changed, but not what about it: the cooldown of a leader before us counts.
-    private static func lastChange(
-        _ docker: DockerService,
-        _ sample: ServiceSample,
+    /// Drains the surplus pods, resumes those that are needed again, and limits a scale-down to the pods that are idle.
+    private mutating func drain(
+        _ pods: PodSet,
+        of service: AutoscaleSettings.Service,
+        _ decision: inout ScalingDecision,
         now: Double
-    ) -> ScalingHistory.Change? {
-        guard let time = docker.updatedAt.flatMap({ Timestamp(iso: $0) }) else { return nil }
+    ) async {
+        let replicas = pods.deployment.replicas
+        let wanted = decision.isDue ? min(decision.wanted, replicas) : replicas
+        var drainer = drainers[service.name] ?? PodDrainer(autoscaler.celery, interval: autoscaler.settings.interval)
+        defer { drainers[service.name] = drainer }
+        do {
+            let progress = try await drainer.step(pods, wanted: wanted, interrupts: service.rules.interruptsTasks, now: now)
+            guard wanted < replicas else { return }
+            decision.wanted = progress.replicas
+            if progress.draining > 0 { decision.reason += "; draining \(ScalingNeed.replicas(progress.draining))" }
+        } catch {
+            if wanted < replicas { decision.wanted = replicas }
+            decision.reason += "; cannot drain or resume workers: \(error)"
+            autoscaler.condition.withLock { $0.figuresProblem = "cannot drain the workers of \(service.name): \(error)" }
+        }
+    }
+
+    /// The platform knows when a service was last changed, but not how. A previous leader's cooldown still applies.
+    private static func lastChange(_ workload: Workload, _ sample: ServiceSample, now: Double) -> ScalingHistory.Change? {
+        guard let time = workload.updatedAt.flatMap({ Timestamp(iso: $0) }) else { return nil }
         let age = max(0, WallClock.seconds - time.secondsSince1970)
         return .init(time: now - age, from: sample.replicas, to: sample.replicas, isForeign: false)
     }
 
     /// Sets the number of replicas, if this is still the leader and nobody has changed the service meanwhile.
-    private func apply(_ decision: ScalingDecision, to docker: DockerService) async -> Autoscaler.Outcome {
-        var docker = docker
+    private func apply(_ decision: ScalingDecision, to workload: Workload) async -> Autoscaler.Outcome {
+        var workload = workload
         do {
             for _ in 0..<3 {
                 let left = keeper.lease.validUntil - .now
                 guard keeper.isHeld, left > .milliseconds(100) else { return .overtaken }
-                if try await autoscaler.docker.scale(docker, to: decision.wanted, within: left) { return .applied }
-                guard let new = try await autoscaler.docker.services(named: [docker.name]).first,
-                    new.replicas == docker.replicas, !new.isUpdating
+                if try await workload.scale(decision.wanted, left) { return .applied }
+                // The pods have probably changed, so the next look must decide again which of them can go.
+                if workload.pods != nil, decision.wanted < workload.replicas { return .overtaken }
+                guard let new = try await autoscaler.platform.workloads(named: [workload.name]).first,
+                    new.replicas == workload.replicas, new.update == nil
                 else { return .overtaken }
-                docker = new
+                workload = new
             }
             return .failed("another client keeps updating the service")
         } catch {

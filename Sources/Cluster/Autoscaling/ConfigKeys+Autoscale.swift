@@ -2,6 +2,7 @@ import CeleryWorker
 
 extension ConfigKeys {
     enum Autoscale {
+        static let platform = ConfigKey("platform", "The orchestrator: swarm or kubernetes. Default: swarm.")
         static let docker = ConfigKey(
             "docker",
             "The Docker API of a Swarm manager: unix:///path, tcp://host:2375 or https://host:2376. Default: "
@@ -19,7 +20,13 @@ extension ConfigKeys {
         static let interval = ConfigKey("interval", "Time between scaling decisions, 500ms to 10m. Default: 10s.")
         static let lock = ConfigKey(
             "lock",
-            "The store for leader election among autoscalers: redis (the result backend) or consul. Default: redis."
+            "The store for leader election among autoscalers: redis (the result backend), consul or kubernetes (a "
+                + "Lease). Default: redis."
+        )
+        static let lease = ConfigKey(
+            "lease",
+            "The name of the Lease for `lock: kubernetes`. Default: derived from the key prefixes, normally "
+                + "chard-autoscaler."
         )
         static let lockTTL = ConfigKey(
             "lock_ttl",
@@ -36,8 +43,8 @@ extension ConfigKeys {
             "Whether to report scaling decisions without applying them. Default: false."
         )
         static let defaults = ConfigKey("defaults", "Default rules that every service inherits.", isScalar: false)
-        static let services = ConfigKey("services", "The Swarm services by name.", isScalar: false)
-        static let all = [docker, tls, stack, interval, lock, lockTTL, keyPrefix, dryRun, defaults, services]
+        static let services = ConfigKey("services", "The Swarm services or Kubernetes Deployments by name.", isScalar: false)
+        static let all = [platform, docker, tls, stack, interval, lock, lease, lockTTL, keyPrefix, dryRun, defaults, services]
     }
 
     enum AutoscaleService {

@@ -72,7 +72,7 @@ struct ScalingDecision: Sendable, Hashable {
     ) {
         reason = demand.reason
         if let problem = sample.placeProblem {
-            reason += "; but the swarm cannot place all \(sample.replicas) replicas: \(problem)"
+            reason += "; but the cluster cannot place all \(sample.replicas) replicas: \(problem)"
             return
         }
         if demand.replicas > rules.max {
@@ -148,14 +148,14 @@ struct ScalingDecision: Sendable, Hashable {
 
     /// The swarm chooses the replica that ends. So none may end while tasks run that could be cut short.
     private static func danger(_ sample: ServiceSample, _ rules: ScalingRules) -> String? {
-        guard !rules.interruptsTasks else { return nil }
+        guard !rules.interruptsTasks, !sample.canDrain else { return nil }
         guard let busy = sample.busy else {
             return "cannot determine whether tasks are running: \(sample.missing.joined(separator: "; "))"
         }
         guard busy > 0, sample.taskTime ?? .infinity > sample.graceTime else { return nil }
         let time = sample.taskTime.map { "up to \(ScalingNeed.text($0)) s" } ?? "unlimited time"
         return "\(ScalingNeed.text(busy)) tasks are running and may take \(time), but a stopping replica waits only "
-            + "\(ScalingNeed.text(sample.graceTime)) s (stop_grace_period, worker.grace_period)"
+            + "\(ScalingNeed.text(sample.graceTime)) s (stop_grace_period or terminationGracePeriodSeconds, and worker.grace_period)"
     }
 
     private mutating func explainWait(_ history: ScalingHistory) {

@@ -51,6 +51,9 @@ struct ScalingHistory: Sendable {
         if decision.rule == .memory { memoryBefore = sample.memory }
     }
 
+    /// Notes that some of the surplus replicas were removed. The others follow without another cooldown.
+    mutating func partlyShrunk(to replicas: Int) { self.replicas = replicas }
+
     private mutating func change(from: Int, to: Int, isForeign: Bool, now: Double) {
         lastChange = Change(time: now, from: from, to: to, isForeign: isForeign)
         looks = []

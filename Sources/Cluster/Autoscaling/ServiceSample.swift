@@ -10,6 +10,8 @@ struct ServiceSample: Sendable, Hashable {
     var placeProblem: String?
     /// Seconds that a task gets when its replica is told to end.
     var graceTime = 10.0
+    /// Whether the autoscaler can drain replicas, and so remove only idle ones.
+    var canDrain = false
     /// Seconds that a task may take; nil: for ever.
     var taskTime: Double?
 

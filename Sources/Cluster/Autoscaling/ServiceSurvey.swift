@@ -1,23 +1,23 @@
 import CeleryProtocol
 import CeleryWorker
 import ChardAMQP
-import ChardDocker
 import ChardHTTP
 import ChardIO
+import ChardKubernetes
 import OrderedCollections
 
 /// Gathers what the rules want to know of all services: one question each to the engine, the broker and the workers.
 struct ServiceSurvey: Sendable {
     struct Result: Sendable {
-        /// By name; those that the swarm does not have are missing.
-        var services: [String: (docker: DockerService, sample: ServiceSample)] = [:]
-        var dockerProblem: String?
+        /// By name; those that do not exist are missing.
+        var services: [String: (workload: Workload, sample: ServiceSample)] = [:]
+        var platformProblem: String?
         var figuresProblem: String?
     }
 
     private let celery: Celery
     private let settings: AutoscaleSettings
-    private let docker: DockerClient
+    private let platform: any ScalingPlatform
     private let management: RabbitMQManagement?
     private let virtualHost: String
     private var workers = WorkerGauge()
@@ -25,10 +25,10 @@ struct ServiceSurvey: Sendable {
     /// The queues that are paused as a whole; the last known ones while Redis is unavailable.
     private var paused: Set<String> = []
 
-    init(_ celery: Celery, _ settings: AutoscaleSettings, _ docker: DockerClient) {
+    init(_ celery: Celery, _ settings: AutoscaleSettings, _ platform: any ScalingPlatform) {
         self.celery = celery
         self.settings = settings
-        self.docker = docker
+        self.platform = platform
         let configuration = celery.configuration
         management = configuration.management.url.map {
             RabbitMQManagement(url: $0, timeout: min(configuration.management.timeout, .seconds(5)))
@@ -38,27 +38,23 @@ struct ServiceSurvey: Sendable {
 
     /// Asks all at once. What fails is missing in the samples, and said in the result.
     mutating func look() async -> Result {
-        async let swarm = Self.attempt { [docker, settings] in try await Self.ask(docker, settings) }
+        async let workloads = Self.attempt { [platform, settings] in try await platform.workloads(named: settings.services.map(\.name)) }
         async let broker = Self.attempt { [management, virtualHost] in try await Self.ask(management, virtualHost) }
         async let fleet = Self.attempt { [celery] in try await WorkerGauge.ask(celery) }
         async let pauses = try? withTimeout(.seconds(2), "reading pauses") { [celery] in
             try await FlowControl(celery).pauses()
         }
         if let pauses = await pauses { paused = Set(pauses.filter(\.isOfWholeQueue).compactMap(\.queue)) }
-        let (found, queues, answers) = (await swarm, await broker, await fleet)
-        var result = Result(dockerProblem: found.problem)
+        let (found, queues, answers) = (await workloads, await broker, await fleet)
+        var result = Result(platformProblem: found.problem)
         result.figuresProblem = queues.problem ?? answers.problem
         let now = MonotonicTime.now.seconds
         let readings = answers.value.map { workers.read(stats: $0.stats, queues: $0.queues, now: now) }
         for service in settings.services {
-            guard let docker = found.value?.services.first(where: { $0.name == service.name }),
-                let replicas = docker.replicas
-            else { continue }
-            let tasks = found.value?.tasks.filter { $0.serviceID == docker.id } ?? []
-            var sample = ServiceSample(replicas: replicas, running: tasks.count(where: \.isRunning))
-            sample.update = docker.isUpdating ? docker.updateState : nil
-            sample.placeProblem = tasks.first(where: \.hasNoPlace).map { $0.problem ?? "no node has accepted them yet" }
-            describeEnd(service, docker, &sample)
+            guard var workload = found.value?.first(where: { $0.name == service.name }) else { continue }
+            var sample = ServiceSample(replicas: workload.replicas, running: workload.running)
+            (sample.update, sample.placeProblem) = (workload.update, workload.placeProblem)
+            describeEnd(service, workload, &sample)
             if let all = queues.value {
                 let flowing = service.queues.filter { !paused.contains($0) }
                 self.queues.add(flowing, of: all, to: &sample, now: now, time: WallClock.seconds)
@@ -70,12 +66,17 @@ struct ServiceSurvey: Sendable {
             if let readings {
                 let own = readings.filter { !Set($0.queues).isDisjoint(with: service.queues) }
                 let consumers = service.queues.reduce(into: [String: Int]()) { $0[$1] = queues.value?[$1]?.consumers }
-                sample.add(own, cpuLimit: docker.cpuLimit, consumersByQueue: consumers)
+                sample.add(own, cpuLimit: workload.cpuLimit, consumersByQueue: consumers)
+                if let namespace = workload.pods?.client.namespace {
+                    let local = readings.filter { $0.pod != nil && $0.namespace ?? namespace == namespace }
+                    workload.pods?.workers = Dictionary(grouping: local) { $0.pod ?? "" }
+                    sample.canDrain = workload.pods?.canDrain ?? false
+                }
             } else {
                 sample.missing.append(answers.problem ?? "the workers were not queried")
             }
             if sample.slots == nil { sample.slots = slots(service) }
-            result.services[service.name] = (docker, sample)
+            result.services[service.name] = (workload, sample)
         }
         return result
     }
@@ -87,25 +88,16 @@ struct ServiceSurvey: Sendable {
 
     private func describeEnd(
         _ service: AutoscaleSettings.Service,
-        _ docker: DockerService,
+        _ workload: Workload,
         _ sample: inout ServiceSample
     ) {
         let configuration = celery.configuration
-        sample.graceTime = min(docker.stopGracePeriod, configuration.worker.gracePeriod.secondsValue)
+        sample.graceTime = min(workload.gracePeriod, configuration.worker.gracePeriod.secondsValue)
         let limits = service.queues.map { configuration.catalogue.longestTimeLimit(inQueue: $0)?.secondsValue }
         sample.taskTime = limits.contains(nil) ? nil : limits.compactMap { $0 }.max()
     }
 
     // MARK: Asking
-
-    private static func ask(
-        _ docker: DockerClient,
-        _ settings: AutoscaleSettings
-    ) async throws -> (services: [DockerService], tasks: [DockerTask]) {
-        let services = try await docker.services(named: settings.services.map(\.name))
-        guard !services.isEmpty else { return ([], []) }
-        return (services, try await docker.tasks(ofServices: services.map(\.id)))
-    }
 
     private static func ask(
         _ management: RabbitMQManagement?,

@@ -18,6 +18,10 @@ struct WorkerGauge: Sendable {
         var processors: Double?
         /// Percent.
         var memory: Double?
+        var node = ""
+        /// Where a Chard worker runs in Kubernetes.
+        var pod: String?
+        var namespace: String?
     }
 
     /// How long workers may take to answer.
@@ -41,6 +45,8 @@ struct WorkerGauge: Sendable {
             let own = stats["chard"]
             let machine = own?["machine"]
             var reading = Reading()
+            reading.node = name
+            (reading.pod, reading.namespace) = (own?["pod"]?["name"]?.stringValue, own?["pod"]?["namespace"]?.stringValue)
             reading.queues = (queues[name]?.arrayValue ?? []).compactMap { $0["name"]?.stringValue }
             // The queue of process reports has a thousand slots, which no task can use.
             let reports = own?["slots"]?[QueueCatalogue.processQueue]?.doubleValue ?? 0

@@ -48,7 +48,7 @@ enum ServicesAPI: API {
                     [
                         "name": .string(leader.name), "holder": CeleryValue(leader.holder),
                         "since": CeleryValue(leader.since), "key": .string(leader.key),
-                        "store": .string(leader.isInConsul ? "consul" : "redis"),
+                        "store": .string(leader.isInConsul ? "consul" : leader.isLease ? "kubernetes" : "redis"),
                     ]
                 }
             ),

@@ -7,6 +7,9 @@ extension Dependency {
             let listing = try await BeatListing(monitor.celery)
             let active = listing.rows.filter { $0.entry.isEnabled && $0.pause == nil }
             guard !active.isEmpty else { return .unused }
+            if !listing.knowsLeader, let lease = monitor.celery.configuration.beatLease {
+                return .unknown("The monitor cannot read the Kubernetes Lease \(lease).")
+            }
             guard listing.knowsLeader else { return .unknown("Without Redis, the monitor cannot see a beat.") }
             guard let leader = listing.leader else {
                 return .failing(

@@ -49,7 +49,7 @@ struct BeatRunCommand: AsyncParsableCommand {
         celery.startTraces()
         let companion = try ClusterMember.companion(for: celery)
         await companion?.prepare()
-        let restarts = try await beat.runUntilSignal(companion: companion, logger: celery.logger) { await $0.run() }
+        let restarts = try await beat.runUntilSignal(companion: companion, celery: celery) { await $0.run() }
         await celery.flushTraces()
         if restarts { await celery.restartProgram() }
     }

@@ -47,7 +47,7 @@ struct GatewayCommand: AsyncParsableCommand {
                 fflush(nil)
                 ServiceManager.tellReady()
                 companion?.begin(server.health, answeringAt: url)
-                restarts = await Self.waitForEnd(signals, server.health, logger: celery.logger)
+                restarts = await Self.waitForEnd(signals, server.health, celery: celery)
                 server.announceShutdown()
                 await companion?.withdraw()
             }
@@ -59,11 +59,11 @@ struct GatewayCommand: AsyncParsableCommand {
         if restarts { await celery.restartProgram() }
     }
 
-    /// - Returns: True if the gateway must restart to use a changed password, and false after a signal.
+    /// - Returns: True if the gateway must restart to use a changed password or settings file, and false after a signal.
     private static func waitForEnd(
         _ signals: UnixSignalsSequence,
         _ health: any HealthSource,
-        logger: Logger
+        celery: Celery
     ) async -> Bool {
         let (ends, end) = AsyncStream.makeStream(of: Bool.self)
         // It keeps listening, so that a repeated signal does not cut the shutdown short.
@@ -74,7 +74,7 @@ struct GatewayCommand: AsyncParsableCommand {
             }
         }
         let renewal = Task {
-            let isChanged = await SecretFiles.haveChanged("the gateway cannot connect to a server", logger: logger) {
+            let isChanged = await celery.needsRestart("the gateway cannot connect to a server") {
                 await !health.health().isReady
             }
             if isChanged { end.yield(true) }

@@ -14,6 +14,7 @@ extension BeatSettings {
                 keys.lockTTL
             )
         }
+        lease = reader.leaseName(keys.lease, lock: lock)
         maxInterval = reader.duration(keys.maxInterval, in: .milliseconds(100) ... .seconds(3600)) ?? maxInterval
         keyPrefix = reader.text(keys.keyPrefix)?.text ?? keyPrefix
         cronStartingDeadline =

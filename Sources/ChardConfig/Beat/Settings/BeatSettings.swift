@@ -8,6 +8,8 @@ public struct BeatSettings: Sendable {
     public var zone = TimeZone.gmt
     /// Who decides which of several beats sends.
     public var lock = LeaderLockKind.redis
+    /// The Lease of `lock: kubernetes`; nil for a name derived from the key prefix.
+    public var lease: String?
     /// How long a beat that has died keeps the others from taking over.
     public var lockTTL: Duration = .seconds(10)
     /// The longest sleep, after which a change of the system's clock is noticed. Celery's beat_max_loop_interval.

@@ -7,8 +7,12 @@ extension ConfigKeys {
         )
         public static let lock = ConfigKey(
             "lock",
-            "The store for leader election among beats: redis (the result backend) or consul. Last run times are "
-                + "always stored in Redis. Default: redis."
+            "The store for leader election among beats: redis (the result backend), consul or kubernetes (a Lease). "
+                + "Last run times are always stored in Redis. Default: redis."
+        )
+        public static let lease = ConfigKey(
+            "lease",
+            "The name of the Lease for `lock: kubernetes`. Default: derived from the key prefixes, normally chard-beat."
         )
         public static let lockTTL = ConfigKey(
             "lock_ttl",
@@ -24,7 +28,7 @@ extension ConfigKeys {
             "cron_starting_deadline",
             "Age after which a missed crontab run is skipped, 1s to 365d, or none. Default: none."
         )
-        public static let all = [entries, timezone, lock, lockTTL, maxInterval, keyPrefix, cronStartingDeadline]
+        public static let all = [entries, timezone, lock, lease, lockTTL, maxInterval, keyPrefix, cronStartingDeadline]
     }
 
     public enum BeatEntry {

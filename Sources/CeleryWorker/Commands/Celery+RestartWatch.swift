@@ -1,0 +1,38 @@
+extension Celery {
+    /// Waits until the program should restart: queues.yaml has changed, or it is in trouble and a secret's file has changed.
+    ///
+    /// - Parameters:
+    ///   - trouble: Describes `isTroubled` for the log.
+    ///   - finishWork: Runs before a restart for new settings.
+    /// - Returns: False if the task was cancelled, or if there is no file to watch.
+    package func needsRestart(
+        _ trouble: String,
+        while isTroubled: @escaping @Sendable () async -> Bool,
+        finishWork: @escaping @Sendable () async -> Void = {},
+        resumeWork: @escaping @Sendable () -> Void = {}
+    ) async -> Bool {
+        let changes = SettingsChanges(configuration, logger: logger)
+        return await withTaskGroup(of: Bool.self) { [logger] group in
+            group.addTask {
+                guard await SecretFiles.haveChanged(trouble, logger: logger, while: isTroubled) else { return false }
+                // A restart with an invalid file would end the program.
+                while changes?.isValid == false {
+                    guard (try? await Task.sleep(for: .seconds(2))) != nil else { return false }
+                }
+                return true
+            }
+            group.addTask {
+                while let changes, await changes.next() {
+                    await finishWork()
+                    if Task.isCancelled { break }
+                    if changes.isValid { return true }
+                    resumeWork()
+                }
+                return false
+            }
+            defer { group.cancelAll() }
+            for await isNeeded in group where isNeeded { return true }
+            return false
+        }
+    }
+}

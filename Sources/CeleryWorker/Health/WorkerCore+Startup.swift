@@ -1,0 +1,92 @@
+import ChardAMQP
+import Logging
+import Synchronization
+
+/// Checks that a worker can run tasks before it takes any, so that a broken version fails no task and stops its rollout.
+extension WorkerCore {
+    private var needsPoolChild: Bool {
+        guard configuration.kubernetes.pod != nil || configuration.health.startupTask != nil else { return false }
+        return pool.hasProcessTasks
+    }
+
+    /// Suspends the worker if there is something to check. Call it before the worker connects.
+    func prepareStartupChecks() throws(CeleryError) {
+        let task = configuration.health.startupTask
+        if let task, celery.registry[task] == nil {
+            throw .notRunning("starting a worker: health.startup_task is \(task), but this worker has no such task")
+        }
+        guard task != nil || needsPoolChild else { return }
+        note(startupProblem: "the startup checks have not run yet")
+        suspend(for: .startup)
+    }
+
+    /// Repeats the checks until they pass. False if a shutdown begins first.
+    func passStartupChecks() async -> Bool {
+        guard isSuspended(for: .startup) else { return true }
+        if needsPoolChild {
+            note(startupProblem: "waiting for a child process to start")
+            while await !pool.processes.startChild(unless: { shutdown.hasBegun }) {
+                note(startupProblem: "child processes fail to start; see the worker's log")
+                guard await pause(.seconds(1)) else { return false }
+            }
+        }
+        if let task = configuration.health.startupTask, await !runUntilSuccess(task) { return false }
+        resume(after: .startup)
+        note(startupProblem: nil)
+        return true
+    }
+
+    /// Sends the task through the broker, to a queue that only this worker consumes.
+    private func runUntilSuccess(_ task: String) async -> Bool {
+        let queue = QueueSettings.forStartup()
+        note(startupProblem: "waiting for the startup task \(task)")
+        var delay = Duration.seconds(1)
+        repeat {
+            do {
+                try await celery.publisher.perform { (connection, channel) throws(AMQPError) in
+                    try connection.declare(queue, channel: channel)
+                }
+                pool.consume(queue)
+                guard let hasSucceeded = try await runOnce(task, in: queue.name) else { return false }
+                if hasSucceeded {
+                    for lane in pool.consumed where lane.queue.isForStartup { pool.cancel(lane) }
+                    return true
+                }
+                note(startupProblem: "the startup task \(task) failed; see the worker's log")
+                logger.error("the startup task \(task) failed; the worker takes no other tasks until it succeeds")
+            } catch {
+                note(startupProblem: "cannot send the startup task \(task): \(error)")
+                logger.error("cannot send the startup task \(task): \(error)")
+            }
+            delay = min(delay * 2, .seconds(30))
+        } while await pause(delay)
+        return false
+    }
+
+    /// Whether it succeeded; nil if a shutdown begins first. No other task runs, so the totals show its outcome.
+    private func runOnce(_ task: String, in queue: String) async throws -> Bool? {
+        let totals = runs.totals
+        let ended = {
+            totals.finished + totals.turnedAway.load(ordering: .relaxed) + totals.revoked.load(ordering: .relaxed)
+        }
+        let (before, limit) = (ended(), ContinuousClock.now + .seconds(60))
+        try await celery.send(task, SendOptions(queue: queue))
+        while ended() == before {
+            guard await pause(.milliseconds(20)) else { return nil }
+            // The message was lost, for example with the broker.
+            if ContinuousClock.now > limit, runs.running.count == 0 { break }
+        }
+        return totals.succeeded.load(ordering: .relaxed) > 0
+    }
+
+    /// False if a shutdown has begun.
+    private func pause(_ duration: Duration) async -> Bool {
+        let end = ContinuousClock.now + duration
+        while !shutdown.hasBegun, (try? await Task.sleep(for: .milliseconds(20))) != nil {
+            if ContinuousClock.now >= end { return true }
+        }
+        return false
+    }
+
+    private func note(startupProblem problem: String?) { suspension.withLock { $0.startupProblem = problem } }
+}

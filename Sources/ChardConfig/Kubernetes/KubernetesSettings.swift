@@ -1,0 +1,99 @@
+import ChardIO
+
+/// The connection to the Kubernetes API (`kubernetes:` in queues.yaml). In a pod, it defaults to the service account.
+package struct KubernetesSettings: Sendable {
+    /// Nil outside a pod, unless it is set.
+    package var url: String?
+    package var namespace: String?
+    package var tokenFile: String?
+    /// Nil for an http:// URL.
+    package var tls: TLSSettings?
+    /// Nil outside Kubernetes.
+    package var pod: Pod?
+
+    init() {}
+
+    init(reading reader: SettingsReader) {
+        let keys = ConfigKeys.Kubernetes.self
+        pod = reader.context.pod
+        url = Self.url(reader) ?? pod?.apiURL
+        namespace = reader.objectName(keys.namespace) ?? pod?.namespace
+        let isPlain = url?.hasPrefix("http://") ?? false
+        let account = pod == nil || isPlain ? nil : Pod.serviceAccount
+        tokenFile = reader.text(keys.tokenFile)?.text ?? account.map { "\($0)/token" }
+        let block = reader.section(keys.tls, known: ConfigKeys.TLS.all)
+        var tls = TLSSettings(reading: block)
+        // The API server has its own CA, and would take the shared certificate for an attempt to log in.
+        if !block.has(ConfigKeys.TLS.authority), let account { tls.authorityPath = "\(account)/ca.crt" }
+        if !block.has(ConfigKeys.TLS.certificate) { (tls.certificatePath, tls.keyPath) = (nil, nil) }
+        if isPlain, ConfigKeys.TLS.all.contains(where: block.has) {
+            reader.problem("has no effect with an http:// URL; use https:// in kubernetes.url", keys.tls)
+        }
+        self.tls = isPlain ? nil : tls
+        if reader.has(keys.url) { reader.noteConnection(self.tls) }
+    }
+
+    private static func url(_ reader: SettingsReader) -> String? {
+        guard let value = reader.text(ConfigKeys.Kubernetes.url) else { return nil }
+        let isValid = value.text.allSatisfy { $0.isASCII && !$0.isWhitespace && !"@?#".contains($0) }
+        guard isValid, value.text.prefixMatch(of: /https?:\/\/[^\/]/) != nil else {
+            let problem = "must be an http:// or https:// URL without a login, e.g. https://kubernetes.default.svc"
+            reader.problem(problem, ConfigKeys.Kubernetes.url, at: value)
+            return nil
+        }
+        return value.text.hasSuffix("/") ? String(value.text.dropLast()) : value.text
+    }
+
+    /// Whether Kubernetes accepts it as an object's name (RFC 1123).
+    package static func isObjectName(_ name: String) -> Bool {
+        name.utf8.count <= 253 && name.utf8.allSatisfy { "abcdefghijklmnopqrstuvwxyz0123456789-.".utf8.contains($0) }
+            && name.split(separator: ".", omittingEmptySubsequences: false).allSatisfy {
+                !$0.isEmpty && $0.first != "-" && $0.last != "-"
+            }
+    }
+}
+
+extension SettingsReader {
+    func objectName(_ key: ConfigKey) -> String? {
+        guard let value = text(key) else { return nil }
+        if KubernetesSettings.isObjectName(value.text) { return value.text }
+        problem(
+            "must be a Kubernetes name of lowercase letters, digits and hyphens, not \(value.quoted)",
+            key,
+            at: value
+        )
+        return nil
+    }
+
+    /// The name of a leader election's Lease.
+    package func leaseName(_ key: ConfigKey, lock: LeaderLockKind) -> String? {
+        guard let name = objectName(key) else { return nil }
+        if lock != .kubernetes { problem("requires lock: kubernetes", key) }
+        return name
+    }
+}
+
+extension ConfigKeys {
+    enum Kubernetes {
+        static let section = ConfigKey(
+            "kubernetes",
+            "The connection to the Kubernetes API, for Leases and autoscaling. A pod needs no settings.",
+            isScalar: false
+        )
+        static let url = ConfigKey("url", "The API server's URL. Default: the cluster that the pod runs in.")
+        static let namespace = ConfigKey(
+            "namespace",
+            "The namespace of the Leases and Deployments. Default: the pod's."
+        )
+        static let tokenFile = ConfigKey(
+            "token_file",
+            "A file with a bearer token, which is read for every request. Default: the pod's service account token."
+        )
+        static let tls = ConfigKey(
+            "tls",
+            "TLS settings for the API server. Default: the service account's CA, and no client certificate.",
+            isScalar: false
+        )
+        static let all = [url, namespace, tokenFile, tls]
+    }
+}

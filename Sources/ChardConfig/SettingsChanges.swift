@@ -1,0 +1,63 @@
+import Logging
+
+/// Watches queues.yaml for changes, for example in a mounted ConfigMap.
+package struct SettingsChanges: Sendable {
+    package typealias Check = @Sendable (String) throws(ConfigurationError) -> Void
+
+    private let path: String
+    private let original: String
+    private let check: Check
+    private let reloads: Bool
+    private let logger: Logger
+
+    /// Nil if the settings did not come from a regular file.
+    package init?(_ configuration: WorkerConfiguration, logger: Logger) {
+        guard let source = configuration.source, let text = source.text, let check = configuration.check,
+            SettingsFile.isRegular(source.path)
+        else { return nil }
+        (path, original, reloads) = (source.path, text, configuration.reloads)
+        self.check = check
+        self.logger = logger
+    }
+
+    /// Logs every change. Returns true when the program should restart to apply one, and false if the task is cancelled.
+    package func next() async -> Bool {
+        var reported = original
+        while (try? await Task.sleep(for: .seconds(reloads ? 2 : 5))) != nil {
+            guard let text = current, text != reported else { continue }
+            // The writer may not have finished.
+            guard (try? await Task.sleep(for: .milliseconds(500))) != nil, current == text else { continue }
+            reported = text
+            if text == original {
+                logger.notice("\(path) matches the running settings again")
+            } else if let problem = problem(of: text) {
+                let message =
+                    "\(path) has changed but is not valid, so the previous settings stay in effect: \(problem)"
+                logger.log(level: reloads ? .error : .warning, "\(message)")
+            } else if reloads {
+                logger.notice("\(path) has changed: restarting to apply it")
+                return true
+            } else {
+                logger.notice("\(path) has changed; restart the program to apply it, or set reload: true")
+            }
+        }
+        return false
+    }
+
+    /// Whether the program could start with the file as it is now.
+    package var isValid: Bool { current.map { $0 == original || problem(of: $0) == nil } ?? false }
+
+    private var current: String? { try? SettingsFile.contents(of: path) }
+
+    private func problem(of text: String) -> String? {
+        guard !text.isEmpty else { return "the file is empty" }
+        return SecretFiles.withoutRecording {
+            do {
+                try check(text)
+                return nil
+            } catch {
+                return "\(error)"
+            }
+        }
+    }
+}

@@ -1,0 +1,114 @@
+import ChardHTTP
+import ChardIO
+import Foundation
+
+/// A client of the Kubernetes API, for one namespace.
+///
+/// Every call is one request with a time limit, and throws `ServiceError` or `CancellationError`.
+package struct KubernetesClient: Sendable {
+    package typealias Transport = @Sendable (HTTPCall) async throws -> (status: Int, body: [UInt8])
+
+    package let url: String
+    package let namespace: String
+    package var timeout = Duration.seconds(10)
+    /// Tests replace it.
+    package var transport: Transport = { call in
+        let answer = try await call.send()
+        return (answer.status, answer.body)
+    }
+    private let tokenFile: String?
+    private let tls: TLSSettings?
+
+    /// - Throws: `ServiceError` if a certificate cannot be read.
+    package init(url: String, namespace: String, tokenFile: String?, tls: TLSSettings?) throws(ServiceError) {
+        self.url = url
+        self.namespace = namespace
+        self.tokenFile = tokenFile
+        self.tls = try tls?.checked(attempt: "setting up TLS for Kubernetes at \(url)")
+    }
+
+    /// - Parameter group: `api/v1` or `apis/GROUP/VERSION`.
+    func path(_ group: String, _ kind: String, _ name: String? = nil) -> String {
+        "/\(group)/namespaces/\(URLParts.encode(namespace))/\(kind)" + (name.map { "/" + URLParts.encode($0) } ?? "")
+    }
+
+    /// Nil if the object does not exist.
+    func get<Value: Decodable>(_ path: String, attempt: String) async throws -> Value? {
+        let body: [UInt8]
+        do {
+            body = try await send("GET", path, body: nil, attempt: attempt)
+        } catch let error as ServiceError where error.code == .notFound {
+            return nil
+        }
+        guard let value = try? JSONDecoder().decode(Value.self, from: Data(body)) else {
+            throw failure(.malformed, attempt, "the response is not a Kubernetes object; check kubernetes.url")
+        }
+        return value
+    }
+
+    /// False if another client has created or changed the object in the meantime.
+    func write(_ method: String, _ path: String, _ body: JSONValue, attempt: String) async throws -> Bool {
+        do {
+            _ = try await send(method, path, body: body, attempt: attempt)
+            return true
+        } catch let error as ServiceError where error.code == .refused(409) {
+            return false
+        }
+    }
+
+    private func send(_ method: String, _ path: String, body: JSONValue?, attempt: String) async throws -> [UInt8] {
+        let type = method == "PATCH" ? "application/merge-patch+json" : "application/json"
+        var call = HTTPCall(
+            method: method,
+            url: url + path,
+            headers: [("Accept", "application/json"), ("Content-Type", type)],
+            body: try body?.sortedBytes() ?? [],
+            timeout: timeout,
+            maxBytes: 64 << 20
+        )
+        if let token = try token(attempt) { call.headers.append(("Authorization", "Bearer \(token)")) }
+        call.tls = tls
+        call.isTraced = false
+        let answer: (status: Int, body: [UInt8])
+        do {
+            answer = try await transport(call)
+        } catch let error as HTTPCall.Failure {
+            switch error {
+            case .timedOut: throw failure(.timedOut, attempt, "no response within \(timeout.inSeconds) s")
+            case .tooLarge: throw failure(.malformed, attempt, "the response is larger than 64 MiB")
+            case .unreachable(let reason), .invalid(let reason):
+                throw failure(.unreachable, attempt, "cannot connect (\(reason))")
+            }
+        }
+        guard (200..<300).contains(answer.status) else { throw rejection(answer.status, answer.body, attempt) }
+        return answer.body
+    }
+
+    /// Read for every request, because the kubelet replaces the token before it expires.
+    private func token(_ attempt: String) throws(ServiceError) -> String? {
+        guard let tokenFile else { return nil }
+        let bytes = try? FileHandle(forReadingAtPath: tokenFile)?.read(upToCount: 1 << 16)
+        let token = String(decoding: bytes ?? Data(), as: UTF8.self).trimmingCharacters(in: .whitespacesAndNewlines)
+        guard !token.isEmpty, token.utf8.allSatisfy({ (33...126).contains($0) }) else {
+            let advice =
+                "mount the service account's token (automountServiceAccountToken), or set kubernetes.token_file"
+            throw failure(.unauthorized, attempt, "cannot read a token from \(tokenFile); \(advice)")
+        }
+        return token
+    }
+
+    private func rejection(_ status: Int, _ body: [UInt8], _ attempt: String) -> ServiceError {
+        let message = (try? JSONDecoder().decode(JSONValue.self, from: Data(body)))?["message"]?.string
+        let reason = "\((message ?? "the request was rejected").prefix(500)) (HTTP \(status))"
+        return switch status {
+        case 401: failure(.unauthorized, attempt, "\(reason); check the token")
+        case 403: failure(.unauthorized, attempt, "\(reason); add this permission to the service account's Role")
+        case 404: failure(.notFound, attempt, reason)
+        default: failure(.refused(status), attempt, reason)
+        }
+    }
+
+    private func failure(_ code: ServiceError.Code, _ attempt: String, _ reason: String) -> ServiceError {
+        ServiceError(code: code, attempt: "\(attempt) in Kubernetes at \(url)", reason: reason)
+    }
+}

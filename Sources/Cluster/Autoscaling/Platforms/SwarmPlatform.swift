@@ -1,0 +1,29 @@
+import ChardDocker
+
+struct SwarmPlatform: ScalingPlatform {
+    let docker: DockerClient
+    let title = "Docker"
+    let missingService = "the swarm has no replicated service with this name"
+    var address: String { "\(docker.url)" }
+
+    func workloads(named names: [String]) async throws -> [Workload] {
+        let services = try await docker.services(named: names)
+        guard !services.isEmpty else { return [] }
+        let all = try await docker.tasks(ofServices: services.map(\.id))
+        return services.compactMap { service in
+            guard let replicas = service.replicas else { return nil }
+            let tasks = all.filter { $0.serviceID == service.id }
+            return Workload(
+                name: service.name,
+                replicas: replicas,
+                running: tasks.count(where: \.isRunning),
+                update: service.isUpdating ? service.updateState : nil,
+                placeProblem: tasks.first(where: \.hasNoPlace).map { $0.problem ?? "no node has accepted them yet" },
+                gracePeriod: service.stopGracePeriod,
+                cpuLimit: service.cpuLimit,
+                updatedAt: service.updatedAt,
+                scale: { try await docker.scale(service, to: $0, within: $1) }
+            )
+        }
+    }
+}
