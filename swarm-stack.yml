@@ -4,18 +4,20 @@
 #   docker stack deploy -c swarm-stack.yml chard
 #
 # Variables set the images, replicas, published ports and reservations. deploy/laptop.env has values for one small machine.
-# See deploy/README.md for the guide. deploy/prepare ends each config's name with a hash of its file.
+# Add `-c deploy/admin-ports.yml` to publish the monitor and the other admin pages. See deploy/README.md for the guide.
+# deploy/prepare ends the name of each config and secret with a hash of its file.
 version: "3.9"
 
+x-environment: &environment {OTEL_EXPORTER_OTLP_ENDPOINT: "${OTLP_URL-https://haproxy:4318}"}
+
+# Each service adds its IDENTITY and that identity's secrets: see deploy/queues.yaml.
 x-chard: &chard
   image: ${CHARD_IMAGE:-chard:latest}
   hostname: '{{.Task.Slot}}-{{printf "%.4s" .Task.ID}}'       # unique for each Swarm task
-  environment: &environment {OTEL_EXPORTER_OTLP_ENDPOINT: "${OTLP_URL-http://jaeger:4318}"}
   init: true
   read_only: true
   networks: [net]
   configs: [{source: queues, target: /chard/queues.yaml}]
-  secrets: [rabbitmq_password, redis_password, postgres_password, admin_password, session_key]
   volumes: [{type: tmpfs, target: /tmp}]
   logging: &logging {driver: json-file, options: {max-size: 50m, max-file: "5"}}
 
@@ -46,19 +48,46 @@ x-one: &one
 x-rabbitmq: &rabbitmq
   image: ${RABBITMQ_IMAGE:-rabbitmq:4.2-management}
   networks: [net]
-  environment: {RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: "+sbwt none +sbwtdcpu none +sbwtdio none"}
+  environment:
+    RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: +sbwt none +sbwtdcpu none +sbwtdio none -proto_dist inet_tls -ssl_dist_optfile /etc/rabbitmq/inter-node-tls.config
+    RABBITMQ_CTL_ERL_ARGS: -proto_dist inet_tls -ssl_dist_optfile /etc/rabbitmq/inter-node-tls.config
   entrypoint: [bash, /start.sh]
   configs:
     - {source: rabbitmq_start, target: /start.sh}
     - {source: rabbitmq, target: /etc/rabbitmq/conf.d/20-chard.conf}
     - {source: rabbitmq_advanced, target: /etc/rabbitmq/advanced.config}
     - {source: rabbitmq_plugins, target: /etc/rabbitmq/enabled_plugins}
+    - {source: rabbitmq_tls, target: /etc/rabbitmq/inter-node-tls.config}
+    - {source: rabbitmq_users, target: /etc/rabbitmq/users.json}
   secrets:
+    - ca.crt
+    - {source: rabbitmq.pem, target: tls.pem, uid: "999", mode: 0400}
+    - consul_rabbitmq
     - rabbitmq_password
+    - rabbitmq_worker
+    - rabbitmq_beat
+    - rabbitmq_gateway
+    - rabbitmq_monitor
+    - rabbitmq_autoscaler
+    - rabbitmq_admin
     - {source: erlang_cookie, target: /var/lib/rabbitmq/.erlang.cookie, uid: "999", gid: "999", mode: 0400}
   # Swarm's DNS lists only healthy containers, and a node looks up its peers during startup. So a node counts as healthy
   # as soon as its peers can reach it. HAProxy checks whether it can serve clients.
-  healthcheck: {test: [CMD, bash, -c, "</dev/tcp/127.0.0.1/25672"], interval: 2s, timeout: 5s, retries: 10, start_period: 2m}
+  healthcheck: {test: [CMD, bash, -c, "</dev/tcp/127.0.0.1/25672"], interval: 3s, timeout: 5s, retries: 10, start_period: 10m}
+  stop_grace_period: 1m
+  logging: *logging
+
+x-postgres: &postgres
+  image: ${PATRONI_IMAGE:-chard-postgres:latest}      # built from deploy/postgres/Dockerfile
+  networks: [net]
+  init: true
+  entrypoint:
+    - sh
+    - -c
+    - install -d -o postgres -g postgres -m 700 /var/lib/postgresql/data &&
+      HOME=/var/lib/postgresql exec setpriv --reuid=postgres --regid=postgres --init-groups patroni /etc/patroni.yml
+  configs: [{source: patroni, target: /etc/patroni.yml}, {source: postgres_roles, target: /roles.sh}]
+  secrets: [ca.crt, {source: postgres.pem, target: tls.pem, uid: "999", mode: 0400}, consul_postgres, patroni_password, postgres_worker, postgres_monitor, postgres_admin]
   stop_grace_period: 1m
   logging: *logging
 
@@ -66,19 +95,13 @@ services:
   # --- load balancer: one address for clients --------------------------------------------------------------------------
   haproxy:
     image: ${HAPROXY_IMAGE:-haproxy:2.8}
-    networks: [net]
+    networks: {net: {aliases: [postgres, consul-api, rabbitmq]}, private: {}}
     configs: [{source: haproxy, target: /usr/local/etc/haproxy/haproxy.cfg}]
-    secrets: [redis_password, admin_password]
+    secrets: [ca.crt, {source: haproxy.pem, target: tls.pem, uid: "99", mode: 0400}, {source: public.pem, uid: "99", mode: 0400}, redis_haproxy, consul_haproxy, admin_password]
     ports:
-      - "${AMQP_PORT:-5672}:5672"
+      - "${AMQP_PORT:-5671}:5671"
       - "${REDIS_PORT:-6379}:6379"
-      - "${GATEWAY_PORT:-8080}:8080"
-      - "${MONITOR_PORT:-5555}:5555"
-      - "${MANAGEMENT_PORT:-15672}:15672"
-      - "${STATS_PORT:-8404}:8404"
-      - "${CONSUL_PORT:-8500}:8501"
-      - "${PROMETHEUS_PORT:-9090}:9090"
-      - "${JAEGER_PORT:-16686}:16686"
+      - "${GATEWAY_PORT:-8443}:8443"
     # Connections stay open this long when a container is replaced. Removing the stack's network waits this long too.
     stop_grace_period: 30s
     logging: *logging
@@ -91,25 +114,21 @@ services:
 
   # --- servers ---------------------------------------------------------------------------------------------------------
   consul:
-    image: ${CONSUL_IMAGE:-hashicorp/consul:1.19}
+    image: &consul-image "${CONSUL_IMAGE:-hashicorp/consul:1.19}"
     hostname: "consul{{.Task.Slot}}"
     networks: [net]
-    command:
-      - agent
-      - -server
-      - -ui
-      - -bootstrap-expect=3
-      - -retry-join=tasks.consul
-      - -retry-interval=2s
-      - -client=0.0.0.0
-      - '-bind={{ GetPrivateInterfaces | include "network" "${SUBNET:-10.77.0.0/20}" | attr "address" }}'
-      - -hcl=leave_on_terminate = false
-      - -hcl=performance { raft_multiplier = 1 }
-      - -hcl=limits { http_max_conns_per_client = 8000 }         # all connections come from HAProxy
-      - -hcl=telemetry { prometheus_retention_time = "60s" }
+    command: [agent, '-bind={{ GetPrivateInterfaces | include "network" "${SUBNET:-10.77.0.0/20}" | attr "address" }}']
+    environment: &consul-cli
+      CONSUL_HTTP_ADDR: https://localhost:8500
+      CONSUL_CACERT: /run/secrets/ca.crt
+      CONSUL_CLIENT_CERT: /run/secrets/tls.pem
+      CONSUL_CLIENT_KEY: /run/secrets/tls.pem
+      CONSUL_HTTP_TOKEN_FILE: /run/secrets/consul_root
+    configs: [{source: consul, target: /consul/config/server.hcl}]
+    secrets: [ca.crt, &consul-certificate {source: consul.pem, target: tls.pem, uid: "100", mode: 0400}, consul_root, gossip_key]
     volumes: ["consul:/consul/data"]
     # Does not require a leader: the first election needs DNS names, which only healthy containers have.
-    healthcheck: {test: [CMD, consul, info], interval: 5s, timeout: 10s, retries: 5}
+    healthcheck: {test: [CMD, consul, catalog, datacenters], interval: 10s, timeout: 10s, retries: 5}
     logging: *logging
     deploy:
       replicas: 3
@@ -125,14 +144,14 @@ services:
 
   redis:
     image: &redis-image "${REDIS_IMAGE:-redis:7}"
-    hostname: "redis{{.Task.Slot}}"
+    hostname: "{{.Node.ID}}-{{.Task.Slot}}.redis.internal"       # the certificate lists *.redis.internal
     networks: [net]
     entrypoint: [sh, /node.sh]
-    environment: {MACHINE: "{{.Node.ID}}"}
-    configs: [{source: redis_node, target: /node.sh}, {source: redis, target: /etc/redis.conf}]
-    secrets: [redis_password]
+    configs: [{source: redis_start, target: /node.sh}, {source: redis, target: /etc/redis.conf}, &redis-admin {source: redis_cli, target: /usr/local/bin/redis-admin, mode: 0555}]
+    secrets: [ca.crt, &redis-certificate {source: redis.pem, target: tls.pem, uid: "999", mode: 0400}, redis_node, redis_haproxy, redis_password,
+              redis_worker, redis_beat, redis_gateway, redis_monitor, redis_autoscaler, redis_admin]
     volumes: ["redis:/data"]
-    healthcheck: {test: [CMD-SHELL, "redis-cli ping | grep -q -e PONG -e NOAUTH"], interval: 3s, timeout: 5s, retries: 5}
+    healthcheck: {test: [CMD-SHELL, "redis-admin ping | grep -q -e PONG -e LOADING -e MASTERDOWN -e BUSY"], interval: 5s, timeout: 5s, retries: 5}
     logging: *logging
     deploy:
       replicas: 6
@@ -142,38 +161,28 @@ services:
       restart_policy: *restart
       resources: {limits: {memory: 1G}}
 
-  postgres:
-    image: &postgres-image "${POSTGRES_IMAGE:-postgres:15}"
-    hostname: postgres
-    networks: [net]
-    # PGDATA is set because the image's default path changed in PostgreSQL 18.
-    environment: {POSTGRES_USER: chard, POSTGRES_DB: chard, POSTGRES_PASSWORD_FILE: /run/secrets/postgres_password, PGDATA: &pgdata /var/lib/postgresql/data}
-    # Limits the WAL kept for an unavailable replica. A replica that falls further behind needs a new base backup.
-    command: [postgres, -c, max_slot_wal_keep_size=10GB]
-    configs: [{source: postgres_primary, target: /docker-entrypoint-initdb.d/replication.sh}]
-    secrets: [postgres_password]
-    volumes: ["postgres:/var/lib/postgresql/data"]
-    # Status 1 means that PostgreSQL rejects clients during crash recovery. A restart would start the recovery over.
-    healthcheck: &postgres-health {test: [CMD-SHELL, "test -e /tmp/copying || pg_isready -h 127.0.0.1 -U chard || test $$? = 1"], interval: 5s, timeout: 5s, retries: 5, start_period: 1m}
-    stop_grace_period: 1m
-    logging: *logging
+  postgres1:
+    <<: *postgres
+    hostname: postgres1
+    environment: {NODE: postgres1, PATRONICTL_CONFIG_FILE: /etc/patroni.yml}
+    volumes: ["postgres:/var/lib/postgresql/data"]   # the volume of release 0.1.0
     deploy: {<<: *one, placement: *member-1, resources: &database {limits: {memory: 2G}}}
-  postgres-replica:
-    image: *postgres-image
-    networks: [net]
-    entrypoint: [bash, /replica.sh]
-    environment: {PGDATA: *pgdata}
-    configs: [{source: postgres_replica, target: /replica.sh}]
-    secrets: [postgres_password]
-    volumes: ["postgres_replica:/var/lib/postgresql/data"]
-    healthcheck: *postgres-health
-    stop_grace_period: 1m
-    logging: *logging
+  postgres2:
+    <<: *postgres
+    hostname: postgres2
+    environment: {NODE: postgres2, PATRONICTL_CONFIG_FILE: /etc/patroni.yml}
+    volumes: ["postgres2:/var/lib/postgresql/data"]
     deploy: {<<: *one, placement: *member-2, resources: *database}
+  postgres3:
+    <<: *postgres
+    hostname: postgres3
+    environment: {NODE: postgres3, PATRONICTL_CONFIG_FILE: /etc/patroni.yml}
+    volumes: ["postgres3:/var/lib/postgresql/data"]
+    deploy: {<<: *one, placement: *member-3, resources: *database}
 
   chroma1: &chroma
     image: ${CHROMA_IMAGE:-chromadb/chroma:1.5.9}
-    networks: [net]
+    networks: [private]
     command: [run, --host, 0.0.0.0, --port, "8000", --path, /data]
     volumes: ["chroma1:/data"]
     healthcheck: {test: [CMD, bash, -c, "</dev/tcp/127.0.0.1/8000"], interval: 5s, timeout: 5s, retries: 5, start_period: 1m}
@@ -183,7 +192,7 @@ services:
 
   ollama:
     image: ${OLLAMA_IMAGE:-ollama/ollama:0.11.4}
-    networks: [net]
+    networks: [private]
     volumes: ["ollama:/root/.ollama"]
     healthcheck: {test: [CMD, bash, -c, "</dev/tcp/127.0.0.1/11434"], interval: 5s, timeout: 5s, retries: 5}
     logging: *logging
@@ -194,16 +203,35 @@ services:
     image: *redis-image
     networks: [net]
     entrypoint: [sh, /cluster.sh]
-    configs: [{source: redis_cluster, target: /cluster.sh}]
-    secrets: [redis_password]
+    configs: [{source: redis_cluster, target: /cluster.sh}, *redis-admin]
+    secrets: [ca.crt, *redis-certificate, redis_node]
     deploy: &job {mode: replicated-job, restart_policy: {condition: on-failure, delay: 3s, max_attempts: 200}}
-  topology: {<<: *chard, command: [topology, apply], healthcheck: {disable: true}, deploy: *job}
-  tables: {<<: *chard, command: [shards, migrate], healthcheck: {disable: true}, deploy: *job}
+  consul-tokens:
+    image: *consul-image
+    networks: [net]
+    entrypoint: [sh, /tokens.sh]
+    environment: *consul-cli
+    configs: [{source: consul_tokens, target: /tokens.sh}]
+    secrets: [ca.crt, *consul-certificate, consul_root, consul_rabbitmq, consul_postgres, consul_haproxy, consul_prometheus,
+              consul_worker, consul_beat, consul_gateway, consul_monitor, consul_autoscaler, consul_admin]
+    deploy: *job
+  topology: &admin
+    <<: *chard
+    command: [topology, apply]
+    environment: {<<: *environment, IDENTITY: admin}
+    secrets: [ca.crt, {source: admin.pem, target: tls.pem, uid: "10001", mode: 0400}, rabbitmq_admin, redis_admin, consul_admin, postgres_admin]
+    healthcheck: {disable: true}
+    deploy: *job
+  tables: {<<: *admin, command: [shards, migrate]}
+  # A container for `chard` commands that need more permissions than a worker has. Scale it to 1 while you need it.
+  admin: {<<: *admin, entrypoint: [sleep], command: [infinity], deploy: {replicas: 0}}
 
   # --- Chard -------------------------------------------------------------------------------------------------------------
   worker-inference: &worker
     <<: *chard
     command: [worker, -Q, inference, -n, "inference@%h"]
+    environment: {<<: *environment, IDENTITY: worker}
+    secrets: [ca.crt, {source: worker.pem, target: tls.pem, uid: "10001", mode: 0400}, rabbitmq_worker, redis_worker, consul_worker, postgres_worker]
     # Longer than worker.grace_period in deploy/queues.yaml: running tasks finish, prefetched ones are requeued.
     stop_grace_period: 90s
     deploy: {<<: *deploy, replicas: "${INFERENCE_REPLICAS:-3}"}
@@ -217,11 +245,18 @@ services:
       replicas: ${TRAINING_REPLICAS:-1}
       resources: {<<: *resources, limits: {cpus: "${TRAINING_CPUS:-4}", memory: 8G}}
 
-  beat: {<<: *chard, command: [beat], deploy: {<<: *deploy, replicas: "${BEAT_REPLICAS:-2}"}}
+  beat:
+    <<: *chard
+    command: [beat]
+    environment: {<<: *environment, IDENTITY: beat}
+    secrets: [ca.crt, {source: beat.pem, target: tls.pem, uid: "10001", mode: 0400}, rabbitmq_beat, redis_beat, consul_beat]
+    deploy: {<<: *deploy, replicas: "${BEAT_REPLICAS:-2}"}
 
   gateway:
     <<: *chard
     command: [gateway]
+    environment: {<<: *environment, IDENTITY: gateway}
+    secrets: [ca.crt, {source: gateway.pem, target: tls.pem, uid: "10001", mode: 0400}, rabbitmq_gateway, redis_gateway, consul_gateway]
     # Longer than gateway.drain_delay in deploy/queues.yaml, plus the time to answer the open requests.
     stop_grace_period: 30s
     deploy: {<<: *deploy, replicas: "${GATEWAY_REPLICAS:-2}"}
@@ -232,8 +267,10 @@ services:
     # The Docker socket requires root and gives full control of the Swarm, so nothing else runs in this container.
     user: "0:0"
     cap_drop: [ALL]
+    secrets: [ca.crt, {source: autoscaler.pem, target: tls.pem, uid: "0", mode: 0400}, rabbitmq_autoscaler, redis_autoscaler, consul_autoscaler]
     environment:
       <<: *environment
+      IDENTITY: autoscaler
       CHARD_AUTOSCALE_SERVICES_WORKER_INFERENCE_MIN: ${INFERENCE_REPLICAS:-3}
       CHARD_AUTOSCALE_SERVICES_WORKER_HEALTH_MIN: ${HEALTH_REPLICAS:-2}
       CHARD_AUTOSCALE_SERVICES_WORKER_PROCESSING_MIN: ${PROCESSING_REPLICAS:-2}
@@ -246,6 +283,8 @@ services:
   monitor:
     <<: *chard
     command: [monitor]
+    environment: {<<: *environment, IDENTITY: monitor}
+    secrets: [ca.crt, {source: monitor.pem, target: tls.pem, uid: "10001", mode: 0400}, rabbitmq_monitor, redis_monitor, consul_monitor, postgres_monitor, admin_password, session_key]
     hostname: "monitor{{.Task.Slot}}"
     volumes: [{type: tmpfs, target: /tmp}, "monitor:/data"]
     healthcheck: {test: [CMD, healthcheck, "5555"]}
@@ -256,7 +295,9 @@ services:
   prometheus:
     image: ${PROMETHEUS_IMAGE:-prom/prometheus:v2.53.5}
     networks: [net]
-    configs: [{source: prometheus, target: /etc/prometheus/prometheus.yml}]
+    command: [--config.file=/etc/prometheus/prometheus.yml, --web.config.file=/etc/prometheus/web.yml, --storage.tsdb.path=/prometheus]
+    configs: [{source: prometheus, target: /etc/prometheus/prometheus.yml}, {source: prometheus_web, target: /etc/prometheus/web.yml}]
+    secrets: [ca.crt, {source: prometheus.pem, target: tls.pem, uid: "65534", mode: 0400}, consul_prometheus]
     volumes: ["prometheus:/prometheus"]
     logging: *logging
     deploy: {placement: *member-3, restart_policy: *restart, update_config: {order: stop-first}, resources: {limits: {memory: 2G}}}
@@ -264,19 +305,24 @@ services:
   grafana:
     image: ${GRAFANA_IMAGE:-grafana/grafana:11.1.0}
     networks: [net]
-    environment: {GF_SECURITY_ADMIN_PASSWORD__FILE: /run/secrets/admin_password, GF_ANALYTICS_REPORTING_ENABLED: "false"}
+    environment:
+      GF_SECURITY_ADMIN_PASSWORD__FILE: /run/secrets/admin_password
+      GF_SECURITY_COOKIE_SECURE: "true"
+      GF_ANALYTICS_REPORTING_ENABLED: "false"
+      GF_SERVER_PROTOCOL: https
+      GF_SERVER_CERT_FILE: /run/secrets/tls.pem
+      GF_SERVER_CERT_KEY: /run/secrets/tls.pem
     configs:
       - {source: grafana_sources, target: /etc/grafana/provisioning/datasources/chard.yaml}
       - {source: grafana_dashboards, target: /etc/grafana/provisioning/dashboards/chard.yaml}
       - {source: grafana_chard, target: /etc/grafana/provisioning/dashboards/chard.json}
-    secrets: [admin_password]
-    ports: ["${GRAFANA_PORT:-3000}:3000"]
+    secrets: [ca.crt, {source: grafana.pem, target: tls.pem, uid: "472", mode: 0400}, admin_password]
     logging: *logging
     deploy: {placement: *anywhere, restart_policy: *restart, resources: {limits: {memory: 512M}}}
 
   jaeger:
     image: ${JAEGER_IMAGE:-jaegertracing/jaeger:2.5.0}
-    networks: [net]
+    networks: [private]
     logging: *logging
     deploy: {placement: *anywhere, restart_policy: *restart, resources: {limits: {memory: 1G}}}
 
@@ -284,6 +330,10 @@ networks:
   net:
     driver: overlay
     ipam: {config: [{subnet: "${SUBNET:-10.77.0.0/20}"}]}
+  # For servers without TLS. Only HAProxy can reach them, and IPsec encrypts the traffic between Swarm nodes.
+  private:
+    driver: overlay
+    driver_opts: {encrypted: "true"}
 
 volumes:
   consul: {name: "${STACK:-chard}_consul_{{.Task.Slot}}"}
@@ -293,34 +343,89 @@ volumes:
   rabbitmq2: {}
   rabbitmq3: {}
   postgres: {}
-  postgres_replica: {}
+  postgres2: {}
+  postgres3: {}
   chroma1: {}
   chroma2: {}
   ollama: {}
   prometheus: {}
 
 secrets:
-  erlang_cookie: {file: deploy/secrets/erlang_cookie}
-  rabbitmq_password: {file: deploy/secrets/rabbitmq_password}
-  redis_password: {file: deploy/secrets/redis_password}
-  postgres_password: {file: deploy/secrets/postgres_password}
-  admin_password: {file: deploy/secrets/admin_password}
-  session_key: {file: deploy/secrets/session_key}
+  # Certificates
+  ca.crt: {file: deploy/secrets/ca.crt, name: "${STACK:-chard}-ca-crt-00000000"}
+  public.pem: {file: deploy/secrets/public.pem, name: "${STACK:-chard}-public-pem-00000000"}
+  haproxy.pem: {file: deploy/secrets/haproxy.pem, name: "${STACK:-chard}-haproxy-pem-00000000"}
+  consul.pem: {file: deploy/secrets/consul.pem, name: "${STACK:-chard}-consul-pem-00000000"}
+  rabbitmq.pem: {file: deploy/secrets/rabbitmq.pem, name: "${STACK:-chard}-rabbitmq-pem-00000000"}
+  redis.pem: {file: deploy/secrets/redis.pem, name: "${STACK:-chard}-redis-pem-00000000"}
+  postgres.pem: {file: deploy/secrets/postgres.pem, name: "${STACK:-chard}-postgres-pem-00000000"}
+  prometheus.pem: {file: deploy/secrets/prometheus.pem, name: "${STACK:-chard}-prometheus-pem-00000000"}
+  grafana.pem: {file: deploy/secrets/grafana.pem, name: "${STACK:-chard}-grafana-pem-00000000"}
+  worker.pem: {file: deploy/secrets/worker.pem, name: "${STACK:-chard}-worker-pem-00000000"}
+  beat.pem: {file: deploy/secrets/beat.pem, name: "${STACK:-chard}-beat-pem-00000000"}
+  gateway.pem: {file: deploy/secrets/gateway.pem, name: "${STACK:-chard}-gateway-pem-00000000"}
+  monitor.pem: {file: deploy/secrets/monitor.pem, name: "${STACK:-chard}-monitor-pem-00000000"}
+  autoscaler.pem: {file: deploy/secrets/autoscaler.pem, name: "${STACK:-chard}-autoscaler-pem-00000000"}
+  admin.pem: {file: deploy/secrets/admin.pem, name: "${STACK:-chard}-admin-pem-00000000"}
+  # For your applications and for people
+  rabbitmq_password: {file: deploy/secrets/rabbitmq_password, name: "${STACK:-chard}-rabbitmq-password-00000000"}
+  redis_password: {file: deploy/secrets/redis_password, name: "${STACK:-chard}-redis-password-00000000"}
+  admin_password: {file: deploy/secrets/admin_password, name: "${STACK:-chard}-admin-password-00000000"}
+  # Within one service
+  erlang_cookie: {file: deploy/secrets/erlang_cookie, name: "${STACK:-chard}-erlang-cookie-00000000"}
+  gossip_key: {file: deploy/secrets/gossip_key, name: "${STACK:-chard}-gossip-key-00000000"}
+  consul_root: {file: deploy/secrets/consul_root, name: "${STACK:-chard}-consul-root-00000000"}
+  redis_node: {file: deploy/secrets/redis_node, name: "${STACK:-chard}-redis-node-00000000"}
+  patroni_password: {file: deploy/secrets/patroni_password, name: "${STACK:-chard}-patroni-password-00000000"}
+  session_key: {file: deploy/secrets/session_key, name: "${STACK:-chard}-session-key-00000000"}
+  # SERVER_IDENTITY: the password or token of one identity on one server
+  rabbitmq_worker: {file: deploy/secrets/rabbitmq_worker, name: "${STACK:-chard}-rabbitmq-worker-00000000"}
+  rabbitmq_beat: {file: deploy/secrets/rabbitmq_beat, name: "${STACK:-chard}-rabbitmq-beat-00000000"}
+  rabbitmq_gateway: {file: deploy/secrets/rabbitmq_gateway, name: "${STACK:-chard}-rabbitmq-gateway-00000000"}
+  rabbitmq_monitor: {file: deploy/secrets/rabbitmq_monitor, name: "${STACK:-chard}-rabbitmq-monitor-00000000"}
+  rabbitmq_autoscaler: {file: deploy/secrets/rabbitmq_autoscaler, name: "${STACK:-chard}-rabbitmq-autoscaler-00000000"}
+  rabbitmq_admin: {file: deploy/secrets/rabbitmq_admin, name: "${STACK:-chard}-rabbitmq-admin-00000000"}
+  redis_worker: {file: deploy/secrets/redis_worker, name: "${STACK:-chard}-redis-worker-00000000"}
+  redis_beat: {file: deploy/secrets/redis_beat, name: "${STACK:-chard}-redis-beat-00000000"}
+  redis_gateway: {file: deploy/secrets/redis_gateway, name: "${STACK:-chard}-redis-gateway-00000000"}
+  redis_monitor: {file: deploy/secrets/redis_monitor, name: "${STACK:-chard}-redis-monitor-00000000"}
+  redis_autoscaler: {file: deploy/secrets/redis_autoscaler, name: "${STACK:-chard}-redis-autoscaler-00000000"}
+  redis_admin: {file: deploy/secrets/redis_admin, name: "${STACK:-chard}-redis-admin-00000000"}
+  redis_haproxy: {file: deploy/secrets/redis_haproxy, name: "${STACK:-chard}-redis-haproxy-00000000"}
+  postgres_worker: {file: deploy/secrets/postgres_worker, name: "${STACK:-chard}-postgres-worker-00000000"}
+  postgres_monitor: {file: deploy/secrets/postgres_monitor, name: "${STACK:-chard}-postgres-monitor-00000000"}
+  postgres_admin: {file: deploy/secrets/postgres_admin, name: "${STACK:-chard}-postgres-admin-00000000"}
+  consul_worker: {file: deploy/secrets/consul_worker, name: "${STACK:-chard}-consul-worker-00000000"}
+  consul_beat: {file: deploy/secrets/consul_beat, name: "${STACK:-chard}-consul-beat-00000000"}
+  consul_gateway: {file: deploy/secrets/consul_gateway, name: "${STACK:-chard}-consul-gateway-00000000"}
+  consul_monitor: {file: deploy/secrets/consul_monitor, name: "${STACK:-chard}-consul-monitor-00000000"}
+  consul_autoscaler: {file: deploy/secrets/consul_autoscaler, name: "${STACK:-chard}-consul-autoscaler-00000000"}
+  consul_admin: {file: deploy/secrets/consul_admin, name: "${STACK:-chard}-consul-admin-00000000"}
+  consul_haproxy: {file: deploy/secrets/consul_haproxy, name: "${STACK:-chard}-consul-haproxy-00000000"}
+  consul_rabbitmq: {file: deploy/secrets/consul_rabbitmq, name: "${STACK:-chard}-consul-rabbitmq-00000000"}
+  consul_postgres: {file: deploy/secrets/consul_postgres, name: "${STACK:-chard}-consul-postgres-00000000"}
+  consul_prometheus: {file: deploy/secrets/consul_prometheus, name: "${STACK:-chard}-consul-prometheus-00000000"}
 
 # Configs with a template driver contain placeholders for secrets.
 configs:
-  queues: {file: deploy/queues.yaml, name: "${STACK:-chard}-queues-2e20b9ef", template_driver: golang}
-  haproxy: {file: deploy/haproxy.cfg, name: "${STACK:-chard}-haproxy-50da8939", template_driver: golang}
-  rabbitmq: {file: deploy/rabbitmq/rabbitmq.conf, name: "${STACK:-chard}-rabbitmq-c3609952", template_driver: golang}
-  rabbitmq_start: {file: deploy/rabbitmq/start.sh, name: "${STACK:-chard}-rabbitmq-start-c08d4f3d"}
+  queues: {file: deploy/queues.yaml, name: "${STACK:-chard}-queues-6dda220e", template_driver: golang}
+  haproxy: {file: deploy/haproxy.cfg, name: "${STACK:-chard}-haproxy-b28525d7", template_driver: golang}
+  rabbitmq: {file: deploy/rabbitmq/rabbitmq.conf, name: "${STACK:-chard}-rabbitmq-801e4059", template_driver: golang}
+  rabbitmq_start: {file: deploy/rabbitmq/start.sh, name: "${STACK:-chard}-rabbitmq-start-0dd8643a"}
   rabbitmq_advanced: {file: deploy/rabbitmq/advanced.config, name: "${STACK:-chard}-rabbitmq-advanced-64a64578"}
   rabbitmq_plugins: {file: deploy/rabbitmq/enabled_plugins, name: "${STACK:-chard}-rabbitmq-plugins-6193792c"}
-  redis: {file: deploy/redis/redis.conf, name: "${STACK:-chard}-redis-bd8e8581", template_driver: golang}
-  redis_node: {file: deploy/redis/node.sh, name: "${STACK:-chard}-redis-node-7fc56074"}
-  redis_cluster: {file: deploy/redis/cluster.sh, name: "${STACK:-chard}-redis-cluster-8e8d3516"}
-  postgres_primary: {file: deploy/postgres/primary.sh, name: "${STACK:-chard}-postgres-primary-b7394412"}
-  postgres_replica: {file: deploy/postgres/replica.sh, name: "${STACK:-chard}-postgres-replica-2c4e7b01"}
-  prometheus: {file: deploy/prometheus.yml, name: "${STACK:-chard}-prometheus-e90113c9"}
-  grafana_sources: {file: deploy/grafana/sources.yaml, name: "${STACK:-chard}-grafana-sources-e6aeb396"}
+  rabbitmq_tls: {file: deploy/rabbitmq/inter-node-tls.config, name: "${STACK:-chard}-rabbitmq-tls-29b9c99a"}
+  rabbitmq_users: {file: deploy/rabbitmq/users.json.tmpl, name: "${STACK:-chard}-rabbitmq-users-90f6a376", template_driver: golang}
+  redis: {file: deploy/redis/redis.conf, name: "${STACK:-chard}-redis-b231d52b", template_driver: golang}
+  redis_start: {file: deploy/redis/node.sh, name: "${STACK:-chard}-redis-start-e7211464"}
+  redis_cluster: {file: deploy/redis/cluster.sh, name: "${STACK:-chard}-redis-cluster-ef051a52"}
+  redis_cli: {file: deploy/redis/admin.sh, name: "${STACK:-chard}-redis-cli-e94dd3ef"}
+  consul: {file: deploy/consul/server.hcl, name: "${STACK:-chard}-consul-c597f748", template_driver: golang}
+  consul_tokens: {file: deploy/consul/tokens.sh, name: "${STACK:-chard}-consul-tokens-0dbf3ad5"}
+  patroni: {file: deploy/postgres/patroni.yml, name: "${STACK:-chard}-patroni-0d475923", template_driver: golang}
+  postgres_roles: {file: deploy/postgres/roles.sh, name: "${STACK:-chard}-postgres-roles-e44d1c76"}
+  prometheus: {file: deploy/prometheus.yml, name: "${STACK:-chard}-prometheus-cda0aecf", template_driver: golang}
+  prometheus_web: {file: deploy/prometheus-web.yml, name: "${STACK:-chard}-prometheus-web-e965999b"}
+  grafana_sources: {file: deploy/grafana/sources.yaml, name: "${STACK:-chard}-grafana-sources-3529e814"}
   grafana_dashboards: {file: deploy/grafana/dashboards.yaml, name: "${STACK:-chard}-grafana-dashboards-7ce1ee6b"}
   grafana_chard: {file: deploy/grafana/chard.json, name: "${STACK:-chard}-grafana-chard-58a9286f"}

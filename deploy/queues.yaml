@@ -1,15 +1,23 @@
-# The settings of everything in swarm-stack.yml. ../queues.yaml explains them, and has more of them. Docker puts the secrets
-# into their places. After a change: deploy/prepare, and deploy again.
+# The settings of everything in swarm-stack.yml. ../queues.yaml explains them, and has more of them. After a change, run
+# deploy/prepare and deploy again.
+#
+# Docker renders this file as a Go template for each service, including the template actions in comments. IDENTITY selects
+# the service's own user and secrets, and the conditions leave out the servers that it has no access to.
+# {{ $me := env "IDENTITY" }} {{ $rabbitmq := printf "%s:%s" $me (secret (print "rabbitmq_" $me)) }}
+
+tls: {ca: /run/secrets/ca.crt, certificate: /run/secrets/tls.pem, key: /run/secrets/tls.pem, require_client_certificate: true}
 
 broker:
-  url: 'amqp://chard:{{ secret "rabbitmq_password" }}@rabbitmq1:5672//;amqp://chard:{{ secret "rabbitmq_password" }}@rabbitmq2:5672//;amqp://chard:{{ secret "rabbitmq_password" }}@rabbitmq3:5672//'
+  url: 'amqps://{{ $rabbitmq }}@rabbitmq1:5671//;amqps://{{ $rabbitmq }}@rabbitmq2:5671//;amqps://{{ $rabbitmq }}@rabbitmq3:5671//'
+# {{ if eq $me "monitor" "autoscaler" "admin" }}
 management:
-  url: 'http://chard:{{ secret "rabbitmq_password" }}@haproxy:15672'
+  url: 'https://{{ $rabbitmq }}@rabbitmq:15671'
   default_queue_type: quorum                    # clients that declare a queue as ever get one with three copies
+# {{ end }}
 
-# Clients: redis://:PASSWORD@HOST:6379/0 and result_backend_transport_options = {'global_keyprefix': '{chard}'}
+# Clients need result_backend_transport_options = {'global_keyprefix': '{chard}'}
 result_backend:
-  url: 'redis+cluster://:{{ secret "redis_password" }}@redis:6379/0'
+  url: 'rediss+cluster://{{ $me }}:{{ secret (print "redis_" $me) }}@redis:6379/0'
   key_prefix: "{chard}"                         # the braces keep all results on one node: see haproxy.cfg
   expires: 1d
 
@@ -74,14 +82,16 @@ autoscale:
     worker-training: {queues: [training], min: 1, max: 10, cpu: none, oldest_message: 10m, queue_length: {target: 2, up: 4, down: 1}}
 
 health: {address: 0.0.0.0, port: 8080}
-consul: {url: "http://haproxy:8500"}
+consul: {url: "https://consul-api:8500", token_file: '/run/secrets/consul_{{ $me }}'}
 
+# {{ if eq $me "monitor" }}
 monitor:
   address: 0.0.0.0
   access:
     users: {admin: {password: '{{ secret "admin_password" }}', role: operator}}
     session_key: '{{ secret "session_key" }}'
     proxies: [tasks.haproxy]                    # HAProxy says for whom it asks
+# {{ end }}
 
 # Create an API key with: docker exec CONTAINER chard gateway keys create app
 gateway:
@@ -91,13 +101,16 @@ gateway:
   clients:
     app: {tasks: ["ai.inference.*"], rate: 100/s}
 
+# {{ if eq $me "worker" "monitor" "admin" }}
 shards:
   servers:
-    a: {url: 'postgres://chard:{{ secret "postgres_password" }}@postgres:5432/chard', tenants: 0..999999}
+    a: {url: 'postgres://{{ $me }}:{{ secret (print "postgres_" $me) }}@postgres:5432/chard?sslmode=verify-full', tenants: 0..999999}
+# HAProxy provides TLS for these servers: see haproxy.cfg.
 vectors:
   stores:
-    one: {url: "chroma://chroma1:8000"}
-    two: {url: "chroma://chroma2:8000"}
+    one: {url: "chroma+https://haproxy:8001"}
+    two: {url: "chroma+https://haproxy:8002"}
 inference:
-  instances: [http://ollama:11434]              # docker exec … ollama pull all-minilm, once
+  instances: [https://haproxy:11434]            # docker exec … ollama pull all-minilm, once
   embedding_model: all-minilm
+# {{ end }}

@@ -1,13 +1,17 @@
 """The whole stack on a Docker Engine of its own: deployed as it ships, with fewer replicas and with ports that are free."""
+import base64
 import contextlib
 import json
 import os
 import re
 import shutil
+import ssl
 import subprocess
 import time
+import urllib.request
 
 import pytest
+from celery import Celery
 from engines import images
 from engines.engine import Engine
 from interop_fixtures import CHARD
@@ -19,50 +23,90 @@ from support.waiting import eventually
 
 NAME = "chardtest"
 PORTS = ("AMQP", "REDIS", "MONITOR", "MANAGEMENT", "STATS", "CONSUL", "PROMETHEUS", "JAEGER", "GRAFANA", "GATEWAY")
+DATABASES = ("postgres1", "postgres2", "postgres3")
+ROUTES = {
+    "ai.inference.*": {"queue": "inference", "routing_key": "ai.inference"},
+    "data.processing.*": {"queue": "processing", "routing_key": "data.proc"},
+    "system.health.*": {"queue": "health", "routing_key": "system.health"},
+}
 
 
 def copy_files(folder):
-    """The stack as it ships, prepared: with secrets of its own and names of configs that fit."""
-    shutil.copytree(ROOT / "deploy", folder / "deploy", ignore=shutil.ignore_patterns("secrets"))
+    """The stack as it ships. Secrets that are in `folder` already stay."""
+    shutil.copytree(ROOT / "deploy", folder / "deploy", ignore=shutil.ignore_patterns("secrets"), dirs_exist_ok=True)
     shutil.copy(ROOT / "swarm-stack.yml", folder)
-    prepare(folder)
 
 
-def prepare(folder):
-    subprocess.run([folder / "deploy" / "prepare"], check=True, capture_output=True)
+def prepare(folder, **environment):
+    """Runs deploy/prepare. Unless `environment` names an engine, it finds none."""
+    return subprocess.run([folder / "deploy" / "prepare"], capture_output=True, text=True,
+                          env={**os.environ, "DOCKER_HOST": f"unix://{folder}/no-engine", **environment})
 
 
 class Stack:
-    """`engine` runs. The files are copied to `folder`, with secrets of their own. `host`: where its ports are."""
+    """`engine` runs. `install` copies the files to `folder`, with secrets of their own. `host`: where its ports are."""
 
     def __init__(self, engine, folder, host="127.0.0.1", **settings):
         self.engine, self.folder, self.host = engine, folder, host
         first = ports.choose()
         self.ports = {name: first + offset for offset, name in enumerate(PORTS)}
-        copy_files(folder)
         laptop = dict(re.findall(r"^(\w+)=(\S+)", (ROOT / "deploy" / "laptop.env").read_text(), re.M))
         self.settings = {**laptop, "STACK": NAME, "SUBNET": "10.78.0.0/20",
                          "DOCKER_SOCKET": engine.environment["DOCKER_HOST"].removeprefix("unix://"),
                          **{f"{name}_PORT": str(port) for name, port in self.ports.items()}, **settings}
 
+    def install(self):
+        copy_files(self.folder)
+        self.secrets.mkdir(exist_ok=True)
+        (self.secrets / "public_names").write_text(self.host)
+        self.prepare().check_returncode()
+
+    def prepare(self):
+        return prepare(self.folder, **self.engine.environment, STACK=NAME)
+
+    @property
+    def secrets(self):
+        return self.folder / "deploy" / "secrets"
+
     def secret(self, name):
-        return (self.folder / "deploy" / "secrets" / name).read_text()
+        return (self.secrets / name).read_text()
 
     @property
-    def broker(self):
-        return f"amqp://chard:{self.secret('rabbitmq_password')}@{self.host}:{self.ports['AMQP']}//"
+    def tls(self):
+        return ssl.create_default_context(cafile=self.secrets / "ca.crt")
 
-    @property
-    def backend(self):
-        return f"redis://:{self.secret('redis_password')}@{self.host}:{self.ports['REDIS']}/0"
+    def client(self, **transport_options):
+        """A plain Celery application on another machine, configured as deploy/README.md says."""
+        ca = str(self.secrets / "ca.crt")
+        app = Celery("client", set_as_current=False,
+                     broker=f"amqps://chard:{self.secret('rabbitmq_password')}@{self.host}:{self.ports['AMQP']}//",
+                     backend=f"rediss://chard:{self.secret('redis_password')}@{self.host}:{self.ports['REDIS']}/0")
+        app.conf.update(
+            task_routes=ROUTES, result_backend_transport_options={"global_keyprefix": "{chard}"},
+            broker_transport_options={"confirm_publish": True, **transport_options},
+            broker_use_ssl={"ca_certs": ca, "cert_reqs": ssl.CERT_REQUIRED, "server_hostname": self.host},
+            redis_backend_use_ssl={"ssl_ca_certs": ca, "ssl_cert_reqs": ssl.CERT_REQUIRED, "ssl_check_hostname": True})
+        return app
+
+    def page(self, port, path, body=None, **headers):
+        """The response at a published port, by default with the admin's login; None if the request fails."""
+        login = base64.b64encode(f"admin:{self.secret('admin_password')}".encode()).decode()
+        request = urllib.request.Request(f"https://{self.host}:{self.ports[port]}{path}", body and json.dumps(body).encode(),
+                                         {"Authorization": f"Basic {login}", "Content-Type": "application/json", **headers})
+        try:
+            with urllib.request.urlopen(request, timeout=30, context=self.tls) as answer:
+                text = answer.read().decode()
+        except OSError:
+            return None
+        return json.loads(text) if text[:1] in "[{" else text
 
     def docker(self, *words, **options):
         return self.engine.docker(*words, **options)
 
-    def deploy(self):
-        done = subprocess.run(["docker", "stack", "deploy", "--resolve-image", "never", "-c", "swarm-stack.yml", NAME],
-                              cwd=self.folder, env={**os.environ, **self.engine.environment, **self.settings},
-                              stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=120)
+    def deploy(self, files=("swarm-stack.yml", "deploy/admin-ports.yml"), **settings):
+        done = subprocess.run(["docker", "stack", "deploy", "--resolve-image", "never", "-c", ",".join(files), NAME],
+                              cwd=self.folder, env={**os.environ, **self.engine.environment, **self.settings, **settings},
+                              stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=300)
         assert done.returncode == 0, f"docker stack deploy: {done.stdout}{done.stderr}"
 
     # --- services ------------------------------------------------------------------------------------------------------
@@ -112,19 +156,42 @@ class Stack:
     def scale(self, service, replicas):
         self.docker("service", "scale", "--detach", f"{NAME}_{service}={replicas}")
 
-    def run(self, service, *words):
-        """A command in one of its containers; the output, or None when it fails."""
+    def command(self, service, *words):
+        """Runs a command in one of the service's containers. None if it has no container."""
         found = self.containers(service)
         if not found:
             return None
-        done = subprocess.run(["docker", "exec", found[0], *words], capture_output=True, text=True, timeout=60,
+        return subprocess.run(["docker", "exec", found[0], *words], capture_output=True, text=True, timeout=120,
                               env={**os.environ, **self.engine.environment})
-        return done.stdout if done.returncode == 0 else None
+
+    def run(self, service, *words):
+        """A command in one of its containers; the output, or None when it fails."""
+        done = self.command(service, *words)
+        return done.stdout if done and done.returncode == 0 else None
+
+    def start(self, service, *words):
+        """Starts a command in one of the service's containers, and returns its `docker exec` process."""
+        return subprocess.Popen(["docker", "exec", "-i", self.containers(service)[0], *words], stdin=subprocess.PIPE,
+                                stdout=subprocess.PIPE, text=True, env={**os.environ, **self.engine.environment})
 
     def redis(self, *words):
-        return self.run("redis", "sh", "-c", 'REDISCLI_AUTH="$(cat /run/secrets/redis_password)" redis-cli "$@"', "-", *words)
+        return self.run("redis", "redis-admin", *words)
 
-    def sql(self, text, service="postgres"):
+    def primary(self):
+        """The service that runs PostgreSQL's primary, or None."""
+        return next((name for name in DATABASES if self.sql("select pg_is_in_recovery()", name) == "f"), None)
+
+    def replicas(self):
+        """The replicas that follow the primary: name -> sync or async."""
+        listed = self.sql("select application_name, sync_state from pg_stat_replication where state = 'streaming'")
+        return dict(line.split("|") for line in listed.splitlines())
+
+    def wait_for_replicas(self):
+        eventually(lambda: sorted(self.replicas().values()) == ["async", "sync"], 300, 1, what="two replicas, one synchronous")
+
+    def sql(self, text, service=None):
+        """Runs on the primary, unless `service` names a node."""
+        service = service or eventually(self.primary, 300, 1, what="a PostgreSQL primary")
         return (self.run(service, "psql", "-U", "chard", "-Atc", text) or "").strip()
 
     def update(self, service, *options):
@@ -138,14 +205,18 @@ class Stack:
     def wait_for_update(self, service, wanted, seconds=240):
         eventually(lambda: self.update_state(service) == wanted, seconds, 0.5, what=f"{wanted} of {service}")
 
-    def remove(self):
+    def stop(self):
+        """Removes the stack, and keeps its volumes."""
         self.docker("stack", "rm", NAME, check=False)
         eventually(lambda: not self.containers(), 180, 1, what="the end of the stack's containers")
         ended = self.docker("ps", "-aq", "--filter", f"name=^{NAME}_").split()         # jobs leave theirs behind
         if ended:
             self.docker("rm", "--force", "--volumes", *ended)
         eventually(lambda: not self.docker("network", "ls", "-q", "--filter", f"name={NAME}_"), 60, 1,
-                   what="the end of its network")
+                   what="the end of its networks")
+
+    def remove(self):
+        self.stop()
         volumes = self.docker("volume", "ls", "-q", "--filter", f"name={NAME}_").split()
         self.docker("volume", "rm", *volumes)
 
@@ -173,6 +244,7 @@ def deployed(folder, **settings):
     """A generator for a fixture: deploys the stack, and removes it in the end."""
     with running_engine() as engine:
         stack = Stack(engine, folder, **settings)
+        stack.install()
         try:
             stack.deploy()
             yield stack

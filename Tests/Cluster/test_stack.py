@@ -1,29 +1,25 @@
 """swarm-stack.yml as it ships, on a real Docker Engine. Images that no registry gives here are built from Debian's packages
 (scripts/swarm images): this shows nothing of Grafana's and Jaeger's own work, nor of newer versions of the servers."""
-import base64
 import json
-import os
 import re
-import subprocess
+import secrets
+import socket
 import time
-import urllib.request
+import uuid
 
 import pytest
 import redis
-from celery import Celery
+from amqp.exceptions import AccessRefused
 from interop_fixtures import close
 from support.services import ROOT
 from support.waiting import eventually
 
 import stack_under_test
+from stack_capture import Capture
 from stack_load import Load
+from stack_writers import OutboxWriter, ProcessStarter, admin_container
 
 pytestmark = pytest.mark.limit(900)
-ROUTES = {
-    "ai.inference.*": {"queue": "inference", "routing_key": "ai.inference"},
-    "data.processing.*": {"queue": "processing", "routing_key": "data.proc"},
-    "system.health.*": {"queue": "health", "routing_key": "system.health"},
-}
 
 
 @pytest.fixture(scope="module")
@@ -38,9 +34,7 @@ def new_client(stack):
     apps = []
 
     def make():
-        apps.append(Celery("client", broker=stack.broker, backend=stack.backend, set_as_current=False))
-        apps[-1].conf.update(task_routes=ROUTES, result_backend_transport_options={"global_keyprefix": "{chard}"},
-                             broker_transport_options={"confirm_publish": True})
+        apps.append(stack.client())
         return apps[-1]
 
     yield make
@@ -53,29 +47,11 @@ def client(new_client):
     return new_client()
 
 
-def page(stack, port, path):
-    """What a browser gets at a published port, with the login; None when it gets nothing."""
-    request = urllib.request.Request(f"http://127.0.0.1:{stack.ports[port]}{path}")
-    login = base64.b64encode(f"admin:{stack.secret('admin_password')}".encode()).decode()
-    request.add_header("authorization", f"Basic {login}")
-    try:
-        with urllib.request.urlopen(request, timeout=10) as answer:
-            text = answer.read().decode()
-    except OSError:
-        return None
-    return json.loads(text) if text[:1] in "[{" else text
-
-
 def workers(stack, status="passing"):
     """Names of the workers that Consul knows, with that state of their health."""
-    entries = page(stack, "CONSUL", "/v1/health/service/chard-worker") or []
+    entries = stack.page("CONSUL", "/v1/health/service/chard-worker") or []
     return {entry["Service"]["Meta"]["name"] for entry in entries
             if any(check["CheckID"].startswith("service:") and check["Status"] == status for check in entry["Checks"])}
-
-
-def followers(stack):
-    """How many replicas follow PostgreSQL's primary."""
-    return stack.sql("select count(*) from pg_stat_replication where state = 'streaming'")
 
 
 def copies(stack):
@@ -111,46 +87,104 @@ def test_the_clusters_are_whole(stack, client):
     eventually(lambda: (stack.redis("cluster", "nodes") or "").count("slave") == 3, 60, 1, what="a replica of each primary")
     peers = stack.run("consul", "consul", "operator", "raft", "list-peers")
     assert peers.count("leader") == 1 and peers.count("true") == 3, peers
-    assert followers(stack) == "1"
+    stack.wait_for_replicas()
     # Plain clients declare a queue without a type, and get one that is replicated.
-    client.send_task("nobody.takes.it", queue="declared-by-a-plain-client")
+    client.send_task("nobody.takes.it", queue="celery")
     def behind():
         """The first queues were declared before all nodes were there."""
         return {name: nodes for name, nodes in copies(stack).items() if len(nodes) < 3} or "none"
     eventually(lambda: behind() == "none", 120, 1, what="three copies of every queue")
-    assert {"inference", "inference.dead", "declared-by-a-plain-client"} <= copies(stack).keys()
+    assert {"inference", "inference.dead", "celery"} <= copies(stack).keys()
+
+
+def call_gateway(stack, text):
+    """Has the gateway run the echo task, and returns the result."""
+    key = eventually(lambda: stack.run("gateway", "chard", "gateway", "keys", "create", "app"), 60, 1, what="an API key").strip()
+    body, headers = {"task": "ai.inference.echo", "args": [text]}, {"Authorization": f"Bearer {key}", "Prefer": "wait=20"}
+    return eventually(lambda: (stack.page("GATEWAY", "/v1/tasks", body, **headers) or {}).get("result"), 90, 1,
+                      what="a result through HAProxy")
 
 
 @pytest.mark.short
 def test_the_gateway_runs_a_task(stack):
-    key = eventually(lambda: stack.run("gateway", "chard", "gateway", "keys", "create", "app"), 60, 1, what="an API key").strip()
-    headers = {"Authorization": f"Bearer {key}", "Content-Type": "application/json", "Prefer": "wait=20"}
-    body = json.dumps({"task": "ai.inference.echo", "args": ["hello"]}).encode()
-
-    def result():
-        request = urllib.request.Request(f"http://127.0.0.1:{stack.ports['GATEWAY']}/v1/tasks", body, headers)
-        try:
-            with urllib.request.urlopen(request, timeout=30) as answer:
-                return json.load(answer).get("result")
-        except OSError:                                           # HAProxy has not found a replica yet
-            return None
-    assert eventually(result, 90, 1, what="a result through HAProxy") == "hello"
-    eventually(lambda: page(stack, "CONSUL", "/v1/health/service/chard-gateway?passing"), 60, 1, what="a gateway in Consul")
+    assert call_gateway(stack, "hello") == "hello"
+    eventually(lambda: stack.page("CONSUL", "/v1/health/service/chard-gateway?passing"), 60, 1, what="a gateway in Consul")
 
 
 @pytest.mark.short
 def test_pages_and_metrics(stack):
     eventually(lambda: len(workers(stack)) >= 5, 60, 1, what="five workers in Consul")
-    assert page(stack, "MONITOR", "/ready")
+    assert stack.page("MONITOR", "/ready")
 
     def down():
         """Jobs of Prometheus without a target, and targets that it can't read."""
-        targets = page(stack, "PROMETHEUS", "/api/v1/targets")["data"]["activeTargets"]
+        targets = stack.page("PROMETHEUS", "/api/v1/targets")["data"]["activeTargets"]
         missing = {"chard", "rabbitmq", "consul", "haproxy"} - {target["labels"]["job"] for target in targets}
         return missing | {target["scrapeUrl"] + target["lastError"] for target in targets if target["health"] != "up"} or "none"
     eventually(lambda: down() == "none", 90, 1, what="all that Prometheus reads")
-    [board] = page(stack, "GRAFANA", "/api/search")
+    [board] = stack.page("GRAFANA", "/api/search")
     assert board["title"] == "Chard" and board["panels"] > 10
+    eventually(lambda: stack.page("JAEGER", "/")["posts"], 60, 1, what="traces")
+    assert "HAProxy" in stack.page("STATS", "/") and "RabbitMQ" in stack.page("MANAGEMENT", "/")
+
+
+@pytest.mark.short
+def test_every_published_port_requires_tls(stack):
+    for name, port in stack.ports.items():
+        with stack.tls.wrap_socket(socket.create_connection((stack.host, port), 30), server_hostname=stack.host):
+            pass
+        with socket.create_connection((stack.host, port), 30) as plain:
+            plain.sendall(b"GET / HTTP/1.0\r\n\r\n")
+            try:
+                assert plain.recv(1) in (b"", b"\x15"), name          # closed, or a TLS alert
+            except ConnectionResetError:
+                pass
+    for name in ("CONSUL", "PROMETHEUS", "JAEGER", "STATS"):
+        assert stack.page(name, "/", Authorization="") is None, name
+
+
+@pytest.mark.short
+def test_no_clear_text_between_services(stack, client):
+    """A marker passes through the gateway, the broker, Redis and PostgreSQL, and to the replicas of each."""
+    marker = f"marker-{secrets.token_hex(8)}"
+    with Capture(stack) as capture:
+        assert client.send_task("ai.inference.echo", [marker]).get(timeout=60) == marker
+        assert call_gateway(stack, marker) == marker
+        row = {"agent_id": str(uuid.uuid4()), "data": {"text": marker}}
+        client.send_task("data.processing.ingest", [9, [row]]).get(timeout=120)
+        assert stack.sql("select data->>'text' from agent_data where tenant_id = 9") == marker
+        # The control: the capture does show a line of clear text, which RabbitMQ then rejects.
+        stack.run("beat", "bash", "-c", "echo clear-text-control >/dev/tcp/rabbitmq1/5671")
+        eventually(lambda: b"clear-text-control" in capture.data, 60, what="the control in the capture")
+        eventually(lambda: capture.ports >= {5671, 25672, 6379, 16379, 5432, 8008, 8300, 8500, 8080, 15671, 15691, 4318}, 120, 1,
+                   what="traffic of every kind")
+    passwords = [file.read_text() for file in stack.secrets.iterdir() if not file.suffix and file.name != "public_names"]
+    for text in (marker, "HTTP/1.", "ai.inference.echo", "celery-task-meta", *passwords):
+        assert text.encode() not in capture.data, text
+
+
+@pytest.mark.short
+def test_each_identity_has_only_its_permissions(stack, client):
+    def denied(service, *words):
+        done = stack.command(service, *words)
+        return (done.stdout + done.stderr).lower()
+
+    # So far, no service has lacked a permission in Redis.
+    for container in stack.containers("redis"):
+        assert stack.docker("exec", container, "redis-admin", "acl", "log") == ""
+    with client.connection_for_write() as connection, pytest.raises(AccessRefused):
+        connection.channel().exchange_declare("celery.pidbox", "fanout", auto_delete=False)
+    with pytest.raises(redis.exceptions.NoPermissionError):
+        client.backend.client.get("{chard}_chard:gateway:keys")
+    assert "noperm" in denied("beat", "env", "CHARD_GATEWAY_PORT=8081", "chard", "gateway", "keys", "list")
+    assert stack.run("beat", "ls", "/run/secrets").split() == ["ca.crt", "consul_beat", "rabbitmq_beat", "redis_beat", "tls.pem"]
+    assert "postgres://" not in stack.run("gateway", "cat", "/chard/queues.yaml")
+    assert stack.sql("select string_agg(rolname, ' ') from pg_roles where rolsuper or rolcreaterole or rolbypassrls") == "chard"
+    assert stack.sql("select has_table_privilege('monitor', 'agent_data', 'select'), has_schema_privilege('worker', 'chard', 'create')") == "f|f"
+    assert "permission denied" in denied("consul", "consul", "kv", "put", "-token", stack.secret("consul_worker"), "service/postgres/x", "1")
+    # The owner of the tables is allowed to do what workers are not.
+    with admin_container(stack):
+        assert stack.run("admin", "chard", "shards", "status")
 
 
 @pytest.mark.short
@@ -200,7 +234,7 @@ def test_settings_that_change(stack, client):
     """An edit of a file, deploy/prepare, and the same command once more."""
     settings = stack.folder / "deploy" / "queues.yaml"
     settings.write_text(settings.read_text().replace("soft_time_limit: 30", "soft_time_limit: 31"))
-    stack_under_test.prepare(stack.folder)
+    stack.prepare().check_returncode()
     stack.deploy()
     stack.wait_for_update("worker-inference", "completed")
     stack.converge(300)
@@ -229,19 +263,42 @@ def test_a_broker_that_lost_its_disk(stack, client, tell):
 
 
 @pytest.mark.faults
-def test_a_replica_that_was_left_behind(stack):
-    """PostgreSQL's, whose changes the primary no longer has; and the recipe of deploy/README.md."""
-    stack.scale("postgres-replica", 0)
-    eventually(lambda: stack.sql("select pg_drop_replication_slot(slot_name) is not null from pg_replication_slots where not active"),
-               90, 1, what="a replica that has ended")
-    stack.scale("postgres-replica", 1)
-    eventually(lambda: stack.sql("select 1", "postgres-replica") == "1", 120, 1, what="the old replica")
-    assert followers(stack) == "0"
-    assert stack.run("postgres-replica", "rm", "/var/lib/postgresql/data/copied") is not None
-    stack.update("postgres-replica", "--force")
-    eventually(lambda: followers(stack) == "1", 180, 1, what="a replica that follows")
-    stack.sql("create table left_behind as select 7 as number")
-    eventually(lambda: stack.sql("select number from left_behind", "postgres-replica") == "7", 30, 0.5, what="a new table on the replica")
+def test_postgresql_fails_over_under_load(stack, client, tell):
+    """The primary is killed and stays down. No acknowledged row, outbox task or process is lost."""
+    stack.wait_for_replicas()
+    old = stack.primary()
+    [successor] = [name for name, state in stack.replicas().items() if state == "sync"]
+    with admin_container(stack):
+        with Load(client, stack, tenant=4, rate=10) as load, OutboxWriter(stack, successor, tenant=5) as outbox, \
+                ProcessStarter(stack) as processes:
+            stack.docker("kill", "--signal", "KILL", *stack.containers(old))
+            stack.scale(old, 0)                                 # before Swarm restarts it
+            eventually(lambda: stack.primary() == successor, 120, 1, what="the promotion of the synchronous replica")
+            outbox.wait_for_more()
+            processes.wait_for_more()
+        tell(f"writes resumed after {outbox.longest_pause:.0f} s; {load.sent} rows, {len(outbox.acknowledged)} outbox tasks "
+             f"and {len(processes.acknowledged)} processes")
+        load.check()
+        outbox.check()
+        processes.check()
+    # The old primary rejoins as a replica.
+    stack.scale(old, 1)
+    stack.wait_for_replicas()
+    eventually(lambda: stack.sql("select count(*) from agent_data where tenant_id = 4", old) == str(load.sent), 60, 1,
+               what="all rows on the old primary")
+    assert outbox.longest_pause < 30
+
+
+@pytest.mark.faults
+def test_a_replica_is_rebuilt(stack):
+    """The recipe of deploy/README.md."""
+    stack.wait_for_replicas()
+    [replica] = [name for name, state in stack.replicas().items() if state == "async"]
+    assert stack.run(replica, "touch", "/var/lib/postgresql/data/stale") is not None
+    assert "Success" in stack.run(replica, "patronictl", "reinit", "--force", "postgres", replica)
+    eventually(lambda: stack.run(replica, "test", "!", "-e", "/var/lib/postgresql/data/stale") is not None, 120, 1, what="a new copy")
+    stack.sql("create table rebuilt as select 7 as number")
+    eventually(lambda: stack.sql("select number from rebuilt", replica) == "7", 180, 1, what="a new table on the replica")
 
 
 @pytest.mark.faults
@@ -260,6 +317,9 @@ def test_all_containers_are_killed_at_once(stack, new_client, tell):
     after = new_client()
     assert eventually(lambda: ready(after, waiting.id), 300, 1, what="the task that waited")["size"] == 5
     assert ready(after, done.id) == "kept"
+    stack.wait_for_replicas()
+    assert json.loads(stack.run("rabbitmq1", "rabbitmqctl", "-q", "list_vhosts", "default_queue_type", "--formatter", "json")) == [
+        {"default_queue_type": "quorum"}]                          # importing the users did not reset it
     tell(f"works again {time.monotonic() - begun:.0f} s after every container was killed")
 
 
@@ -269,36 +329,3 @@ def ready(client, task_id):
         return client.backend.get_task_meta(task_id)["result"]
     except redis.exceptions.RedisError:
         return None
-
-
-@pytest.mark.short
-def test_names_of_configs_are_up_to_date(tmp_path):
-    """deploy/prepare was run after the last change in deploy/; else the next deploy of users would fail."""
-    stack_under_test.copy_files(tmp_path)
-    assert (tmp_path / "swarm-stack.yml").read_text() == (ROOT / "swarm-stack.yml").read_text(), "run deploy/prepare"
-
-
-@pytest.mark.short
-@pytest.mark.parametrize("labels, are_right", [
-    ([""], True), (["1", "2", "3"], True), (["1", "2", "3", "0", "0"], True), (["", "0"], True),
-    (["", ""], False), (["1", "2", "3", ""], False), (["1", "2"], False), (["1", "1", "2", "3"], False),
-])
-def test_a_warning_when_data_could_move(tmp_path, labels, are_right):
-    """deploy/prepare looks at the nodes' labels `chard.member`."""
-    docker = tmp_path / "docker"
-    docker.write_text("#!/bin/sh\ncase $2 in ls) echo nodes ;; inspect) " +
-                      "; ".join(f"echo member={label}" for label in labels) + " ;; esac\n")
-    docker.chmod(0o755)
-    stack_under_test.copy_files(tmp_path)
-    done = subprocess.run([tmp_path / "deploy" / "prepare"], capture_output=True, text=True, check=True,
-                          env={**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}"})
-    assert ("warning" in done.stderr) != are_right, done.stderr
-
-
-@pytest.mark.short
-def test_the_file_is_clean(tmp_path):
-    stack_under_test.copy_files(tmp_path)
-    done = subprocess.run(["docker", "stack", "config", "-c", "swarm-stack.yml"], cwd=tmp_path, capture_output=True, text=True)
-    if "docker stack COMMAND" in done.stdout + done.stderr:
-        pytest.skip("this docker client has no `stack config`")
-    assert (done.returncode, done.stderr) == (0, "")

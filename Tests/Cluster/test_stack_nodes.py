@@ -2,7 +2,6 @@
 import time
 
 import pytest
-from celery import Celery
 from engines.nodes import Nodes
 from interop_fixtures import close
 from support.waiting import eventually
@@ -29,7 +28,7 @@ def nodes(tmp_path_factory):
 def redis_is_spread(stack):
     """Whether each of three machines has a primary, and each replica is on another than its primary."""
     listed = [line.split() for line in (stack.redis("cluster", "nodes") or "").splitlines()]
-    machine = {node[0]: node[1].split(",")[-1] for node in listed}
+    machine = {node[0]: node[1].split(",")[-1].split("-")[0] for node in listed}
     replicas = [node for node in listed if "slave" in node[2]]
     return (len({machine[node[0]] for node in listed if len(node) > 8}) == len(replicas) == 3
             and all(machine[node[0]] != machine[node[3]] for node in replicas))
@@ -40,21 +39,19 @@ def test_the_loss_of_a_node(nodes, tmp_path, tell):
     # An autoscaler mounts its engine's socket, which has another path for each engine here.
     stack = stack_under_test.Stack(nodes.engines[0], tmp_path, nodes.engines[0].address, AUTOSCALER_REPLICAS="0",
                                    PROCESSING_REPLICAS="3", HAPROXY_REPLICAS="2")
+    stack.install()
     stack.deploy()
     tell(f"on three nodes all services have their tasks after {stack.converge(900):.0f} s")
     eventually(lambda: redis_is_spread(stack), 60, 1, what="Redis on three machines, each with a primary and another's replica")
-    client = Celery("client", broker=stack.broker, backend=stack.backend, set_as_current=False)
-    client.conf.update(task_routes={"data.processing.*": {"queue": "processing", "routing_key": "data.proc"}},
-                       result_backend_transport_options={"global_keyprefix": "{chard}"},
-                       # Without time limits a connection to a machine that is gone hangs for a quarter of an hour.
-                       broker_transport_options={"confirm_publish": True, "read_timeout": 5, "write_timeout": 5})
+    # Without time limits a connection to a machine that is gone hangs for a quarter of an hour.
+    client = stack.client(read_timeout=5, write_timeout=5)
     assert client.send_task("data.processing.checksum", kwargs={"text": "hello"}).get(timeout=120)["size"] == 5
     with Load(client, stack, tenant=1) as load:
         begun = time.monotonic()
         nodes.cut(3)
         eventually(lambda: "Down" in stack.docker("node", "ls", "--format", "{{.Status}}"), 120, 1, what="a node that is down")
         # Only what has its data on the lost node waits for it.
-        eventually(lambda: stack.unsettled() <= {"rabbitmq3", "ollama", "prometheus"}, 300, 1, what="tasks that have moved")
+        eventually(lambda: stack.unsettled() <= {"rabbitmq3", "postgres3", "ollama", "prometheus"}, 300, 1, what="tasks that have moved")
         sent = load.sent
         eventually(lambda: load.sent > sent + 100, 120, 1, what="messages that are accepted without the node")
         tell(f"{time.monotonic() - begun:.0f} s after a node was lost all that may move has moved")

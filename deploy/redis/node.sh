@@ -1,6 +1,6 @@
-# A node of Redis Cluster in Swarm, where its address changes with each start. MACHINE is where it runs; the nodes tell it
-# each other as their host's name.
-export REDISCLI_AUTH="$(cat /run/secrets/redis_password)"
+# A node of Redis Cluster in Swarm, where its address changes with each start. Its host name starts with the ID of its
+# machine and a hyphen, so each node knows where the others run.
+MACHINE=$(hostname | cut -d - -f 1)
 address=$(getent ahostsv4 "$(hostname)" | awk '{ print $1; exit }')
 peers() { getent ahostsv4 tasks.redis | awk '{ print $1 }' | sort -u | grep -vx "$address"; }
 
@@ -8,12 +8,16 @@ peers() { getent ahostsv4 tasks.redis | awk '{ print $1 }' | sort -u | grep -vx 
 # looks whether all is well, and greets the others if not.
 keep_together() {
   while sleep 3; do
-    if ! redis-cli cluster info | grep -q cluster_state:ok || redis-cli cluster nodes | grep -q fail; then
-      for peer in $(peers); do redis-cli cluster meet "$peer" 6379; done
+    info=$(redis-admin cluster info) nodes=$(redis-admin cluster nodes)
+    if ! echo "$info" | grep -q cluster_state:ok || echo "$nodes" | grep -q fail; then
+      for peer in $(peers); do redis-admin cluster meet "$peer" 6379; done
+    elif echo "$nodes" | grep -qE 'myself,(slave|master.*connected [0-9])'; then
+      sleep 7                                        # this node has its role, and each look costs two TLS handshakes
+      continue
     fi
-    redis-cli cluster info | grep -q slots_assigned:16384 || continue
-    primary=$(redis-cli cluster nodes | choose_primary)
-    [ -z "$primary" ] || redis-cli cluster replicate "$primary"
+    echo "$info" | grep -q slots_assigned:16384 || continue
+    primary=$(redis-admin cluster nodes | choose_primary)
+    [ -z "$primary" ] || redis-admin cluster replicate "$primary"
   done
 }
 
@@ -23,7 +27,7 @@ choose_primary() {
   awk -v here="$MACHINE" '
     $3 ~ /fail|handshake|noaddr/ { next }
     $3 ~ /slave/ { replicas[$4]++; next }
-    NF > 8 { split($2, at, ","); machine[$1] = at[2] ""; next }
+    NF > 8 { split($2, at, "[,-]"); machine[$1] = at[2] ""; next }
     first == "" || $1 "" < first { first = $1 ""; is_me = $3 ~ /myself/ }
     END {
       if (is_me) for (id in machine) if (!replicas[id])
@@ -32,4 +36,4 @@ choose_primary() {
 }
 
 keep_together >/dev/null 2>&1 &
-exec docker-entrypoint.sh redis-server /etc/redis.conf --cluster-announce-ip "$address" --cluster-announce-hostname "$MACHINE"
+exec docker-entrypoint.sh redis-server /etc/redis.conf --cluster-announce-ip "$address" --cluster-announce-hostname "$(hostname)"

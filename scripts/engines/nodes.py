@@ -57,7 +57,7 @@ class Nodes:
 
     def copy_images(self, source):
         tags = source.docker("image", "ls", "--format", "{{.Repository}}:{{.Tag}}").split()
-        wanted = [tag for tag in tags if "<none>" not in tag and not tag.startswith(("chard-", "debian:", "swift:"))]
+        wanted = [tag for tag in tags if "<none>" not in tag and not tag.startswith(("chard-stand-ins", "debian:", "swift:"))]
         packed = self.folder / "images.tar"
         source.docker("save", "-o", packed, *wanted, seconds=600)
         say(f"copying {packed.stat().st_size >> 20} MB of images to {len(self.engines)} engines")

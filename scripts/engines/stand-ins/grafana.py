@@ -5,7 +5,9 @@ an error at a file that is no YAML or JSON, or a dashboard that names an unknown
 """
 import http.server
 import json
+import os
 import pathlib
+import ssl
 import sys
 
 import yaml
@@ -51,4 +53,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.wfile.write(body)
 
 
-http.server.ThreadingHTTPServer(("", 3000), Handler).serve_forever()
+server = http.server.ThreadingHTTPServer(("", 3000), Handler)
+if os.environ.get("GF_SERVER_PROTOCOL") == "https":
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(os.environ["GF_SERVER_CERT_FILE"], os.environ["GF_SERVER_CERT_KEY"])
+    server.socket = context.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
+server.serve_forever()
