@@ -16,6 +16,7 @@ static inline CURLcode chard_curl_set_list(CURL *transfer, CURLoption option, st
 }
 // Enumerations, macros or numbers of other sizes, as libcurl's version has it.
 static const long chard_curl_tls12 = CURL_SSLVERSION_TLSv1_2;
+static const long chard_curl_tls13 = CURL_SSLVERSION_TLSv1_3;
 static const long chard_curl_always_tls = CURLUSESSL_ALL;
 // Goes on with the other recipients of a mail when some are refused.
 static inline CURLcode chard_curl_allow_refusals(CURL *transfer) {

@@ -17,3 +17,9 @@ static inline amqp_rpc_reply_t chard_amqp_login(amqp_connection_state_t state, c
   return amqp_login_with_properties(state, vhost, channel_max, frame_max, heartbeat, properties,
                                     AMQP_SASL_METHOD_PLAIN, user, password);
 }
+// The broker takes the user name from the client certificate, and ignores the identity. librabbitmq fails on an empty one.
+static inline amqp_rpc_reply_t chard_amqp_login_external(amqp_connection_state_t state, const char *vhost, int channel_max,
+                                                         int frame_max, int heartbeat, const amqp_table_t *properties) {
+  return amqp_login_with_properties(state, vhost, channel_max, frame_max, heartbeat, properties,
+                                    AMQP_SASL_METHOD_EXTERNAL, "chard");
+}

@@ -1,3 +1,4 @@
+import ChardHTTP
 import ChardIO
 
 /// Where a vector store is: `chroma://host:port/tenant/database` or `qdrant://host:port`.
@@ -16,6 +17,7 @@ package struct VectorStoreURL: Sendable, Hashable, CustomStringConvertible {
     package let port: Int
     /// Without slashes at either end.
     package let path: [String]
+    package var client = HTTPClientSettings()
 
     /// Reads one URL. Throws `ConnectionURLError`.
     package init(_ text: String) throws(ConnectionURLError) {

@@ -32,7 +32,6 @@ extension AMQPConnection {
     package func flushAcknowledgements() throws(AMQPError) {
         guard !acknowledgements.bytes.isEmpty else { return }
         defer { acknowledgements.removeAll() }
-        guard !url.tls else { return try sendThroughLibrary() }
         // At most for as long as heartbeats may fail to come.
         let limit = Duration.seconds(max(heartbeat * 2, 5))
         guard try sendDirectly(acknowledgements.bytes, until: .now.advanced(by: limit), "acknowledging") else {
@@ -41,17 +40,6 @@ extension AMQPConnection {
                 attempt: "acknowledging at \(url)",
                 reason: "the broker is not accepting data"
             )
-        }
-    }
-
-    private func sendThroughLibrary() throws(AMQPError) {
-        let frames = acknowledgements.bytes
-        let size = 21
-        for start in stride(from: 0, to: frames.count, by: size) {
-            let channel = UInt16(frames[start + 1]) << 8 | UInt16(frames[start + 2])
-            let tag = frames[(start + 11)..<(start + 19)].reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
-            let status = amqp_basic_ack(state, channel, tag, amqp_boolean_t(frames[start + 19]))
-            try check(status: status, "acknowledging")
         }
     }
 }

@@ -4,7 +4,7 @@ import ChardIO
 import Glibc
 
 extension AMQPConnection {
-    /// Sends frames of our own over a connection without TLS.
+    /// Sends frames of our own.
     ///
     /// librabbitmq keeps no output of its own between calls, so they may go between its frames. A frame must not be cut in two, so
     /// a full socket is waited for.
@@ -16,10 +16,15 @@ extension AMQPConnection {
         until deadline: @autoclosure () -> MonotonicTime,
         _ attempt: @autoclosure () -> String
     ) throws(AMQPError) -> Bool {
+        // librabbitmq closes the socket by itself when heartbeats stop.
+        if tlsWriter != nil, !isOpen || amqp_get_sockfd(state) < 0 {
+            throw AMQPError(.connectionLost(0), attempt: "\(attempt()) at \(url)", reason: "the connection is closed")
+        }
         var sent = 0
         while sent < bytes.count {
             let count = bytes.withUnsafeBytes { buffer in
-                Glibc.send(descriptor, buffer.baseAddress! + sent, buffer.count - sent, Int32(MSG_NOSIGNAL))
+                let (start, count) = (buffer.baseAddress! + sent, buffer.count - sent)
+                return tlsWriter?.send(start, count) ?? Glibc.send(descriptor, start, count, Int32(MSG_NOSIGNAL))
             }
             if count > 0 {
                 sent += count

@@ -14,6 +14,8 @@ package final class AMQPConnection {
     /// The broker's version, e.g. `3.10.8`; empty when it does not say.
     package private(set) var brokerVersion = ""
     package let descriptor: Int32
+    /// Nil without TLS.
+    let tlsWriter: AMQPTLSWriter?
     /// Nothing that it calls uses the connection; to check that for each frame costs more than to take the frame.
     @exclusivity(unchecked)
     var receiver = AMQPReceiver()
@@ -21,7 +23,7 @@ package final class AMQPConnection {
     var publishes = AMQPPublishes()
     @exclusivity(unchecked)
     var buffers = AMQPBuffers()
-    private var isOpen = true
+    private(set) var isOpen = true
     /// Channels that were open once and are no longer.
     private var closedChannels: Set<UInt16> = []
 
@@ -34,7 +36,7 @@ package final class AMQPConnection {
         }
         self.state = state
         do {
-            try Self.openSocket(state, url, options)
+            tlsWriter = try Self.openSocket(state, url, options)
         } catch {
             amqp_destroy_connection(state)
             throw error

@@ -12,7 +12,7 @@ public struct AMQPOptions: Sendable {
     package var confirmPatience: Duration = .seconds(15)
     /// The name that the management page shows for the connection.
     public var connectionName = "chard"
-    /// Certificates for `amqps://` when the URL names none.
+    /// TLS settings for `amqps://`. A URL's parameters override them one by one.
     public var tls = TLSSettings()
 
     /// Whether after one of several brokers any other is tried instead of the next, so that those who lose one spread.

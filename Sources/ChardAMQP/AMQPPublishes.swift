@@ -84,7 +84,7 @@ extension AMQPConnection {
     /// - Returns: False when it must go by `publish`.
     func note(_ message: AMQPMessage, channel: UInt16, until deadline: MonotonicTime) -> Bool {
         // The broker would end the connection for malformed properties, and all others on it would be sent again.
-        guard !url.tls, isWellFormed(message.properties) else { return false }
+        guard isWellFormed(message.properties) else { return false }
         return publishes.append(message, channel: channel, frameMax: frameMax, until: deadline)
     }
 

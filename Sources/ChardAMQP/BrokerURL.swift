@@ -19,9 +19,23 @@ public struct BrokerURL: Sendable, Hashable, CustomStringConvertible {
     public var connectTimeout: Int?
     /// TLS files that the URL names by kombu's `ssl_ca_certs`, `ssl_certfile`, `ssl_keyfile`, `ssl_cert_reqs`,
     /// `ssl_check_hostname`; nil when it names none.
-    public var tlsSettings: TLSSettings?
+    public var tlsSettings: TLSSettings? {
+        get { tlsParameters.isEmpty ? nil : tlsParameters.applied(to: TLSSettings()) }
+        set { tlsParameters = BrokerTLSParameters(assigned: newValue) }
+    }
+    private var tlsParameters = BrokerTLSParameters()
+    /// How to log in. Nil means `plain`.
+    public var loginMethod: LoginMethod?
     /// Names of query parameters that mean nothing here, for a warning.
     public var ignoredParameters: [String] = []
+
+    /// A SASL mechanism.
+    public enum LoginMethod: String, Sendable, Hashable, CaseIterable {
+        /// With user and password.
+        case plain
+        /// With the client certificate.
+        case external
+    }
 
     public init(
         tls: Bool = false,
@@ -46,7 +60,8 @@ public struct BrokerURL: Sendable, Hashable, CustomStringConvertible {
         let parts = try URLParts(text)
         let tls: Bool
         switch parts.scheme {
-        case "amqp", "pyamqp", "librabbitmq": tls = false
+        case "amqp", "pyamqp", "librabbitmq":
+            tls = parts.query.contains { $0.name == "ssl" && !["", "0", "false", "no"].contains($0.value.lowercased()) }
         case "amqps", "pyamqps": tls = true
         default:
             throw ConnectionURLError(
@@ -67,7 +82,18 @@ public struct BrokerURL: Sendable, Hashable, CustomStringConvertible {
         }
         for (name, value) in parts.query {
             try read(parameter: name, value: value, of: text)
+            guard tls || tlsParameters.isEmpty && loginMethod != .external else {
+                throw ConnectionURLError(url: text, reason: "\(name) needs TLS; start the URL with amqps://")
+            }
         }
+        guard tlsParameters.keyPath == nil || tlsParameters.certificatePath != nil else {
+            throw ConnectionURLError(url: text, reason: "ssl_keyfile needs ssl_certfile as well")
+        }
+    }
+
+    /// The configured settings with this URL's parameters applied, or nil if the URL does not use TLS.
+    package func tlsSettings(over configured: TLSSettings) -> TLSSettings? {
+        tls ? tlsParameters.applied(to: configured) : nil
     }
 
     /// Reads URLs separated by `;`, as Celery's `broker_url` allows. Throws for the first bad one, or when there is
@@ -99,23 +125,19 @@ public struct BrokerURL: Sendable, Hashable, CustomStringConvertible {
         case "heartbeat": heartbeat = try Self.seconds(value, of: parameter, in: 0...65535, url)
         case "connect_timeout", "connection_timeout":
             connectTimeout = try Self.seconds(value, of: parameter, in: 1...3600, url)
-        case "ssl_ca_certs", "cacertfile": settings { $0.authorityPath = value }
-        case "ssl_certfile", "certfile": settings { $0.certificatePath = value }
-        case "ssl_keyfile", "keyfile": settings { $0.keyPath = value }
-        case "ssl_check_hostname":
-            let verifies = value.lowercased() != "false"
-            settings { $0.verifiesHostname = verifies }
-        case "ssl_cert_reqs", "verify":
-            let verifies = try Self.verification(value, of: parameter, url)
-            settings { $0.verifiesPeer = verifies }
+        case "ssl_ca_certs", "cacertfile": tlsParameters.authorityPath = value
+        case "ssl_certfile", "certfile": tlsParameters.certificatePath = value
+        case "ssl_keyfile", "keyfile": tlsParameters.keyPath = value
+        case "ssl_check_hostname": tlsParameters.verifiesHostname = value.lowercased() != "false"
+        case "ssl_cert_reqs", "verify": tlsParameters.verifiesPeer = try Self.verification(value, of: parameter, url)
+        case "ssl": break
+        case "login_method", "auth_mechanism":
+            loginMethod = value.lowercased() == "amqplain" ? .plain : LoginMethod(rawValue: value.lowercased())
+            if loginMethod == nil { throw ConnectionURLError(url: url, reason: "\(parameter) must be PLAIN or EXTERNAL") }
+        case _ where ["ssl", "tls", "server_name_indication"].contains(where: parameter.lowercased().hasPrefix):
+            throw ConnectionURLError(url: url, reason: "\(parameter) is not supported; use the settings in broker.tls")
         default: ignoredParameters.append(parameter)
         }
-    }
-
-    private mutating func settings(_ change: (inout TLSSettings) -> Void) {
-        var settings = tlsSettings ?? TLSSettings()
-        change(&settings)
-        tlsSettings = settings
     }
 
     private static func seconds(
@@ -138,8 +160,9 @@ public struct BrokerURL: Sendable, Hashable, CustomStringConvertible {
     private static func verification(_ value: String, of name: String, _ url: String) throws(ConnectionURLError) -> Bool
     {
         switch value.lowercased() {
-        case "cert_required", "required", "verify_peer": return true
-        case "cert_optional", "optional", "cert_none", "none", "verify_none": return false
+        // For a client, Python's CERT_OPTIONAL means the same as CERT_REQUIRED.
+        case "cert_required", "required", "verify_peer", "cert_optional", "optional": return true
+        case "cert_none", "none", "verify_none": return false
         default:
             throw ConnectionURLError(url: url, reason: "\(name) must be CERT_REQUIRED, CERT_OPTIONAL or CERT_NONE")
         }

@@ -10,6 +10,7 @@ struct HTTPDownload: Sendable {
     var maxBytes = 1 << 30
     /// For all of it, from the connection to the last byte.
     var timeout: Duration = .seconds(120)
+    var client = HTTPClientSettings()
 
     /// The longest time without a byte.
     private static let silence = Duration.seconds(30)
@@ -26,6 +27,7 @@ struct HTTPDownload: Sendable {
         var call = HTTPCall(method: "GET", url: url, headers: [], body: [], timeout: timeout, maxBytes: maxBytes)
         call.connectTimeout = .seconds(5)
         call.followsRedirects = true
+        call.use(client)
         // Bytes are handed on as they were sent.
         call.isUnpacked = false
         do {

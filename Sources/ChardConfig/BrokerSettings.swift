@@ -24,7 +24,7 @@ public struct BrokerSettings: Sendable, Hashable {
     public var controlExchange = "celery"
     /// Where events go; Celery's event_exchange.
     public var eventExchange = "celeryev"
-    /// For `amqps://` URLs that name no files themselves.
+    /// For `amqps://` URLs. A URL's parameters override these one by one.
     public var tls = TLSSettings()
 
     public init() {}
@@ -41,10 +41,28 @@ public struct BrokerSettings: Sendable, Hashable {
         failover = reader.choice(keys.failover, of: Failover.self) ?? failover
         controlExchange = Self.exchange(reader, keys.controlExchange) ?? controlExchange
         eventExchange = Self.exchange(reader, keys.eventExchange) ?? eventExchange
-        let section = reader.section(keys.tls, known: ConfigKeys.TLS.all)
-        tls = TLSSettings(reading: section)
-        if !section.names.isEmpty, !urls.contains(where: \.tls) {
-            reader.context.warning("broker.tls is set, but no broker URL is amqps://")
+        readSecurity(reader)
+    }
+
+    private mutating func readSecurity(_ reader: SettingsReader) {
+        let keys = ConfigKeys.Broker.self
+        let block = reader.tlsBlock()
+        tls = block.settings
+        let method = reader.choice(keys.loginMethod, of: BrokerURL.LoginMethod.self)
+        let given = reader.values(keys.url, separator: ";")?.first ?? reader.values(keys.urls)?.first
+        // An invalid URL has been reported, and the default has taken its place.
+        guard given == nil || Self.urls(reader) != nil else { return }
+        if !urls.contains(where: \.tls) {
+            reader.reject(block, for: given, reader.has(keys.url) || given == nil ? keys.url : keys.urls, fix: "use amqps://")
+        }
+        for index in urls.indices {
+            urls[index].loginMethod = urls[index].loginMethod ?? method
+            let effective = urls[index].tlsSettings(over: tls)
+            reader.noteConnection(effective, hosts: [urls[index].host])
+            if given != nil, urls[index].loginMethod == .external, effective?.certificatePath == nil {
+                let fix = "set certificate and key in broker.tls"
+                reader.problem("external needs an amqps:// URL and a client certificate; \(fix)", keys.loginMethod)
+            }
         }
     }
 
@@ -92,32 +110,5 @@ public struct BrokerSettings: Sendable, Hashable {
             reader.problem("must name at least one URL, e.g. amqp://guest:guest@localhost:5672//", key)
         }
         return urls.isEmpty ? nil : urls
-    }
-}
-
-extension TLSSettings {
-    package init(reading reader: SettingsReader) {
-        let keys = ConfigKeys.TLS.self
-        let verifies = reader.flag(keys.verify) ?? true
-        self.init(
-            authorityPath: Self.file(reader, keys.authority),
-            certificatePath: Self.file(reader, keys.certificate),
-            keyPath: Self.file(reader, keys.key),
-            verifiesPeer: verifies,
-            verifiesHostname: reader.flag(keys.verifyHostname) ?? verifies
-        )
-        if reader.has(keys.certificate) != reader.has(keys.key) {
-            let (given, missing) = reader.has(keys.key) ? (keys.key, keys.certificate) : (keys.certificate, keys.key)
-            reader.problem("needs \(missing.name) as well", given)
-        }
-    }
-
-    private static func file(_ reader: SettingsReader, _ key: ConfigKey) -> String? {
-        guard let value = reader.text(key) else { return nil }
-        guard FileManager.default.isReadableFile(atPath: value.text) else {
-            reader.problem("cannot read the file \(value.quoted); check its path and permissions", key, at: value)
-            return nil
-        }
-        return value.text
     }
 }

@@ -16,9 +16,12 @@ public struct ManagementSettings: Sendable, Hashable {
         let keys = ConfigKeys.Management.self
         timeout = reader.duration(keys.timeout, in: .milliseconds(100) ... .seconds(600)) ?? timeout
         defaultQueueType = reader.choice(keys.defaultQueueType, of: QueueSettings.Kind.self)
+        let block = reader.tlsBlock()
         guard let value = reader.text(keys.url) else { return }
         do {
-            url = try ManagementURL(value.text)
+            var url = try ManagementURL(value.text)
+            url.client = reader.httpClient(keys.url, isTLS: url.tls, host: url.host, block: block)
+            self.url = url
         } catch {
             reader.problem(error.description, keys.url, at: value)
         }

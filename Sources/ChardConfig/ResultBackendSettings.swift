@@ -28,7 +28,8 @@ public struct ResultBackendSettings: Sendable, Hashable {
         let keys = ConfigKeys.ResultBackend.self
         isRPC = reader.text(keys.url).map { $0.text == "rpc" || $0.text.hasPrefix("rpc://") } ?? false
         isPersistent = reader.flag(keys.persistent) ?? isPersistent
-        url = isRPC ? nil : Self.url(reader)
+        let block = reader.tlsBlock()
+        url = isRPC ? nil : Self.url(reader, block)
         if let setting = reader.optionalDuration(keys.expires, in: .seconds(1) ... .seconds(315_360_000)) {
             expires = setting.value
         }
@@ -47,18 +48,9 @@ public struct ResultBackendSettings: Sendable, Hashable {
         timeout = reader.duration(keys.timeout, in: .milliseconds(100) ... .seconds(600)) ?? timeout
     }
 
-    private static func url(_ reader: SettingsReader) -> RedisURL? {
+    private static func url(_ reader: SettingsReader, _ block: TLSBlock) -> RedisURL? {
         let key = ConfigKeys.ResultBackend.url
         guard let value = reader.text(key), !["disabled", "disabled://"].contains(value.text) else { return nil }
-        do {
-            let url = try RedisURL(value.text)
-            if !url.ignoredParameters.isEmpty {
-                reader.context.warning("\(url): ignored parameters: \(url.ignoredParameters.joined(separator: ", "))")
-            }
-            return url
-        } catch {
-            reader.problem(error.description, key, at: value)
-            return nil
-        }
+        return reader.redisURL(value, key, tls: block)
     }
 }

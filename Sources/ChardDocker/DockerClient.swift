@@ -10,6 +10,7 @@ package struct DockerClient: Sendable {
     package let url: DockerURL
     private let timeout: Duration
     private let tls: TLSSettings?
+    private let proxy: HTTPProxy?
     /// The largest answer that is read, in bytes.
     private static let maxAnswer = 64 << 20
 
@@ -17,10 +18,12 @@ package struct DockerClient: Sendable {
     package init(
         _ url: DockerURL,
         tls: TLSSettings = TLSSettings(),
+        proxy: HTTPProxy? = nil,
         timeout: Duration = .seconds(10)
     ) throws(ServiceError) {
         self.url = url
         self.timeout = timeout
+        self.proxy = proxy
         self.tls = url.isTLS ? try tls.checked(attempt: "setting up TLS for Docker at \(url)") : nil
     }
 
@@ -94,7 +97,7 @@ package struct DockerClient: Sendable {
             timeout: timeout,
             maxBytes: Self.maxAnswer
         )
-        call.tls = tls
+        (call.tls, call.proxy) = (tls, proxy)
         if case .unix(let path) = url.place { call.socket = path }
         let answer: HTTPCall.Answer
         do {

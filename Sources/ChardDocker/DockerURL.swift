@@ -42,7 +42,7 @@ public struct DockerURL: Sendable, Hashable, CustomStringConvertible {
         }
     }
 
-    var isTLS: Bool { if case .tcp(tls: true, _, _) = place { true } else { false } }
+    package var isTLS: Bool { if case .tcp(tls: true, _, _) = place { true } else { false } }
 
     /// What stands in front of a path. The engine wants to be named, also where a socket has no name.
     var root: String {

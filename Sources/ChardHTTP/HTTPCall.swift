@@ -28,6 +28,8 @@ package struct HTTPCall: Sendable {
     package var address: String?
     /// Whom to trust and who we are, for https; nil: the system's authorities.
     package var tls: TLSSettings?
+    /// Nil connects directly, whatever the environment says.
+    package var proxy: HTTPProxy?
 
     package init(
         method: String,

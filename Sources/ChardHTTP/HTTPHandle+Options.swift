@@ -28,6 +28,7 @@ extension HTTPHandle {
         setBody(call)
         curl.set(CURLOPT_HTTPHEADER, try headers(call))
         curl.trust(call.tls ?? TLSSettings())
+        if let proxy { curl.use(proxy, tunnels: call.address != nil) }
         if let refusal = curl.refusal { throw .invalid(refusal) }
     }
 

@@ -9,6 +9,8 @@ final class HTTPHandle {
     let curl: CurlTransfer
     let transfer: HTTPTransfer
     let url: URL
+    /// Nil for a direct connection.
+    let proxy: HTTPProxy?
     /// Whether it was stopped because the host's addresses have to be found first.
     private(set) var needsAddresses = false
     private var hasAddresses = false
@@ -21,6 +23,8 @@ final class HTTPHandle {
     /// - Throws: `Failure.invalid` for what can't be sent.
     init(_ transfer: HTTPTransfer, hold: @escaping (HTTPHandle) -> Void) throws(HTTPCall.Failure) {
         url = try transfer.call.checkedURL()
+        let isProxied = transfer.call.socket == nil && transfer.call.proxy?.isUsed(for: url.server.host) == true
+        proxy = isProxied ? transfer.call.proxy : nil
         guard let curl = CurlTransfer() else { throw .unreachable("out of memory") }
         (self.curl, self.transfer, self.hold) = (curl, transfer, hold)
         try setOptions(transfer.call)
@@ -32,10 +36,13 @@ final class HTTPHandle {
             { bytes, _, count, context in HTTPHandle.at(context).takeBody(.init(start: bytes, count: count)) }
         )
         chard_curl_on_request(easy, context) { context, _, _, _, _ in HTTPHandle.at(context).mayBeSent ? 0 : 1 }
-        if !HostResolver.isNumeric(transfer.call.address ?? url.server.host) {
+        if !HostResolver.isNumeric(proxy?.server.host ?? transfer.call.address ?? url.server.host) {
             chard_curl_on_lookup(easy, context) { _, _, context in HTTPHandle.at(context).mayLookUp ? 0 : 1 }
         }
     }
+
+    /// The server that the connection goes to.
+    var peer: ServerAddress { proxy?.server ?? url.server }
 
     var easy: UnsafeMutableRawPointer { curl.pointer }
 
@@ -57,7 +64,7 @@ final class HTTPHandle {
         (needsAddresses, hasAddresses) = (false, true)
         // Those of a single network card cannot be given to libcurl.
         let usable = addresses.filter { !$0.contains("%") }.joined(separator: ",")
-        if !usable.isEmpty { curl.set(CURLOPT_RESOLVE, ["+\(url.server.host):\(url.server.port):\(usable)"]) }
+        if !usable.isEmpty { curl.set(CURLOPT_RESOLVE, ["+\(peer.host):\(peer.port):\(usable)"]) }
     }
 
     // MARK: What libcurl calls

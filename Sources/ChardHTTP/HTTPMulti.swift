@@ -158,7 +158,7 @@ final class HTTPMulti: ReactorSource {
 
     /// One thread for each host, however many wait for it.
     private func lookUp(_ handle: HTTPHandle) {
-        let host = handle.url.server.host
+        let host = handle.peer.host
         lookups[host, default: []].append(handle)
         guard lookups[host]?.count == 1 else { return }
         let thread = Thread { [engine] in

@@ -10,15 +10,23 @@ package struct HTTPService: Sendable {
     private let root: String
     private let headers: [(name: String, value: String)]
     private let timeout: Duration
+    private let client: HTTPClientSettings
     /// The largest answer that is read, in bytes.
     private static let maxAnswer = 256 << 20
 
     /// `root` has no slash at its end. `timeout` is for one request, from the connection to the last byte.
-    package init(address: String, root: String, headers: [(name: String, value: String)], timeout: Duration) {
+    package init(
+        address: String,
+        root: String,
+        headers: [(name: String, value: String)],
+        timeout: Duration,
+        client: HTTPClientSettings = HTTPClientSettings()
+    ) {
         self.address = address
         self.root = root
         self.headers = headers + [("Content-Type", "application/json"), ("Accept", "application/json")]
         self.timeout = timeout
+        self.client = client
     }
 
     /// The body of a successful answer.
@@ -41,7 +49,7 @@ package struct HTTPService: Sendable {
             body: body,
             timeout: timeout,
             maxBytes: Self.maxAnswer
-        )
+        ).using(client)
         let answer: HTTPCall.Answer
         do {
             answer = try await Self.sendTwice(call)

@@ -11,6 +11,16 @@ public struct TLSSettings: Sendable, Hashable {
     public var verifiesPeer: Bool
     /// Whether the server's certificate must name the host of the URL.
     public var verifiesHostname: Bool
+    /// The oldest protocol version that is accepted.
+    public var minimumVersion = Version.v1_2
+    /// Whether a server accepts only clients with a certificate from a trusted CA. Clients do not use it.
+    public var requiresClientCertificate = false
+
+    /// A version of the TLS protocol.
+    public enum Version: String, Sendable, Hashable, CaseIterable {
+        case v1_2 = "1.2"
+        case v1_3 = "1.3"
+    }
 
     public init(
         authorityPath: String? = nil,

@@ -1,4 +1,5 @@
 import ChardAIClients
+import ChardHTTP
 
 /// One model server, as the settings name it.
 package struct ModelInstance: Sendable, Hashable {
@@ -12,6 +13,7 @@ package struct ModelInstance: Sendable, Hashable {
     package var api: API
     /// Sent as `Authorization: Bearer …`.
     package var key: String?
+    package var client = HTTPClientSettings()
 
     package init(address: String, api: API = .ollama, key: String? = nil) {
         self.address = address
@@ -22,8 +24,8 @@ package struct ModelInstance: Sendable, Hashable {
     /// The client for it.
     package func server(_ limits: ModelServerLimits) -> any ModelServer {
         switch api {
-        case .ollama: OllamaServer(address: address, key: key, limits: limits)
-        case .openai: OpenAIServer(address: address, key: key, limits: limits)
+        case .ollama: OllamaServer(address: address, key: key, limits: limits, client: client)
+        case .openai: OpenAIServer(address: address, key: key, limits: limits, client: client)
         }
     }
 }

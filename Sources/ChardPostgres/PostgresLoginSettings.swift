@@ -5,7 +5,7 @@ struct PostgresLoginSettings {
 
     /// - Parameter addresses: What the host's name stands for; empty for a unix socket.
     func list(addresses: [String]) -> [(name: String, value: String)] {
-        var list = [("port", "\(url.port)"), ("sslmode", url.sslMode.rawValue), ("client_encoding", "UTF8")]
+        var list = [("port", "\(url.port)"), ("client_encoding", "UTF8")]
         // As a parameter of its own it would win over the same among the settings.
         list.append(("application_name", url.applicationName ?? options.settings["application_name"] ?? "chard"))
         if addresses.isEmpty {
@@ -16,18 +16,23 @@ struct PostgresLoginSettings {
             list.append(("hostaddr", addresses.joined(separator: ",")))
         }
         let optional = [
-            ("user", url.user), ("password", url.password), ("dbname", url.database),
+            ("user", url.user), ("password", url.password), ("dbname", url.database), ("sslmode", url.chosenSSLMode?.rawValue),
             ("sslrootcert", url.sslRootCertificate), ("sslcert", url.sslCertificate), ("sslkey", url.sslKey),
         ]
         for (name, value) in optional {
             if let value { list.append((name, value)) }
         }
         // Kerberos would wait for its own servers.
-        list.append(("gssencmode", "disable"))
+        if PostgresURL.variable("PGGSSENCMODE") == nil { list.append(("gssencmode", "disable")) }
         list += [("keepalives_idle", "15"), ("keepalives_interval", "5"), ("keepalives_count", "3")]
         list.append(("tcp_user_timeout", "20000"))
-        if !options.settings.isEmpty { list.append(("options", serverOptions)) }
-        return list
+        var given = url.parameters
+        if !options.settings.isEmpty {
+            // Of two values for a setting the server takes the last, and Chard depends on its own.
+            let theirs = given["options"] ?? PostgresURL.variable("PGOPTIONS")
+            given["options"] = (theirs.map { "\($0) " } ?? "") + serverOptions
+        }
+        return list.filter { given[$0.0] == nil } + given.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
     }
 
     private var serverOptions: String {

@@ -3,11 +3,13 @@ import ChardIO
 internal import Logging
 
 extension PostgresSlot {
+    private var connectTimeout: Duration { url.connectTimeout ?? options.connectTimeout }
+
     /// Starts to open a connection.
     func connect(now: MonotonicTime) {
-        let limit = now.advanced(by: options.connectTimeout)
+        let limit = now.advanced(by: connectTimeout)
         locate()
-        if url.isUnixSocket { return connect(to: [], until: limit, now: now) }
+        if url.isUnixSocket || url.parameters["hostaddr"] != nil { return connect(to: [], until: limit, now: now) }
         if HostResolver.isNumeric(url.host) { return connect(to: [url.host], until: limit, now: now) }
         phase = .resolving(limit)
         resolver.start(host: url.host)
@@ -20,9 +22,9 @@ extension PostgresSlot {
         }
         switch phase {
         case .resolving(let limit) where limit <= now:
-            failConnecting("the host name was not resolved within \(options.connectTimeout.inSeconds) s", now: now)
+            failConnecting("the host name was not resolved within \(connectTimeout.inSeconds) s", now: now)
         case .connecting(_, _, let limit) where limit <= now:
-            failConnecting("no response within \(options.connectTimeout.inSeconds) s", now: now)
+            failConnecting("no response within \(connectTimeout.inSeconds) s", now: now)
         default: break
         }
     }

@@ -4,8 +4,8 @@ import ChardIO
 ///
 /// Read as libpq reads it (PostgreSQL 15 manual, §34.1.1.2): schemes `postgres` and `postgresql`; default host
 /// `localhost`, port 5432, user: the system's name for us, database: the user's name. A host that begins with `/` (percent-encoded,
-/// or as `?host=/run/postgresql`) is the folder of a unix socket. Of the query `sslmode`, `sslrootcert`, `sslcert`,
-/// `sslkey`, `application_name`, `host`, `port`, `user`, `password` and `dbname` are used. Several hosts are refused.
+/// or as `?host=/run/postgresql`) is the folder of a unix socket. Query parameters are passed on to libpq, and
+/// those that it does not know are rejected. Several hosts are refused.
 /// `description` masks the password.
 package struct PostgresURL: Sendable, Hashable {
     package var host: String
@@ -13,14 +13,21 @@ package struct PostgresURL: Sendable, Hashable {
     package var user: String?
     package var password: String?
     package var database: String?
-    package var sslMode: PostgresSSLMode = .prefer
+    package var sslMode: PostgresSSLMode {
+        get { chosenSSLMode ?? Self.environmentSSLMode ?? .prefer }
+        set { chosenSSLMode = newValue }
+    }
+    /// Nil leaves the mode to libpq, which reads `PGSSLMODE` and service files.
+    private(set) var chosenSSLMode: PostgresSSLMode?
     /// Files of PEM certificates and the key; libpq's defaults in `~/.postgresql` when not given.
     package var sslRootCertificate: String?
     package var sslCertificate: String?
     package var sslKey: String?
     package var applicationName: String?
-    /// Names of query parameters that mean nothing here, for a warning.
-    package var ignoredParameters: [String] = []
+    /// Replaces the pool's timeout.
+    var connectTimeout: Duration?
+    /// The other parameters for libpq.
+    var parameters: [String: String] = [:]
 
     package init(
         host: String = "localhost",
@@ -81,7 +88,7 @@ package struct PostgresURL: Sendable, Hashable {
         case "user": user = value
         case "password": password = value
         case "dbname": database = value
-        default: ignoredParameters.append(name)
+        default: try takeParameter(name, value, of: url)
         }
     }
 

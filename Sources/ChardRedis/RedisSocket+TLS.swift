@@ -94,10 +94,10 @@ extension RedisSocket.Failure {
     init(_ error: TLSError) {
         let cure =
             switch error.cause {
-            case .authority: "; set ssl_ca_certs to the CA that signed it"
+            case .authority: "; set ssl_ca_certs to the CA that signed it, or tls.ca"
             case .date: "; renew the server's certificate"
             case .name: "; use a host name that the certificate lists, or set ssl_check_hostname=false"
-            case .refusal: "; check the client certificate (ssl_certfile and ssl_keyfile)"
+            case .refusal: "; check the client certificate (ssl_certfile and ssl_keyfile) or the tls block"
             case .noTLS: "; if the server does not use TLS, use redis:// or remove ssl=true"
             case .other: ""
             }

@@ -5,9 +5,9 @@ extension RedisURL {
     static let sentinelScheme = "sentinel"
     static let clusterSchemes = ["redis+cluster", "rediscluster", "rediss+cluster"]
 
-    static func cluster(_ text: String, _ scheme: String) throws(ConnectionURLError) -> RedisURL {
+    static func cluster(_ text: String, _ scheme: String, _ defaults: TLSSettings) throws(ConnectionURLError) -> RedisURL {
         var list = try URLList(text, scheme: scheme)
-        let tls = try takeTLS(from: &list.query, of: text)
+        let tls = try takeTLS(from: &list.query, of: text, defaults)
         var url = RedisURL(
             endpoint: .cluster(servers(list, port: 6379)),
             user: list.user,
@@ -29,9 +29,9 @@ extension RedisURL {
         return url
     }
 
-    static func sentinel(_ text: String) throws(ConnectionURLError) -> RedisURL {
+    static func sentinel(_ text: String, _ defaults: TLSSettings) throws(ConnectionURLError) -> RedisURL {
         var list = try URLList(text, scheme: sentinelScheme)
-        let tls = try takeTLS(from: &list.query, of: text)
+        let tls = try takeTLS(from: &list.query, of: text, defaults)
         var sentinels = RedisSentinels(servers: servers(list, port: 26379), master: "", tls: tls)
         var ignored: [String] = []
         var number = list.path
@@ -40,6 +40,8 @@ extension RedisURL {
             case "master_name": sentinels.master = value
             case "sentinel_username": sentinels.user = value
             case "sentinel_password": sentinels.password = value
+            case "sentinel_ssl" where isTrue(value) && tls == nil:
+                throw ConnectionURLError(url: text, reason: "sentinel_ssl needs ssl=true as well")
             case "sentinel_ssl": sentinels.tls = isTrue(value) ? tls : nil
             case "virtual_host", "db": number = number.isEmpty ? value : number
             default: ignored.append(name)

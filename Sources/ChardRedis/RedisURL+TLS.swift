@@ -11,9 +11,16 @@ extension RedisURL {
     /// - Returns: Nil when the URL does not ask for TLS.
     static func takeTLS(
         from query: inout [(name: String, value: String)],
-        of text: String
+        of text: String,
+        _ defaults: TLSSettings
     ) throws(ConnectionURLError) -> TLSSettings? {
-        var settings = TLSSettings()
+        var settings = defaults
+        // Another certificate does not match the default key.
+        if query.contains(where: { ["ssl_certfile", "ssl_keyfile"].contains($0.name) }) {
+            (settings.certificatePath, settings.keyPath) = (nil, nil)
+        }
+        // `ssl_cert_reqs=required` turns both checks back on.
+        if !defaults.verifiesPeer, query.contains(where: { $0.name == "ssl_cert_reqs" }) { settings.verifiesHostname = true }
         var isWanted = text.lowercased().hasPrefix("rediss")
         var given: [String] = []
         var others: [(name: String, value: String)] = []
@@ -25,6 +32,9 @@ extension RedisURL {
             case "ssl_certfile": settings.certificatePath = value.isEmpty ? nil : value
             case "ssl_keyfile": settings.keyPath = value.isEmpty ? nil : value
             case "ssl_check_hostname": settings.verifiesHostname = isTrue(value)
+            case "ssl_min_version": settings.minimumVersion = try version(value, of: text)
+            case _ where name.lowercased().hasPrefix("ssl") || name.lowercased().hasPrefix("tls"):
+                throw ConnectionURLError(url: text, reason: "\(name) is not supported; use the settings of the tls block")
             default: others.append((name, value))
             }
             if name.hasPrefix("ssl_") { given.append(name) }
@@ -45,6 +55,14 @@ extension RedisURL {
     }
 
     static func isTrue(_ value: String) -> Bool { !["0", "F", "FALSE", "N", "NO"].contains(value.uppercased()) }
+
+    /// As in a `tls` block, or as Python numbers it.
+    private static func version(_ value: String, of text: String) throws(ConnectionURLError) -> TLSSettings.Version {
+        if let version = TLSSettings.Version.allCases.first(where: { [$0.rawValue, "\($0.number)"].contains(value) }) {
+            return version
+        }
+        throw ConnectionURLError(url: text, reason: "ssl_min_version must be 1.2 or 1.3")
+    }
 
     /// To a client, Python's `CERT_OPTIONAL` means the same as `CERT_REQUIRED`.
     private static func verifiesPeer(_ value: String, of text: String) throws(ConnectionURLError) -> Bool {

@@ -45,20 +45,23 @@ public struct RedisURL: Sendable, Hashable, CustomStringConvertible {
     }
 
     /// Reads one URL. Throws `ConnectionURLError`, whose text never holds the password.
-    public init(_ text: String) throws(ConnectionURLError) {
+    public init(_ text: String) throws(ConnectionURLError) { try self.init(text, tls: TLSSettings()) }
+
+    /// - Parameter defaults: Used if the URL asks for TLS. Its parameters override them one by one.
+    package init(_ text: String, tls defaults: TLSSettings) throws(ConnectionURLError) {
         switch text.firstRange(of: "://").map({ text[..<$0.lowerBound].lowercased() }) {
-        case let scheme? where Self.clusterSchemes.contains(scheme): self = try Self.cluster(text, scheme)
-        case Self.sentinelScheme: self = try Self.sentinel(text)
-        default: self = try Self(single: text)
+        case let scheme? where Self.clusterSchemes.contains(scheme): self = try Self.cluster(text, scheme, defaults)
+        case Self.sentinelScheme: self = try Self.sentinel(text, defaults)
+        default: self = try Self(single: text, defaults)
         }
     }
 
-    private init(single text: String) throws(ConnectionURLError) {
+    private init(single text: String, _ defaults: TLSSettings) throws(ConnectionURLError) {
         var parts = try URLParts(text)
         var databaseText = ""
         switch parts.scheme {
         case "redis", "rediss":
-            tls = try Self.takeTLS(from: &parts.query, of: text)
+            tls = try Self.takeTLS(from: &parts.query, of: text, defaults)
             endpoint = .tcp(host: parts.host ?? "localhost", port: parts.port ?? 6379)
             databaseText = parts.path
         case "redis+socket", "socket", "unix", "redis+unix":
@@ -67,6 +70,9 @@ public struct RedisURL: Sendable, Hashable, CustomStringConvertible {
                     url: text,
                     reason: "a socket path must follow three slashes, e.g. redis+socket:///run/redis/redis.sock"
                 )
+            }
+            if let name = parts.query.first(where: { $0.name.hasPrefix("ssl") })?.name {
+                throw ConnectionURLError(url: text, reason: "\(name) does not apply to a Unix socket; remove it")
             }
             endpoint = .unix(path: "/" + parts.path)
         case let scheme:

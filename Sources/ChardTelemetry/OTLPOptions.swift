@@ -1,3 +1,5 @@
+import ChardHTTP
+
 /// Where traces go, and whose they are.
 public struct OTLPOptions: Sendable {
     /// The whole URL to which spans are posted, e.g. `http://jaeger:4318/v1/traces`.
@@ -10,6 +12,7 @@ public struct OTLPOptions: Sendable {
     public var resource: [String: String] = [:]
     /// The share of traces that is recorded, 0 to 1, of those that begin here; others are recorded when their parent is.
     public var sample = 1.0
+    package var client = HTTPClientSettings()
 
     public init(url: String) { self.url = url }
 }

@@ -58,6 +58,7 @@ struct OTLPReceiver: Sendable {
         )
         call.isCut = true
         call.isTraced = false
+        call.use(options.client)
         do {
             let answer = try await call.send()
             if (200..<300).contains(answer.status), let partial = PartialSuccess(answer.body) {

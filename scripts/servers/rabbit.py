@@ -75,7 +75,7 @@ class Rabbit:
             cookie.write_text(base64.b32encode(os.urandom(20)).decode())
             cookie.chmod(0o400)
             account.give(cookie)
-        (self.folder / "plugins").write_text("[rabbitmq_management].\n")
+        (self.folder / "plugins").write_text("[rabbitmq_management, rabbitmq_auth_mechanism_ssl].\n")
         (self.folder / "rabbitmq.conf").write_text("\n".join([
             f"listeners.tcp.1 = {LOOPBACK}:{self.port('amqp')}",
             *self.settings(account),
@@ -97,7 +97,9 @@ class Rabbit:
                 f"ssl_options.certfile = {self.tls}/server.pem",
                 f"ssl_options.keyfile = {self.tls}/server-key.pem",
                 "ssl_options.verify = verify_peer",
-                "ssl_options.fail_if_no_peer_cert = false"]
+                "ssl_options.fail_if_no_peer_cert = false",
+                "auth_mechanisms.1 = PLAIN", "auth_mechanisms.2 = AMQPLAIN", "auth_mechanisms.3 = EXTERNAL",
+                "ssl_cert_login_from = common_name"]
 
     def start(self):
         sbin = self.sbin()

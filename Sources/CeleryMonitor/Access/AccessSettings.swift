@@ -1,4 +1,6 @@
 import CeleryWorker
+import ChardHTTP
+import ChardIO
 import ChardWeb
 
 /// Who may come in (`monitor.access` in queues.yaml).
@@ -34,8 +36,10 @@ struct AccessSettings: Sendable {
     var proxies = ProxySettings()
     /// Without the prefix and without a slash at its end.
     var publicURL: String?
-    /// PEM files; nil: no TLS.
-    var tls: (certificate: String, key: String)?
+    /// The files from `tls_certificate` and `tls_key`.
+    var formerTLS: (certificate: String, key: String)?
+    /// Set from `monitor.tls`. Nil stands for plain HTTP.
+    var tls: TLSSettings?
 
     /// Whether anybody has to say who he is.
     var isConfigured: Bool { !users.isEmpty || !tokens.isEmpty || jwt != nil || oidc != nil }
@@ -77,7 +81,7 @@ struct AccessSettings: Sendable {
         proxies = ProxySettings(reading: reader, key: keys.proxies)
         publicURL = reader.text(keys.publicURL).map { $0.text.hasSuffix("/") ? String($0.text.dropLast()) : $0.text }
         switch (reader.text(keys.certificate)?.text, reader.text(keys.privateKey)?.text) {
-        case (let certificate?, let key?): tls = (certificate, key)
+        case (let certificate?, let key?): formerTLS = (certificate, key)
         case (nil, nil): break
         case (nil, _): reader.problem("is missing; tls_key needs it", keys.certificate)
         case (_, nil): reader.problem("is missing; tls_certificate needs it", keys.privateKey)
@@ -145,6 +149,7 @@ struct OIDCSettings: Sendable {
     var domains: Set<String>
     var groups: Set<String>
     var trustsUnverified: Bool
+    var client: HTTPClientSettings
     var roles: RoleRule
     /// Those of `monitor.access`.
     var approvers = Approvers()
@@ -159,6 +164,7 @@ struct OIDCSettings: Sendable {
         groups = Set(reader.values(keys.groups)?.map(\.text) ?? [])
         trustsUnverified = reader.flag(keys.trustsUnverified) ?? false
         let (issuer, clientID) = (reader.text(keys.issuer)?.text, reader.text(keys.clientID)?.text)
+        client = reader.httpClient(keys.issuer, url: issuer)
         guard !reader.names.isEmpty || issuer != nil else { return nil }
         guard let issuer, let clientID else {
             reader.problem("is missing", issuer == nil ? keys.issuer : keys.clientID)

@@ -68,9 +68,9 @@ extension ConfigKeys {
         )
         static let certificate = ConfigKey(
             "tls_certificate",
-            "PEM file with the certificate chain. If it is set, the monitor serves HTTPS instead of HTTP."
+            "Another name for `monitor.tls.certificate`."
         )
-        static let privateKey = ConfigKey("tls_key", "PEM file with the certificate's private key.")
+        static let privateKey = ConfigKey("tls_key", "Another name for `monitor.tls.key`.")
         static let publicURL = ConfigKey(
             "public_url",
             "The monitor's external URL behind a proxy, for example https://chard.example.org. Default: taken from "
@@ -145,7 +145,7 @@ extension ConfigKeys {
             "Whether to accept email addresses that the provider has not verified. Default: false."
         )
         static let all =
-            [issuer, clientID, clientSecret, scopes, emails, domains, groups, trustsUnverified]
+            [issuer, clientID, clientSecret, scopes, emails, domains, groups, trustsUnverified, TLS.block]
             + RoleKeys.all
     }
 }

@@ -94,7 +94,7 @@ actor OpenIDConnect {
                         body: [],
                         timeout: .seconds(5),
                         maxBytes: 1 << 20
-                    )
+                    ).using(settings.client)
                 )
             )
             guard let subject = claims.text("sub"), info.text("sub") == subject else {
@@ -158,7 +158,7 @@ actor OpenIDConnect {
                     body: Array(Self.form(fields).utf8),
                     timeout: .seconds(10),
                     maxBytes: 1 << 20
-                )
+                ).using(settings.client)
             )
             guard case .string(let token) = answer["id_token"] else {
                 throw MonitorError("the response has no id_token")
@@ -176,7 +176,7 @@ actor OpenIDConnect {
         if let provider, WallClock.seconds - provider.fetched < Self.lifetime { return provider }
         let base = settings.issuer.hasSuffix("/") ? String(settings.issuer.dropLast()) : settings.issuer
         do {
-            let found = Claims(try await JSONFetch.get("\(base)/.well-known/openid-configuration"))
+            let found = Claims(try await JSONFetch.get("\(base)/.well-known/openid-configuration", settings.client))
             guard found.text("issuer") == settings.issuer else {
                 throw MonitorError("the discovery document names a different issuer")
             }
@@ -187,7 +187,7 @@ actor OpenIDConnect {
             let made = Provider(
                 authorization: authorization,
                 token: token,
-                keys: KeySet(url: keys, logger: logger),
+                keys: KeySet(url: keys, client: settings.client, logger: logger),
                 userInfo: found.text("userinfo_endpoint").flatMap { HostName.isSecure(url: $0) ? $0 : nil },
                 postsSecret: methods.contains("client_secret_post") && !methods.contains("client_secret_basic"),
                 fetched: WallClock.seconds

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardHTTP
 
 /// Which rules are looked at and who is told (`monitor.alerts:` in queues.yaml).
 package struct AlertSettings: Sendable, Hashable {
@@ -24,6 +25,7 @@ package struct AlertSettings: Sendable, Hashable {
         /// May hold a secret: for nobody's eyes.
         var url: String
         var secret: String?
+        var client = HTTPClientSettings()
     }
 
     package init() {}
@@ -105,12 +107,13 @@ extension AlertSettings.Webhook {
     }
 
     private init?(_ reader: SettingsReader, _ url: ConfigKey, secret: ConfigKey? = nil) {
+        let client = reader.httpClient(url, url: reader.text(url)?.text)
         guard let value = reader.text(url) else { return nil }
         guard ["http://", "https://"].contains(where: value.text.hasPrefix) else {
             reader.problem("must begin with https:// or http://", url)
             return nil
         }
-        self.init(url: value.text, secret: secret.flatMap { reader.text($0)?.text })
+        self.init(url: value.text, secret: secret.flatMap { reader.text($0)?.text }, client: client)
     }
 }
 

@@ -61,12 +61,12 @@ extension ConfigKeys {
     enum WebhookKeys {
         static let url = ConfigKey("url", "The webhook's http:// or https:// URL.")
         static let secret = ConfigKey("secret", "The secret that signs each request (HMAC-SHA256). Default: none.")
-        static let all = [url, secret]
+        static let all = [url, secret, TLS.block]
     }
 
     enum SlackKeys {
         static let url = ConfigKey("url", "The URL of the incoming webhook. Treat it as a secret.")
-        static let all = [url]
+        static let all = [url, TLS.block]
     }
 
     enum EmailKeys {
@@ -77,7 +77,7 @@ extension ConfigKeys {
             "The encryption: starttls, tls (implicit TLS) or none. Authentication requires starttls or tls. Default: "
                 + "starttls."
         )
-        static let ca = ConfigKey("ca", "PEM file with the trusted CA certificates. Default: the system's CAs.")
+        static let ca = ConfigKey("ca", "The same as `tls.ca`.")
         static let user = ConfigKey("user", "The user name for SMTP authentication. Default: none.")
         static let password = ConfigKey("password", "The password for SMTP authentication.")
         static let from = ConfigKey("from", "The sender's address.")
@@ -91,7 +91,7 @@ extension ConfigKeys {
             "OAuth 2.0 authentication, for mail servers that do not accept passwords.",
             isScalar: false
         )
-        static let all = [host, port, security, ca, user, password, from, to, hello, oauth]
+        static let all = [host, port, security, ca, user, password, from, to, hello, TLS.block, oauth]
     }
 
     enum EmailOAuthKeys {
@@ -103,6 +103,6 @@ extension ConfigKeys {
             "refresh_token",
             "The refresh token of the mailbox's owner. Default: none, so the client credentials grant is used."
         )
-        static let all = [tokenURL, clientID, clientSecret, scope, refreshToken]
+        static let all = [tokenURL, clientID, clientSecret, scope, refreshToken, TLS.block]
     }
 }

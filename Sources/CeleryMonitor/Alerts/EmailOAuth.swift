@@ -11,6 +11,7 @@ struct EmailOAuth: Sendable, Hashable {
     var clientSecret: String
     var scope: String?
     var refreshToken: String?
+    var client: HTTPClientSettings
 
     /// Nil, with a note of each problem, when it can't be used.
     init?(reading reader: SettingsReader) {
@@ -23,6 +24,7 @@ struct EmailOAuth: Sendable, Hashable {
         guard let url = required[0], let id = required[1], let secret = required[2] else { return nil }
         if !HostName.isSecure(url: url) { reader.problem("must start with https://", keys.tokenURL) }
         (self.url, clientID, clientSecret) = (url, id, secret)
+        client = reader.httpClient(keys.tokenURL, url: url)
         scope = reader.text(keys.scope)?.text
         refreshToken = reader.text(keys.refreshToken)?.text
     }
@@ -62,6 +64,6 @@ struct EmailOAuth: Sendable, Hashable {
             body: Array(OpenIDConnect.form(fields).utf8),
             timeout: .seconds(10),
             maxBytes: 1 << 20
-        )
+        ).using(client)
     }
 }

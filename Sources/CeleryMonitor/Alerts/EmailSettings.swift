@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardIO
 
 /// The mail server, and who writes to whom (`monitor.alerts.email:`).
 struct EmailSettings: Sendable, Hashable {
@@ -13,8 +14,7 @@ struct EmailSettings: Sendable, Hashable {
     var host: String
     var port: Int
     var security: Security
-    /// A PEM file; nil: the system's.
-    var ca: String?
+    var tls = TLSSettings()
     var user: String?
     var password: String?
     /// In place of the password.
@@ -52,7 +52,14 @@ extension EmailSettings {
         self.host = host
         self.port = port ?? (security == .tls ? 465 : 587)
         self.security = security
-        ca = reader.text(keys.ca)?.text
+        let block = reader.tlsBlock()
+        tls = block.settings
+        if let ca = reader.text(keys.ca) {
+            if tls.authorityPath != reader.context.tls.authorityPath { reader.problem("set either ca or tls.ca, not both", keys.ca) }
+            tls.authorityPath = ca.text
+        }
+        if security == .none { reader.reject(block, for: reader.value(keys.security), keys.security, fix: "use starttls or tls") }
+        reader.noteConnection(security == .none ? nil : tls, hosts: [host])
         self.user = user
         password = reader.text(keys.password)?.text
         self.from = from.text

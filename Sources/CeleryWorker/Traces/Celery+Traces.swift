@@ -16,6 +16,7 @@ extension Celery {
         var options = OTLPOptions(url: url)
         options.headers = settings.headers
         options.timeout = settings.timeout
+        options.client = settings.client
         options.sample = settings.sample
         options.resource = [
             "service.name": settings.service, "service.version": ChardVersion.current, "host.name": Hostname.full,

@@ -18,7 +18,8 @@ package struct ChromaClient: Sendable {
             address: url.description,
             root: url.root + "/api/v2",
             headers: token.map { [("x-chroma-token", $0)] } ?? [],
-            timeout: timeout
+            timeout: timeout,
+            client: url.client
         )
     }
 

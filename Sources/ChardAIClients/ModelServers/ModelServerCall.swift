@@ -7,6 +7,7 @@ struct ModelServerCall: Sendable {
     let url: String
     let key: String?
     let limits: ModelServerLimits
+    var client = HTTPClientSettings()
     /// Finds the error text in an answer's body.
     let errorText: @Sendable ([UInt8]) -> String?
 
@@ -51,7 +52,7 @@ struct ModelServerCall: Sendable {
             body: body,
             timeout: limits.total,
             maxBytes: limits.maxBytes
-        )
+        ).using(client)
     }
 
     /// - Parameter limit: What was waited for when time is over.

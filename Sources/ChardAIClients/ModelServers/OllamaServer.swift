@@ -8,14 +8,16 @@ package struct OllamaServer: ModelServer {
     package let address: String
     private let key: String?
     private let limits: ModelServerLimits
+    private let client: HTTPClientSettings
 
     /// - Parameters:
     ///   - address: `http://host:11434`, without a path.
     ///   - key: For a proxy that asks for `Authorization: Bearer …`.
-    package init(address: String, key: String? = nil, limits: ModelServerLimits = .init()) {
+    package init(address: String, key: String? = nil, limits: ModelServerLimits = .init(), client: HTTPClientSettings = .init()) {
         self.address = address
         self.key = key
         self.limits = limits
+        self.client = client
     }
 
     package func models() async throws -> [String] {
@@ -86,7 +88,7 @@ package struct OllamaServer: ModelServer {
     }
 
     private func call(_ path: String) -> ModelServerCall {
-        ModelServerCall(url: address + path, key: key, limits: limits) { body in
+        ModelServerCall(url: address + path, key: key, limits: limits, client: client) { body in
             (try? ModelServerCall.decode(Problem.self, body))?.error
         }
     }

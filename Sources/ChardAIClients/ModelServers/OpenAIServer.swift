@@ -8,12 +8,14 @@ package struct OpenAIServer: ModelServer {
     package let address: String
     private let key: String?
     private let limits: ModelServerLimits
+    private let client: HTTPClientSettings
 
     /// - Parameter address: `http://host:8000/v1`; the version belongs to it.
-    package init(address: String, key: String? = nil, limits: ModelServerLimits = .init()) {
+    package init(address: String, key: String? = nil, limits: ModelServerLimits = .init(), client: HTTPClientSettings = .init()) {
         self.address = address
         self.key = key
         self.limits = limits
+        self.client = client
     }
 
     package func models() async throws -> [String] {
@@ -60,7 +62,7 @@ package struct OpenAIServer: ModelServer {
     }
 
     private func call(_ path: String) -> ModelServerCall {
-        ModelServerCall(url: address + path, key: key, limits: limits) { body in
+        ModelServerCall(url: address + path, key: key, limits: limits, client: client) { body in
             (try? ModelServerCall.decode(Problem.self, body))?.error.message
         }
     }

@@ -15,7 +15,8 @@ package struct QdrantClient: Sendable {
             address: url.description,
             root: url.root + path,
             headers: key.map { [("api-key", $0)] } ?? [],
-            timeout: timeout
+            timeout: timeout,
+            client: url.client
         )
     }
 

@@ -51,7 +51,7 @@ extension ConfigKeys {
         static let all = [
             instances, models, embeddingModel, timeout, loadTimeout, totalTimeout, maxPrompt, maxTexts, healthInterval,
             historyTokens, progressInterval, keyPrefix,
-            breaker, cache, batch,
+            TLS.block, breaker, cache, batch,
         ]
     }
 
@@ -62,7 +62,7 @@ extension ConfigKeys {
         )
         static let api = ConfigKey("api", "The instance's API: ollama or openai. Default: ollama.")
         static let key = ConfigKey("api_key", "The API key, sent as `Authorization: Bearer …`.")
-        static let all = [url, api, key]
+        static let all = [url, api, key, TLS.block]
     }
 
     enum InferenceBreaker {

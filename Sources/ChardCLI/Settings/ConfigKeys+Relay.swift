@@ -10,6 +10,6 @@ extension ConfigKeys {
             "interval",
             "How often the relay polls an empty outbox, 1ms to 1m. Default: 20ms."
         )
-        static let all = [url, interval]
+        static let all = [url, interval, TLS.block]
     }
 }

@@ -17,7 +17,7 @@ extension ConfigKeys {
             "How long a task waits for an unavailable server or a tenant that is being moved, 0 to 1h. Default: 30s."
         )
         static let servers = ConfigKey("servers", "The PostgreSQL servers by name.", isScalar: false)
-        static let all = [width, ahead, pool, patience, servers]
+        static let all = [width, ahead, pool, patience, TLS.block, servers]
     }
 
     enum ShardServer {
@@ -30,6 +30,6 @@ extension ConfigKeys {
             "replicas",
             "The URLs of the server's read replicas. Queries use them in turn."
         )
-        static let all = [url, tenants, replicas]
+        static let all = [url, tenants, replicas, TLS.block]
     }
 }

@@ -43,6 +43,6 @@ extension ConfigKeys {
             "Whether the store is being removed. It then gets no new data, and a rebalance empties it. Default: "
                 + "false."
         )
-        static let all = [url, apiKey, leaving]
+        static let all = [url, apiKey, leaving, TLS.block]
     }
 }

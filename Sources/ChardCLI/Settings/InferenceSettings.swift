@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardAIClients
+import ChardHTTP
 import ChardInference
 
 /// `inference:` in queues.yaml: the model servers, and how they are used.
@@ -42,10 +43,12 @@ struct InferenceSettings: SettingsSection {
 
     private static func instances(_ reader: SettingsReader) -> [ModelInstance] {
         let key = ConfigKeys.Inference.instances
-        let found = (reader.items(key, known: ConfigKeys.InferenceInstance.all) ?? []).compactMap { item in
+        let block = reader.tlsBlock()
+        let found = (reader.items(key, known: ConfigKeys.InferenceInstance.all) ?? []).compactMap { item -> ModelInstance? in
             switch item {
-            case .value(let value): address(value, reader, key).map { ModelInstance(address: $0) }
-            case .section(let section): instance(section)
+            case .value(let value):
+                return address(value, reader, key).map { connected(ModelInstance(address: $0), value, key, reader, block) }
+            case .section(let section): return instance(section, section.tlsBlock(over: block))
             }
         }
         for (number, instance) in found.enumerated()
@@ -55,19 +58,35 @@ struct InferenceSettings: SettingsSection {
         return found
     }
 
-    private static func instance(_ reader: SettingsReader) -> ModelInstance? {
+    private static func instance(_ reader: SettingsReader, _ block: TLSBlock) -> ModelInstance? {
         let keys = ConfigKeys.InferenceInstance.self
         guard let url = reader.text(keys.url) else {
             if !reader.has(keys.url) { reader.problem("is missing", keys.url) }
             return nil
         }
         return address(url, reader, keys.url).map {
-            ModelInstance(
+            let instance = ModelInstance(
                 address: $0,
                 api: reader.choice(keys.api, of: ModelInstance.API.self) ?? .ollama,
                 key: reader.text(keys.key)?.text
             )
+            return connected(instance, url, keys.url, reader, block)
         }
+    }
+
+    private static func connected(
+        _ instance: ModelInstance,
+        _ url: SettingsReader.Value,
+        _ key: ConfigKey,
+        _ reader: SettingsReader,
+        _ block: TLSBlock
+    ) -> ModelInstance {
+        var instance = instance
+        let isTLS = instance.address.hasPrefix("https://")
+        if !isTLS { reader.reject(block, for: url, key, fix: "use https://") }
+        reader.noteConnection(isTLS ? block.settings : nil, url: instance.address)
+        instance.client = HTTPClientSettings(tls: block.settings, proxy: reader.context.proxy)
+        return instance
     }
 
     /// An address as it is shown and joined with paths; its text may reach logs, so it must hold no password.

@@ -1,6 +1,7 @@
 import CeleryWorker
 import ChardIO
 import ChardPostgres
+import ProcessEngine
 
 /// Which database's outbox `chard relay` empties (`relay:` in queues.yaml).
 struct RelaySettings: SettingsSection {
@@ -8,17 +9,14 @@ struct RelaySettings: SettingsSection {
     static let known: [ConfigKey]? = ConfigKeys.Relay.all
 
     var url: PostgresURL?
+    let tls: TLSBlock
     var interval = Duration.milliseconds(20)
 
     init(reading reader: SettingsReader) {
         let keys = ConfigKeys.Relay.self
-        if let value = reader.text(keys.url) {
-            do {
-                url = try PostgresURL(value.text, database: reader.context.deployment.database)
-            } catch {
-                reader.problem(error.description, keys.url, at: value)
-            }
-        }
+        let block = reader.tlsBlock()
+        tls = block
+        url = reader.text(keys.url).flatMap { reader.postgresURL($0, keys.url, tls: block) }
         interval = reader.duration(keys.interval, in: .milliseconds(1) ... .seconds(60)) ?? interval
     }
 }

@@ -3,6 +3,7 @@ import ChardIO
 import ChardPostgres
 import ChardSharding
 import ChardTenantStore
+import ProcessEngine
 
 /// Where tenants' rows live (`shards:` in queues.yaml).
 struct ShardSettings: SettingsSection {
@@ -15,8 +16,9 @@ struct ShardSettings: SettingsSection {
     init(reading reader: SettingsReader) {
         let keys = ConfigKeys.Shards.self
         let section = reader.section(keys.servers, known: nil)
+        let block = reader.tlsBlock()
         let servers = section.names.compactMap { name in
-            Self.server(name, section.section(named: name, known: ConfigKeys.ShardServer.all))
+            Self.server(name, section.section(named: name, known: ConfigKeys.ShardServer.all), block)
         }
         let width = reader.integer(keys.width, in: 1...1_000_000_000)
         let ahead = reader.integer(keys.ahead, in: 0...100)
@@ -36,25 +38,17 @@ struct ShardSettings: SettingsSection {
     }
 
     /// Nil, with a note of the problem, when it has no URL that can be used.
-    private static func server(_ name: String, _ reader: SettingsReader) -> TenantLayout.Server? {
+    private static func server(_ name: String, _ reader: SettingsReader, _ inherited: TLSBlock) -> TenantLayout.Server? {
         let keys = ConfigKeys.ShardServer.self
+        let block = reader.tlsBlock(over: inherited)
         guard let value = reader.text(keys.url) else {
             reader.problem("is missing; set a URL such as postgres://user@host:5432/database", keys.url)
             return nil
         }
-        let replicas = (reader.values(keys.replicas) ?? []).compactMap { url($0, keys.replicas, reader) }
+        let replicas = (reader.values(keys.replicas) ?? []).compactMap { reader.postgresURL($0, keys.replicas, tls: block) }
         let tenants = (reader.values(keys.tenants) ?? []).flatMap { ranges($0, reader) }
-        guard let url = url(value, keys.url, reader) else { return nil }
+        guard let url = reader.postgresURL(value, keys.url, tls: block) else { return nil }
         return TenantLayout.Server(name: name, url: url, tenants: tenants, replicas: replicas)
-    }
-
-    private static func url(_ value: SettingsReader.Value, _ key: ConfigKey, _ reader: SettingsReader) -> PostgresURL? {
-        do {
-            return try PostgresURL(value.text, database: reader.context.deployment.database)
-        } catch {
-            reader.problem(error.description, key, at: value)
-            return nil
-        }
     }
 
     private static func ranges(_ value: SettingsReader.Value, _ reader: SettingsReader) -> [TenantRange] {

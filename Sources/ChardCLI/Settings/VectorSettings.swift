@@ -53,12 +53,15 @@ struct VectorSettings: SettingsSection {
         let keys = ConfigKeys.VectorStoreKeys.self
         let apiKey = reader.text(keys.apiKey)?.text
         let isLeaving = reader.flag(keys.leaving) ?? false
+        let block = reader.tlsBlock()
         guard let value = reader.text(keys.url) else {
             reader.problem("is missing; set a URL such as chroma://host:8000 or qdrant://host:6333", keys.url)
             return nil
         }
         do {
-            return Store(name: name, url: try VectorStoreURL(value.text), apiKey: apiKey, isLeaving: isLeaving)
+            var url = try VectorStoreURL(value.text)
+            url.client = reader.httpClient(keys.url, isTLS: url.tls, host: url.host, block: block, fix: "add +https to the scheme")
+            return Store(name: name, url: url, apiKey: apiKey, isLeaving: isLeaving)
         } catch {
             reader.problem(error.description, keys.url, at: value)
             return nil

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardHTTP
 import ChardIO
 
 /// `data.processing.checksum(url=None, text=None)` returns the SHA-256 and the size in bytes of one of the two.
@@ -20,7 +21,8 @@ struct ChecksumTask: RunnableTask {
 
     func run(_ context: TaskContext) async throws -> Checksum {
         switch (url, text) {
-        case (let url?, nil): return try await Self.checksum(at: url)
+        case (let url?, nil):
+            return try await Self.checksum(at: url, context.anonymousHTTPClient)
         case (nil, let text?): return Self.checksum(of: text)
         default: throw ExceptionRecord.valueError("pass either url or text")
         }
@@ -31,9 +33,9 @@ struct ChecksumTask: RunnableTask {
         return Checksum(sha256: Digest.hex(Digest.sha256(bytes)), size: bytes.count)
     }
 
-    private static func checksum(at url: String) async throws -> Checksum {
+    private static func checksum(at url: String, _ client: HTTPClientSettings) async throws -> Checksum {
         let hash = DigestStream()
-        let size = try await HTTPDownload().reduce(url, into: 0) { size, bytes in
+        let size = try await HTTPDownload(client: client).reduce(url, into: 0) { size, bytes in
             hash.add(bytes)
             size += bytes.count
         }

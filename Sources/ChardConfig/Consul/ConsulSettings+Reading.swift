@@ -44,11 +44,8 @@ extension ConsulSettings {
         token = given?.text
         datacenter = reader.text(keys.datacenter)?.text
         timeout = reader.duration(keys.timeout, in: .milliseconds(100) ... .seconds(600)) ?? timeout
-        let section = reader.section(keys.tls, known: ConfigKeys.TLS.all)
-        tls = TLSSettings(reading: section)
-        if !section.names.isEmpty, url?.tls == false {
-            reader.context.warning("consul.tls is set, but consul.url is not https://")
-        }
+        let client = reader.httpClient(keys.url, isTLS: url?.tls, host: url?.host)
+        (tls, proxy) = (client.tls, client.proxy)
     }
 
     private static func meta(_ section: SettingsReader) -> [String: String] {

@@ -12,6 +12,7 @@ public struct ConsulSettings: Sendable, Hashable {
     public var datacenter: String?
     public var timeout: Duration = .seconds(10)
     public var tls = TLSSettings()
+    var proxy: HTTPProxy?
     /// Whether this process registers as a service.
     public var registers = true
     /// nil: by the kind of the process.
@@ -44,7 +45,7 @@ public struct ConsulSettings: Sendable, Hashable {
     /// - Throws: `ServiceError`, when the file of the token or a certificate can't be read.
     package func client() throws(ServiceError) -> ConsulClient? {
         guard let url else { return nil }
-        return try ConsulClient(url, token: try readToken(), datacenter: datacenter, tls: tls, timeout: timeout)
+        return try ConsulClient(url, token: try readToken(), datacenter: datacenter, tls: tls, proxy: proxy, timeout: timeout)
     }
 
     private func readToken() throws(ServiceError) -> String? {

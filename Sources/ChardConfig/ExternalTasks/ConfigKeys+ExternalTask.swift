@@ -28,6 +28,6 @@ extension ConfigKeys {
             "max_output",
             "Maximum size of the output or response, 1KiB to 256MiB. Default: 16MiB."
         )
-        public static let all = [command, environment, directory, http, method, headers, maxOutput]
+        public static let all = [command, environment, directory, http, method, headers, maxOutput, TLS.block]
     }
 }

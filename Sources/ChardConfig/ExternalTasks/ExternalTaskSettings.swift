@@ -26,6 +26,7 @@ public struct ExternalTaskSettings: Sendable, Hashable {
         }
         let key = hasCommand ? Keys.command : Keys.http
         if hasCommand, hasURL { reader.problem("a task cannot have both command and http; remove one", Keys.http) }
+        if !hasURL, reader.has(ConfigKeys.TLS.block) { reader.problem("applies only to a task with http", ConfigKeys.TLS.block) }
         if !task.pattern.isExact { reader.problem("needs an exact task name, not a pattern", key) }
         if task.pool == .processes {
             reader.problem("cannot run in the process pool; remove the pool setting", key)

@@ -1,3 +1,4 @@
+import ChardHTTP
 import Foundation
 
 /// Where and how the request for a task is made.
@@ -6,6 +7,7 @@ public struct HTTPEndpoint: Sendable, Hashable, CustomStringConvertible, CustomR
     public var method = "POST"
     /// With their secrets; never to be logged.
     public var headers: [String: String] = [:]
+    package var client = HTTPClientSettings()
 
     public init(url: String) { self.url = url }
 
@@ -36,6 +38,7 @@ public struct HTTPEndpoint: Sendable, Hashable, CustomStringConvertible, CustomR
             reader.problem("must be an http:// or https:// URL with a host", Keys.http, at: value)
             return nil
         }
+        client = reader.httpClient(Keys.http, url: url)
         readMethod(reader)
         for (name, value) in ExternalTaskSettings.texts(reader, Keys.headers) {
             headers[name] = Self.expanded(value, name, reader)

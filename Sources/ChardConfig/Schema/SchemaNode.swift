@@ -74,6 +74,7 @@ struct SchemaNode {
         for word in words {
             choices.append(.string(word))
             if let flag = Bool(word) { choices.append(.bool(flag)) }
+            if word.contains("."), let number = Double(word) { choices.append(.double(number)) }
         }
     }
 

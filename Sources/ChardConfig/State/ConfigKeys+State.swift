@@ -17,6 +17,6 @@ extension ConfigKeys {
             "cache_max_age",
             "How long a worker uses a cached session before it reads it from Redis again, 1s to 1d. Default: 5m."
         )
-        package static let all = [url, sessionTTL, compressAbove, cacheSize, cacheMaxAge]
+        package static let all = [url, sessionTTL, compressAbove, cacheSize, cacheMaxAge, TLS.block]
     }
 }

@@ -38,13 +38,12 @@ extension StateSettings: SettingsSection {
 
     private static func url(_ reader: SettingsReader) -> RedisURL? {
         let key = ConfigKeys.State.url
-        guard let value = reader.text(key) else { return nil }
-        do {
-            return try RedisURL(value.text)
-        } catch {
-            reader.problem(error.description, key, at: value)
-            return nil
+        let block = reader.tlsBlock()
+        if let value = reader.text(key) { return reader.redisURL(value, key, tls: block) }
+        if block.ownPath != nil {
+            reader.problem("needs state.url; without it, result_backend.tls applies", ConfigKeys.TLS.block)
         }
+        return nil
     }
 }
 

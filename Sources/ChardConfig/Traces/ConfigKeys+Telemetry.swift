@@ -35,6 +35,6 @@ extension ConfigKeys {
             environment: "OTEL_EXPORTER_OTLP_HEADERS"
         )
         public static let timeout = ConfigKey("timeout", "Request timeout, 100ms to 10m. Default: 10s.")
-        public static let all = [url, tracesURL, headers, timeout]
+        public static let all = [url, tracesURL, headers, timeout, TLS.block]
     }
 }

@@ -1,3 +1,4 @@
+import ChardHTTP
 import Foundation
 
 /// What is told of this process to whoever watches traces (`telemetry:` in queues.yaml).
@@ -12,6 +13,7 @@ public struct TelemetrySettings: Sendable {
     public var service = "chard"
     /// The share of traces beginning here that is recorded, 0 to 1.
     public var sample = 1.0
+    package var client = HTTPClientSettings()
 
     public init() {}
 
@@ -25,6 +27,8 @@ public struct TelemetrySettings: Sendable {
             }
         timeout = otlp.duration(ConfigKeys.OTLP.timeout, in: .milliseconds(100) ... .seconds(600)) ?? timeout
         headers = Self.headers(otlp)
+        let urlKey = otlp.has(ConfigKeys.OTLP.tracesURL) ? ConfigKeys.OTLP.tracesURL : ConfigKeys.OTLP.url
+        client = otlp.httpClient(urlKey, url: tracesURL)
         service = reader.text(keys.service)?.text ?? service
         sample = Self.share(reader) ?? sample
     }

@@ -42,7 +42,7 @@ struct HTTPTask: Sendable {
             body: try context.externalRequest(),
             timeout: context.run.hardTimeLimit.map { $0 + .seconds(1) } ?? Self.longest,
             maxBytes: maxOutput
-        )
+        ).using(endpoint.client)
     }
 
     private func result(_ answer: HTTPCall.Answer) throws -> [UInt8] {

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardHTTP
 import ChardIO
 
 /// Where a client's webhooks may go, and how they are signed and retried (`gateway.clients.NAME.webhooks`).
@@ -24,7 +25,7 @@ struct WebhookPolicy: Sendable {
         )
         static let retry = ConfigKey("retry", "The delay before each retry. Default: [5s, 1m, 5m, 30m, 2h, 5h, 10h].")
         static let timeout = ConfigKey("timeout", "The time limit of one attempt, 1s to 1m. Default: 15s.")
-        static let all = [allow, secret, networks, retry, timeout]
+        static let all = [allow, secret, networks, retry, timeout, ConfigKeys.TLS.block]
     }
 
     var allowed: [WebhookURL] = []
@@ -32,6 +33,7 @@ struct WebhookPolicy: Sendable {
     var networks: [IPNetwork] = []
     var retry: [Duration] = [5, 60, 300, 1800, 7200, 18_000, 36_000].map { .seconds($0) }
     var timeout = Duration.seconds(15)
+    var http = HTTPClientSettings()
 
     init() {}
 
@@ -63,6 +65,13 @@ struct WebhookPolicy: Sendable {
         }
         retry = reader.durations(Keys.retry, in: .milliseconds(10) ... .seconds(7 * 86_400)) ?? retry
         timeout = reader.duration(Keys.timeout, in: .seconds(1) ... .seconds(60)) ?? timeout
+        let block = reader.tlsBlock(over: reader.context.sharedTLS.withoutClientCertificate)
+        http = HTTPClientSettings(tls: block.settings, proxy: reader.context.proxy)
+        let secure = destinations.map { $0.text.lowercased().hasPrefix("https://") }
+        for isTLS in secure { reader.noteConnection(isTLS ? block.settings : nil) }
+        if let first = destinations.first, !secure.contains(true) {
+            reader.reject(block, for: first, Keys.allow, fix: "use https://")
+        }
         guard client.has(Self.key) || Keys.all.contains(where: reader.has) else { return nil }
         if destinations.isEmpty { reader.problem("is required; list the URLs that may receive webhooks", Keys.allow) }
         if secrets.isEmpty { reader.problem("is required; \(Self.advice)", Keys.secret) }

@@ -71,6 +71,7 @@ struct WebhookSender: Sendable {
             maxBytes: 4096
         )
         (call.isCut, call.isUnpacked, call.isTraced, call.followsRedirects) = (true, false, false, false)
+        call.use(policy.http)
         return call
     }
 

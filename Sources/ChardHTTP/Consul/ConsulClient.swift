@@ -12,6 +12,7 @@ package struct ConsulClient: Sendable {
     private let datacenter: String?
     package private(set) var timeout: Duration
     private let tls: TLSSettings?
+    private let proxy: HTTPProxy?
     /// The largest answer that is read, in bytes.
     private static let maxAnswer = 64 << 20
 
@@ -24,6 +25,7 @@ package struct ConsulClient: Sendable {
         token: String? = nil,
         datacenter: String? = nil,
         tls: TLSSettings = TLSSettings(),
+        proxy: HTTPProxy? = nil,
         timeout: Duration = .seconds(10)
     ) throws(ServiceError) {
         address = url.description
@@ -32,6 +34,7 @@ package struct ConsulClient: Sendable {
             + (token.map { [("X-Consul-Token", $0)] } ?? [])
         self.datacenter = datacenter
         self.timeout = timeout
+        self.proxy = proxy
         self.tls = url.tls ? try tls.checked(attempt: "setting up TLS for Consul at \(url)") : nil
     }
 
@@ -80,7 +83,7 @@ package struct ConsulClient: Sendable {
             timeout: timeout + wait + wait / 16,
             maxBytes: Self.maxAnswer
         )
-        call.tls = tls
+        (call.tls, call.proxy) = (tls, proxy)
         let answer: HTTPCall.Answer
         do {
             answer = try await call.send()

@@ -10,6 +10,8 @@ extension CurlTransfer {
         switch code {
         case CURLE_COULDNT_CONNECT where chard_curl_errno(pointer) != 0:
             String(cString: strerror(chard_curl_errno(pointer)))
+        // A proxy has refused the tunnel.
+        case CURLE_RECV_ERROR where words.contains("CONNECT"): words
         case CURLE_SSL_CONNECT_ERROR, CURLE_SEND_ERROR, CURLE_RECV_ERROR: broken
         // libcurl is content with half an answer.
         case CURLE_OK, CURLE_GOT_NOTHING, CURLE_PARTIAL_FILE, CURLE_ABORTED_BY_CALLBACK: Self.closed
@@ -30,6 +32,10 @@ extension CurlTransfer {
 
     private func distrust(_ host: String) -> String {
         let verdict = chard_curl_verdict(pointer)
+        // The verdict is the server's only, and this may be the certificate of a proxy.
+        if verdict <= Int(X509_V_ERR_UNSPECIFIED), let start = words.range(of: "certificate problem: ")?.upperBound {
+            return "the certificate is not trusted: \(words[start...])"
+        }
         // libcurl compares the names itself; OpenSSL's verdict is then none, or what it was at the beginning.
         guard ![Int(X509_V_OK), Int(X509_V_ERR_UNSPECIFIED)].contains(verdict) else {
             return "the certificate is not valid for \(host)"

@@ -51,22 +51,4 @@ package final class CurlTransfer {
     package func note(_ code: CURLcode) {
         if code != CURLE_OK, refusal == nil { refusal = String(cString: curl_easy_strerror(code)) }
     }
-
-    package func trust(_ tls: TLSSettings) {
-        set(CURLOPT_SSLVERSION, chard_curl_tls12)
-        set(CURLOPT_SSL_VERIFYPEER, tls.verifiesPeer ? 1 : 0)
-        set(CURLOPT_SSL_VERIFYHOST, tls.verifiesPeer && tls.verifiesHostname ? 2 : 0)
-        if let path = tls.authorityPath { set(CURLOPT_CAINFO, path) }
-        // The system's authorities are in a file and in a folder. With the folder libcurl would trust them all beside
-        // ours, and read them anew for each connection.
-        if tls.authorityPath != nil || chard_curl_has_authorities() { set(CURLOPT_CAPATH, nil) }
-        // In seconds: a file that was replaced is read again.
-        set(CURLOPT_CA_CACHE_TIMEOUT, 60)
-        if let path = tls.certificatePath {
-            set(CURLOPT_SSLCERT, path)
-            set(CURLOPT_SSLKEY, tls.keyPath ?? path)
-            // Otherwise OpenSSL asks for the password of a key at the terminal.
-            set(CURLOPT_KEYPASSWD, "")
-        }
-    }
 }

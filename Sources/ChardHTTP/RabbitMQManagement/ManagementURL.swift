@@ -12,6 +12,7 @@ public struct ManagementURL: Sendable, Hashable, CustomStringConvertible {
     public var password: String
     /// Without slashes at either end; empty when the API stands at the root.
     public var basePath: String
+    package var client = HTTPClientSettings()
 
     public init(
         tls: Bool = false,

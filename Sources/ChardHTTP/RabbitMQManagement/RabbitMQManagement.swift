@@ -127,6 +127,15 @@ public struct RabbitMQManagement: Sendable {
         try await put(policy, path, attempt: "setting policy \"\(policy.name)\" in \"\(virtualHost)\"")
     }
 
+    /// The tags of the user in the URL.
+    package func ownTags() async throws(ManagementError) -> [String] {
+        struct User: Decodable {
+            var tags: [String]
+        }
+        let user: User = try await get("whoami", attempt: "reading the user's tags")
+        return user.tags
+    }
+
     public func nodes() async throws(ManagementError) -> [Node] {
         try await get("nodes", attempt: "listing the broker's nodes")
     }
@@ -182,6 +191,7 @@ public struct RabbitMQManagement: Sendable {
             maxBytes: Self.maxAnswer
         )
         call.isTraced = false
+        call.use(url.client)
         let answer: HTTPCall.Answer
         do {
             answer = try await call.send()

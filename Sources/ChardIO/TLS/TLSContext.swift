@@ -21,25 +21,19 @@ package final class TLSContext: @unchecked Sendable {
     /// For connections to servers.
     package convenience init(_ settings: TLSSettings = TLSSettings()) throws(TLSError) {
         try self.init(isServer: false, verifiesHostname: settings.verifiesPeer && settings.verifiesHostname)
-        if let path = settings.authorityPath {
-            guard SSL_CTX_load_verify_file(pointer, path) == 1 else { throw Self.failure(path) }
-        } else if settings.verifiesPeer {
-            guard SSL_CTX_set_default_verify_paths(pointer) == 1 else { throw Self.failure("the system's CA store") }
-        }
-        if settings.verifiesPeer { SSL_CTX_set_verify(pointer, SSL_VERIFY_PEER, nil) }
-        // A server's own certificate, or one between it and the authority, may be all that the file holds.
-        X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(pointer), UInt(X509_V_FLAG_PARTIAL_CHAIN))
-        if let path = settings.certificatePath { try use(path, settings.keyPath ?? path) }
+        try settings.configure(client: pointer)
     }
 
-    private init(isServer: Bool, verifiesHostname: Bool) throws(TLSError) {
+    init(isServer: Bool, verifiesHostname: Bool, minimumVersion: TLSSettings.Version = .v1_2) throws(TLSError) {
         chard_openssl_prepare()
         ERR_clear_error()
         guard let made = SSL_CTX_new(isServer ? TLS_server_method() : TLS_client_method()) else {
             throw Self.failure("preparing TLS")
         }
         (pointer, self.isServer, self.verifiesHostname) = (made, isServer, verifiesHostname)
-        guard chard_tls_require_version(pointer, TLS1_2_VERSION) == 1 else { throw Self.failure("requiring TLS 1.2") }
+        guard chard_tls_require_version(pointer, minimumVersion.number) == 1 else {
+            throw Self.failure("requiring TLS \(minimumVersion.rawValue)")
+        }
         chard_tls_forbid_renegotiation(pointer)
         // Clients keep what is needed to go on with a session; a connection without traffic keeps no buffers.
         chard_tls_keep_no_sessions(pointer)
@@ -50,7 +44,7 @@ package final class TLSContext: @unchecked Sendable {
 
     deinit { SSL_CTX_free(pointer) }
 
-    private func use(_ certificatePath: String, _ keyPath: String) throws(TLSError) {
+    func use(_ certificatePath: String, _ keyPath: String) throws(TLSError) {
         guard SSL_CTX_use_certificate_chain_file(pointer, certificatePath) == 1 else {
             throw Self.failure(certificatePath)
         }
@@ -59,5 +53,5 @@ package final class TLSContext: @unchecked Sendable {
         else { throw Self.failure(keyPath) }
     }
 
-    private static func failure(_ place: String) -> TLSError { TLSError("\(place): \(TLSError.lastReason())") }
+    static func failure(_ place: String) -> TLSError { TLSError("\(place): \(TLSError.lastReason())") }
 }

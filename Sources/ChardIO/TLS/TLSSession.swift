@@ -129,14 +129,6 @@ package final class TLSSession {
         let code = ERR_peek_error()
         let isVerdict = ERR_GET_LIB(code) == ERR_LIB_SSL && ERR_GET_REASON(code) == SSL_R_CERTIFICATE_VERIFY_FAILED
         guard isVerdict else { return .last() }
-        let verdict = SSL_get_verify_result(connection)
-        switch Int32(truncatingIfNeeded: verdict) {
-        case X509_V_ERR_HOSTNAME_MISMATCH, X509_V_ERR_IP_ADDRESS_MISMATCH:
-            return TLSError("the certificate is not valid for \(host)", .name)
-        default:
-            let reason = String(cString: X509_verify_cert_error_string(verdict))
-            let isDate = [X509_V_ERR_CERT_HAS_EXPIRED, X509_V_ERR_CERT_NOT_YET_VALID].contains(Int32(verdict))
-            return TLSError("the certificate is not trusted: \(reason)", isDate ? .date : .authority)
-        }
+        return TLSError(verdict: Int32(truncatingIfNeeded: SSL_get_verify_result(connection)), host: host)
     }
 }

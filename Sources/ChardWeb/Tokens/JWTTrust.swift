@@ -1,9 +1,11 @@
 import ChardConfig
+import ChardHTTP
 
 /// The issuer whose JSON Web Tokens a server accepts, and the keys that verify them.
 package struct JWTTrust: Sendable {
     package let secrets: [String]
     package let keysURL: String?
+    private let client: HTTPClientSettings
     package let issuer: String
     package let audience: Set<String>
 
@@ -12,6 +14,7 @@ package struct JWTTrust: Sendable {
         let keys = ConfigKeys.JWTTrustKeys.self
         secrets = reader.values(keys.secrets)?.map(\.text) ?? []
         keysURL = reader.text(keys.keysURL)?.text
+        client = reader.httpClient(keys.keysURL, url: keysURL)
         let (issuer, audience) = (reader.text(keys.issuer)?.text, reader.values(keys.audience)?.map(\.text) ?? [])
         guard !secrets.isEmpty || keysURL != nil else {
             if !reader.names.isEmpty { reader.problem("is missing; set either jwks_url or secrets", keys.keysURL) }
@@ -34,7 +37,7 @@ package struct JWTTrust: Sendable {
 
     /// Make one per process, because it caches the issuer's public keys.
     package func verifier(logger: Logger) -> TokenVerifier {
-        TokenVerifier(secrets: secrets, keys: keysURL.map { KeySet(url: $0, logger: logger) })
+        TokenVerifier(secrets: secrets, keys: keysURL.map { KeySet(url: $0, client: client, logger: logger) })
     }
 }
 
@@ -44,6 +47,6 @@ extension ConfigKeys {
         static let keysURL = ConfigKey("jwks_url", "The https:// URL of the public keys (JWKS).")
         static let issuer = ConfigKey("issuer", "The required value of the iss claim.")
         static let audience = ConfigKey("audience", "The accepted audiences. The aud claim must contain one of them.")
-        package static let all = [secrets, keysURL, issuer, audience]
+        package static let all = [secrets, keysURL, issuer, audience, TLS.block]
     }
 }

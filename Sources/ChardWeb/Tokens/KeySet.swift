@@ -12,6 +12,7 @@ package actor KeySet {
     package static let maxKeys = 100
 
     private let url: String
+    private let client: HTTPClientSettings
     private let logger: Logger
     private var keys: [PublicKey] = []
     private var fetched = 0.0
@@ -19,7 +20,8 @@ package actor KeySet {
     private var tried = 0.0
     private var fetch: Task<[PublicKey], any Error>?
 
-    package init(url: String, logger: Logger) {
+    package init(url: String, client: HTTPClientSettings, logger: Logger) {
+        self.client = client
         self.url = url
         self.logger = logger
     }
@@ -36,7 +38,7 @@ package actor KeySet {
 
     private func refresh(_ now: Double) async {
         tried = now
-        let task = fetch ?? Task { [url] in try Self.parse(try await JSONFetch.get(url)) }
+        let task = fetch ?? Task { [url, client] in try Self.parse(try await JSONFetch.get(url, client)) }
         fetch = task
         do {
             keys = try await task.value
@@ -56,9 +58,9 @@ package actor KeySet {
 
 /// A JSON object from somebody's server.
 package enum JSONFetch {
-    package static func get(_ url: String) async throws -> [String: ClaimValue] {
+    package static func get(_ url: String, _ client: HTTPClientSettings) async throws -> [String: ClaimValue] {
         try await object(
-            HTTPCall(method: "GET", url: url, headers: [], body: [], timeout: .seconds(5), maxBytes: 1 << 20)
+            HTTPCall(method: "GET", url: url, headers: [], body: [], timeout: .seconds(5), maxBytes: 1 << 20).using(client)
         )
     }
 

@@ -25,7 +25,11 @@ public final class ProcessClient: Sendable {
         guard let url = database ?? ProcessInfo.processInfo.environment[Self.variable], !url.isEmpty else {
             throw ProcessRefusal("no database is configured for processes; pass its URL, or set \(Self.variable)")
         }
-        engine = ProcessEngine(celery, try PostgresURL(url, database: celery.configuration.environment.database))
+        let configuration = celery.configuration
+        // A program that has not registered the section knows only the shared block.
+        let own = configuration.section(ProcessSettings.self).tls
+        let block = own.isSet ? own : configuration.sharedTLS
+        engine = ProcessEngine(celery, try PostgresURL(url, in: configuration.environment, tls: block))
     }
 
     /// Makes a definition known to all workers.

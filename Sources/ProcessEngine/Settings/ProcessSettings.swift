@@ -9,7 +9,7 @@ package struct ProcessSettings: SettingsSection {
         "Durable processes: workflows with versions, compensation and approvals.",
         isScalar: false
     )
-    package static let known: [ConfigKey]? = [Keys.url, Keys.artifactsAbove, Keys.keep]
+    package static let known: [ConfigKey]? = [Keys.url, Keys.artifactsAbove, Keys.keep, ConfigKeys.TLS.block]
 
     enum Keys {
         static let url = ConfigKey(
@@ -28,6 +28,7 @@ package struct ProcessSettings: SettingsSection {
 
     /// nil: no processes.
     package var url: PostgresURL?
+    let tls: TLSBlock
     /// Bytes of JSON.
     var artifactsAbove = 64 << 10
     /// nil: the history is the record of what has happened, and nobody has said that it may go.
@@ -36,12 +37,9 @@ package struct ProcessSettings: SettingsSection {
     package init(reading reader: SettingsReader) {
         keep = reader.duration(Keys.keep, in: .seconds(1) ... .seconds(3_153_600_000))
         if let size = reader.size(Keys.artifactsAbove, in: 1 << 10...1 << 30) { artifactsAbove = size }
-        guard let value = reader.text(Keys.url) else { return }
-        do {
-            url = try PostgresURL(value.text, database: reader.context.deployment.database)
-        } catch {
-            reader.problem(error.description, Keys.url, at: value)
-        }
+        let block = reader.tlsBlock()
+        tls = block
+        url = reader.text(Keys.url).flatMap { reader.postgresURL($0, Keys.url, tls: block) }
     }
 }
 

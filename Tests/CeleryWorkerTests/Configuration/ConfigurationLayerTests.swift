@@ -178,7 +178,7 @@ struct ConfigurationLayerTests {
     @Test("Odd but harmless settings are warnings")
     func warnings() throws {
         let settings = try configuration(
-            "queues: {a: {replication: mirrored}, b: {message_ttl: 5}}\nbroker: {tls: {verify: false}}",
+            "queues: {a: {replication: mirrored}, b: {message_ttl: 5}}\ntls: {verify: false}",
             environment: [
                 "CHARD_WORKR_CONCURRENCY": "1", "CHARD_TEST_X": "1", "CHARD_CONFIG": "x",
                 "CELERY_BROKER_URL": "amqp://h?frame_max=1",
@@ -187,7 +187,6 @@ struct ConfigurationLayerTests {
         #expect(
             settings.warnings == [
                 "amqp://guest:**@h:5672//: ignored parameters: frame_max",
-                "broker.tls is set, but no broker URL is amqps://",
                 "queue a: mirroring was removed after RabbitMQ 3.13; later versions need quorum",
                 "management.url is not set, so you must set policies manually for: a, b",
                 "environment variable CHARD_WORKR_CONCURRENCY is not a known setting; did you mean CHARD_WORKER_CONCURRENCY?",

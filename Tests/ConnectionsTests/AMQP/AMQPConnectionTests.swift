@@ -57,6 +57,22 @@ struct AMQPConnectionTests {
             TestConsumer(queue, BrokerUnderTest.tlsURL, tls: BrokerUnderTest.tls)
         )
     }
+
+    /// More than the socket's buffer holds, so that writes are interrupted.
+    @Test(.disabled(if: BrokerUnderTest.isTLSMissing, BrokerUnderTest.tlsReason))
+    func aLargeBatchIsPublishedOverTLS() async throws {
+        let bodies = (0..<150).map { "\($0)" + String(repeating: "x", count: 60_000) }
+        let consumer = TestConsumer(queue, try BrokerUnderTest.url)
+        defer { consumer.stop() }
+        try await consumer.start()
+        var url = try BrokerUnderTest.tlsURL
+        url.tlsSettings = BrokerUnderTest.tls
+        try await BrokerUnderTest.publisher([url]) { publisher in
+            try await publisher.publish(bodies.map { .to(queue, $0) }, timeout: .seconds(60))
+        }
+        let isComplete = await consumer.bodies(bodies.count) == bodies.map { Array($0.utf8) }
+        #expect(isComplete)
+    }
 }
 
 /// Whom a connection over TLS trusts.
@@ -100,10 +116,10 @@ struct AMQPTLSTests {
         #expect(code(url) { $0.verifiesHostname = false } == nil)
     }
 
-    @Test func filesThatCannotBeReadAreNamed() throws {
+    @Test func unusableFilesAreRetriedBecauseARenewalMayBeHalfWritten() throws {
         let url = try BrokerUnderTest.tlsURL
-        #expect(code(url) { $0.authorityPath = "/nonexistent/ca.pem" } == .invalid)
-        #expect(code(url) { $0.keyPath = $0.certificatePath } == .invalid)
+        #expect(code(url) { $0.authorityPath = "/nonexistent/ca.pem" } == .unreachable)
+        #expect(code(url) { $0.keyPath = $0.certificatePath } == .unreachable)
     }
 }
 

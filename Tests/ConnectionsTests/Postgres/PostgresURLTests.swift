@@ -8,11 +8,11 @@ struct PostgresURLTests {
     @Test func allParts() throws {
         let url = try PostgresURL(
             "postgresql://ann:s%2Fecret@db.example:6543/my%20data?sslmode=verify-full&sslrootcert=/ca.pem"
-                + "&application_name=chard&fallback=1"
+                + "&application_name=chard&target_session_attrs=read-write"
         )
         #expect(url.host == "db.example" && url.port == 6543 && url.user == "ann" && url.password == "s/ecret")
         #expect(url.database == "my data" && url.sslMode == .verifyFull && url.sslRootCertificate == "/ca.pem")
-        #expect(url.applicationName == "chard" && url.ignoredParameters == ["fallback"])
+        #expect(url.applicationName == "chard" && url.parameters == ["target_session_attrs": "read-write"])
     }
 
     @Test func defaults() throws {

@@ -6,6 +6,7 @@ from urllib.parse import quote
 from celery import Celery
 from kombu.utils.url import parse_url
 
+from .. import tls
 from . import broker_tls
 from .report import Report, Unsupported
 from .urls import authority
@@ -86,11 +87,11 @@ def _server(app: Celery, url: str) -> dict[str, Any]:
     server |= present(**parts) | {name: options[name] for name in _OVERRIDES if name in options}
     server["hostname"] = server.get("hostname") or "localhost"
     server["ssl"] = server.get("ssl") or "amqps" in (scheme, conf.broker_transport)
-    if str(server.get("login_method") or "PLAIN").upper() not in ("PLAIN", "AMQPLAIN"):
-        raise Unsupported(
-            "Chard logs in to RabbitMQ only with a user and password; remove broker_login_method and put them in "
-            "broker_url"
-        )
+    if server["ssl"]:
+        server["ssl"] = tls.broker_options(server["ssl"], server["hostname"])
+    server["login_method"] = str(tls.login_method(server.get("login_method")) or "PLAIN").upper()
+    if server["login_method"] not in ("PLAIN", "AMQPLAIN", "EXTERNAL"):
+        raise Unsupported("Chard cannot use this broker_login_method; set it to PLAIN or EXTERNAL")
     if callable(server.get("password")) or server.get("credential_provider"):
         raise Unsupported("Chard cannot call Python for the broker's password; put the password in broker_url")
     return server
@@ -98,9 +99,13 @@ def _server(app: Celery, url: str) -> dict[str, Any]:
 
 def _connection(servers: list[dict[str, Any]], report: Report) -> dict[str, Any]:
     secured = [broker_tls.translate(one["ssl"], one["hostname"], report) for one in servers if one["ssl"]]
-    if any(tls != secured[0] for tls in secured):
+    if any(one != secured[0] for one in secured):
         raise Unsupported("the broker's URLs have different TLS settings; give them all the same in broker_use_ssl")
     section: dict[str, Any] = {}
+    if external := [one["login_method"] == "EXTERNAL" for one in servers].count(True):
+        if not external == len(servers) == len(secured) or "certificate" not in secured[0]:
+            raise Unsupported("broker_login_method EXTERNAL needs TLS with a certfile for all of the broker's URLs")
+        section["login_method"] = "external"
     if report.for_file and any(one.get("password") not in (None, "", "guest") for one in servers):
         scheme = " to an amqps:// URL" if secured else ""
         report.note(f"broker.url has a password and is not written down; set CELERY_BROKER_URL{scheme}")

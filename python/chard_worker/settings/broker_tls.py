@@ -32,8 +32,7 @@ def translate(given: object, host: str, report: Report) -> dict[str, Any]:
     protocol = options.pop("ssl_version", ssl.PROTOCOL_TLS_CLIENT)
     if protocol not in _PROTOCOLS:
         options["ssl_version"] = protocol
-    if options.get("tls_minimum_version", ssl.TLSVersion.TLSv1_3) <= ssl.TLSVersion.TLSv1_2:
-        del options["tls_minimum_version"]
+    oldest = options.pop("tls_minimum_version", ssl.TLSVersion.TLSv1_2)
     if options.get("tls_maximum_version") in (ssl.TLSVersion.TLSv1_3, ssl.TLSVersion.MAXIMUM_SUPPORTED):
         del options["tls_maximum_version"]
 
@@ -54,6 +53,8 @@ def translate(given: object, host: str, report: Report) -> dict[str, Any]:
 
     # Python reads the key from the certificate's file if it has no file of its own.
     section = _files(report, ca=authority) | _files(report, certificate=certificate, key=key or certificate)
+    if oldest in (ssl.TLSVersion.TLSv1_3, ssl.TLSVersion.MAXIMUM_SUPPORTED):
+        section["min_version"] = "1.3"
     if not verifies:
         section["verify"] = False
     elif not checks_name:

@@ -72,12 +72,13 @@ def _url(params: Mapping[str, Any], options: Mapping[str, Any], mask: str | None
 
 def _tls(params: Mapping[str, Any]) -> dict[str, Any]:
     given = {key: value for key, value in params.items() if key.startswith("ssl_") and value is not None}
-    if given.get("ssl_min_version", ssl.TLSVersion.TLSv1_3) in (ssl.TLSVersion.TLSv1, ssl.TLSVersion.TLSv1_2):
-        del given["ssl_min_version"]
+    oldest = given.pop("ssl_min_version", None)
     verifies = given.pop("ssl_cert_reqs", None) not in (ssl.CERT_NONE, "none", "CERT_NONE")
     query: dict[str, Any] = {"ssl_cert_reqs": "required" if verifies else "none"}
     if not given.pop("ssl_check_hostname", _checks_hostname_by_default()) and verifies:
         query["ssl_check_hostname"] = "false"
+    if oldest in (ssl.TLSVersion.TLSv1_3, ssl.TLSVersion.MAXIMUM_SUPPORTED):
+        query["ssl_min_version"] = int(ssl.TLSVersion.TLSv1_3)
     query |= {key: os.fspath(given.pop(key)) for key in _FILES if key in given}
     if "ssl_certfile" not in query:
         query.pop("ssl_keyfile", None)

@@ -1,6 +1,7 @@
 """Connects to the Redis that holds the state. URLs have the same forms as in queues.yaml."""
 
 import contextlib
+import ssl
 from collections.abc import Iterator
 from typing import Any
 from urllib.parse import parse_qsl, unquote, urlsplit
@@ -108,6 +109,7 @@ def _tls(scheme: str, query: dict[str, str]) -> dict[str, Any]:
         "ssl_cert_reqs": "required" if verifies else "none",
         "ssl_check_hostname": verifies and _is_true(query.get("ssl_check_hostname", "true")),
         **{name: query[name] for name in ("ssl_ca_certs", "ssl_certfile", "ssl_keyfile") if query.get(name)},
+        **({"ssl_min_version": ssl.TLSVersion.TLSv1_3} if query.get("ssl_min_version") in ("1.3", "772") else {}),
     }
 
 

@@ -54,7 +54,7 @@ final class EmailNotifier: AlertNotifier {
             to: addresses,
             message: Array(Self.message(notice, settings).utf8)
         )
-        call.tls = TLSSettings(authorityPath: settings.ca)
+        call.tls = settings.tls
         if let user = settings.user {
             call.login = .password(user: user, settings.password ?? "")
             if let oauth = settings.oauth { call.login = .bearer(user: user, try await oauth.token()) }

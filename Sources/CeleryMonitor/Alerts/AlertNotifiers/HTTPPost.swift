@@ -4,7 +4,8 @@ import Foundation
 /// Posts JSON to where people want to be told. No redirect is followed, and what is answered is not looked at.
 enum HTTPPost {
     /// - Throws: `AlertDeliveryError`, which names the host alone: the rest of an address may be a secret.
-    static func json(_ body: [UInt8], to url: String, headers: [(String, String)] = []) async throws {
+    static func json(_ body: [UInt8], to webhook: AlertSettings.Webhook, headers: [(String, String)] = []) async throws {
+        let url = webhook.url
         var call = HTTPCall(
             method: "POST",
             url: url,
@@ -15,6 +16,7 @@ enum HTTPPost {
         )
         call.connectTimeout = .seconds(5)
         call.isCut = true
+        call.use(webhook.client)
         let status = try await send(call).status
         guard (200..<300).contains(status) else {
             let isFinal = (400..<500).contains(status) && status != 408 && status != 429

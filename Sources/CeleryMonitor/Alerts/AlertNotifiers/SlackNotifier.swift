@@ -9,7 +9,7 @@ struct SlackNotifier: AlertNotifier {
     var destination: String { HTTPPost.host(settings.url) }
 
     func send(_ notice: AlertNotice) async throws -> String? {
-        try await HTTPPost.json(JSONWriter.bytes(.map(Self.message(notice))), to: settings.url)
+        try await HTTPPost.json(JSONWriter.bytes(.map(Self.message(notice))), to: settings)
         return nil
     }
 

@@ -28,7 +28,7 @@ struct WebhookNotifier: AlertNotifier {
         if let secret = settings.secret {
             headers.append(("X-Chard-Signature", "sha256=\(Self.signature(body, secret))"))
         }
-        try await HTTPPost.json(body, to: settings.url, headers: headers)
+        try await HTTPPost.json(body, to: settings, headers: headers)
         return nil
     }
 

@@ -1,0 +1,83 @@
+import CChardOpenSSL
+import CChardRabbitMQ
+import ChardIO
+
+/// What librabbitmq does not expose about its last handshake.
+private struct Handshake {
+    var verdict = X509_V_OK
+    var connection: OpaquePointer?
+}
+
+extension AMQPConnection {
+    /// Runs `open` with the socket configured for TLS. The files are read each time, so renewed ones take effect.
+    ///
+    /// - Returns: librabbitmq's status, unless TLS is the reason for the failure, and a writer if it has connected.
+    static func withTLS(
+        _ tls: TLSSettings,
+        on socket: OpaquePointer,
+        host: String,
+        attempt: String,
+        open: () -> Int32
+    ) throws(AMQPError) -> (status: Int32, writer: AMQPTLSWriter?) {
+        // A renewal may be half written, so an unusable file is retried like an unreachable broker.
+        func failure(_ reason: String) -> AMQPError { AMQPError(.unreachable, attempt: attempt, reason: reason) }
+        guard let context = OpaquePointer(amqp_ssl_socket_get_context(socket)) else {
+            throw failure("cannot prepare TLS")
+        }
+        do throws(TLSError) { try tls.configure(client: context) } catch { throw failure(error.description) }
+        chard_tls_forbid_renegotiation(context)
+        amqp_ssl_socket_set_verify_peer(socket, tls.verifiesPeer ? 1 : 0)
+        // librabbitmq cannot match IP addresses, and knows only the address if we have resolved the name.
+        amqp_ssl_socket_set_verify_hostname(socket, 0)
+        if tls.verifiesPeer, tls.verifiesHostname, !require(host, in: context) {
+            throw failure("\(host) is not a valid host name")
+        }
+        var handshake = Handshake()
+        let status = withUnsafeMutablePointer(to: &handshake) { handshake in
+            SSL_CTX_set_cert_verify_callback(
+                context,
+                { store, handshake in
+                    let result = X509_verify_cert(store)
+                    handshake?.assumingMemoryBound(to: Handshake.self).pointee = Handshake(
+                        verdict: X509_STORE_CTX_get_error(store),
+                        connection: OpaquePointer(
+                            X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx())
+                        )
+                    )
+                    return result
+                },
+                handshake
+            )
+            defer { SSL_CTX_set_cert_verify_callback(context, nil, nil) }
+            return open()
+        }
+        guard status < 0 else {
+            guard let connection = handshake.connection else { throw failure("the broker sent no certificate") }
+            return (status, AMQPTLSWriter(connection))
+        }
+        let (pending, verdict) = (TLSError.pending(), handshake.verdict)
+        if tls.verifiesPeer, verdict != X509_V_OK { throw failure(explain(TLSError(verdict: verdict, host: host))) }
+        if let pending { throw failure(explain(pending)) }
+        return (status, nil)
+    }
+
+    static func explain(_ error: TLSError) -> String {
+        switch error.cause {
+        case .authority: "\(error); set broker.tls.ca to the broker's CA"
+        case .date: "\(error); renew the broker's certificate, or check this machine's clock"
+        case .name: "\(error); use a name from the certificate in the URL"
+        case .refusal: "\(error); check the client certificate and min_version in broker.tls"
+        case .noTLS: "\(error); check that the port is the broker's AMQP port for TLS (default 5671)"
+        case .other: "TLS error: \(error)"
+        }
+    }
+
+    private static func require(_ host: String, in context: OpaquePointer) -> Bool {
+        let rules = SSL_CTX_get0_param(context)
+        if HostResolver.isNumeric(host) { return X509_VERIFY_PARAM_set1_ip_asc(rules, host) == 1 }
+        let name = host.hasSuffix(".") ? String(host.dropLast()) : host
+        X509_VERIFY_PARAM_set_hostflags(rules, UInt32(X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS))
+        // OpenSSL accepts any certificate for an empty name.
+        return !name.isEmpty && X509_VERIFY_PARAM_set1_host(rules, name, name.utf8.count) == 1
+    }
+}

@@ -1,0 +1,75 @@
+import ChardIO
+import Foundation
+
+/// A connection's `tls` block, combined with the blocks that it inherits from.
+package struct TLSBlock: Sendable, Hashable {
+    package var settings = TLSSettings()
+    /// Whether any block sets something, the shared one included.
+    package private(set) var isSet = false
+    /// The path of the nearest block that sets something. Nil if that is the shared one, or if there is none.
+    package private(set) var ownPath: String?
+
+    package init() {}
+
+    /// The top-level block.
+    init(shared root: SettingsReader) {
+        let keys = ConfigKeys.TLS.self
+        let reader = root.section(ConfigKeys.Root.tls, known: keys.shared)
+        settings.read(reader)
+        settings.requiresClientCertificate = reader.flag(keys.requireClientCertificate) ?? false
+        isSet = reader.setsAny(keys.all)
+    }
+
+    /// - Parameter reader: The block's own section.
+    init(reading reader: SettingsReader, over inherited: TLSBlock) {
+        self = inherited
+        settings.read(reader)
+        if reader.setsAny(ConfigKeys.TLS.all) { (isSet, ownPath) = (true, reader.path) }
+    }
+
+    /// For destinations that a caller chooses. They must not be able to borrow the deployment's identity.
+    package var withoutClientCertificate: TLSBlock {
+        var block = self
+        (block.settings.certificatePath, block.settings.keyPath) = (nil, nil)
+        return block
+    }
+}
+
+extension TLSSettings {
+    /// Reads a `tls` section on top of the shared one.
+    package init(reading reader: SettingsReader) {
+        self = reader.context.tls
+        read(reader)
+    }
+
+    fileprivate mutating func read(_ reader: SettingsReader) {
+        let keys = ConfigKeys.TLS.self
+        if let value = reader.given(keys.authority) {
+            authorityPath = value.text == "system" ? nil : Self.file(reader, keys.authority)
+        }
+        let (certificate, key) = (reader.given(keys.certificate), reader.given(keys.key))
+        if certificate != nil || key != nil {
+            (certificatePath, keyPath) = (Self.file(reader, keys.certificate), Self.file(reader, keys.key))
+            if (certificate?.isNone == false) != (key?.isNone == false) {
+                let (given, missing) =
+                    key?.isNone == false ? (keys.key, keys.certificate) : (keys.certificate, keys.key)
+                reader.problem("needs \(missing.name) as well", given)
+            }
+        }
+        if let verifies = reader.flag(keys.verify) { (verifiesPeer, verifiesHostname) = (verifies, verifies) }
+        if let verifies = reader.flag(keys.verifyHostname) {
+            if verifies, !verifiesPeer { reader.problem("needs verify: true", keys.verifyHostname) }
+            verifiesHostname = verifies
+        }
+        minimumVersion = reader.choice(keys.minVersion, of: Version.self) ?? minimumVersion
+    }
+
+    private static func file(_ reader: SettingsReader, _ key: ConfigKey) -> String? {
+        guard let value = reader.text(key) else { return nil }
+        guard FileManager.default.isReadableFile(atPath: value.text) else {
+            reader.problem("cannot read the file \(value.quoted); check its path and permissions", key, at: value)
+            return nil
+        }
+        return value.text
+    }
+}

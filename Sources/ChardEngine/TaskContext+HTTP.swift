@@ -1,0 +1,6 @@
+import ChardHTTP
+
+extension TaskContext {
+    /// For built-in tasks that fetch a URL from their arguments.
+    package var anonymousHTTPClient: HTTPClientSettings { services.celery.configuration.anonymousHTTPClient }
+}

@@ -1,0 +1,75 @@
+import CChardOpenSSL
+import Glibc
+
+extension TLSSettings {
+    /// Where Debian and several other distributions keep the system's CAs.
+    package static let systemBundle = "/etc/ssl/certs/ca-certificates.crt"
+
+    /// `SSL_CERT_FILE`, for libraries that do not read it themselves.
+    package static var environmentBundle: String? {
+        getenv("SSL_CERT_FILE").map { String(cString: $0) }.flatMap { $0.isEmpty ? nil : $0 }
+    }
+
+    /// Reads the files into a client's `SSL_CTX`. The host name is set for each connection.
+    package func configure(client context: OpaquePointer) throws(TLSError) {
+        ERR_clear_error()
+        guard chard_tls_require_version(context, minimumVersion.number) == 1 else {
+            throw TLSContext.failure("requiring TLS \(minimumVersion.rawValue)")
+        }
+        // OpenSSL would ask for the password of a key at the terminal.
+        SSL_CTX_set_default_passwd_cb(context) { _, _, _, _ in -1 }
+        if let path = authorityPath {
+            guard SSL_CTX_load_verify_file(context, path) == 1 else { throw TLSContext.failure(path) }
+        } else if verifiesPeer {
+            try Self.trustSystem(context)
+        }
+        if verifiesPeer { SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nil) }
+        // The file may hold only the server's own certificate, or an intermediate CA.
+        X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), UInt(X509_V_FLAG_PARTIAL_CHAIN))
+        guard let certificatePath else { return }
+        guard SSL_CTX_use_certificate_chain_file(context, certificatePath) == 1 else {
+            throw TLSContext.failure(certificatePath)
+        }
+        let key = keyPath ?? certificatePath
+        guard SSL_CTX_use_PrivateKey_file(context, key, SSL_FILETYPE_PEM) == 1, SSL_CTX_check_private_key(context) == 1
+        else { throw TLSContext.failure(key) }
+    }
+
+    private static func trustSystem(_ context: OpaquePointer) throws(TLSError) {
+        guard SSL_CTX_set_default_verify_paths(context) == 1 else { throw TLSContext.failure("the system's CA store") }
+        if let path = environmentBundle {
+            // OpenSSL skips the file silently if it is unusable.
+            guard SSL_CTX_load_verify_file(context, path) == 1 else {
+                throw TLSContext.failure("SSL_CERT_FILE=\(path)")
+            }
+        } else if access(X509_get_default_cert_dir(), F_OK) != 0 {
+            // The wheel's OpenSSL looks in a folder that only Debian has.
+            SSL_CTX_load_verify_file(context, systemBundle)
+            ERR_clear_error()
+        }
+    }
+}
+
+extension TLSSettings.Version {
+    /// The version as OpenSSL and Python number it.
+    package var number: Int32 { self == .v1_3 ? TLS1_3_VERSION : TLS1_2_VERSION }
+}
+
+extension TLSError {
+    /// Why OpenSSL rejected a server's certificate.
+    ///
+    /// - Parameter verdict: One of the `X509_V_ERR` codes.
+    package init(verdict: Int32, host: String) {
+        switch verdict {
+        case X509_V_ERR_HOSTNAME_MISMATCH, X509_V_ERR_IP_ADDRESS_MISMATCH:
+            self.init("the certificate is not valid for \(host)", .name)
+        default:
+            let reason = String(cString: X509_verify_cert_error_string(Int(verdict)))
+            let isDate = [X509_V_ERR_CERT_HAS_EXPIRED, X509_V_ERR_CERT_NOT_YET_VALID].contains(verdict)
+            self.init("the certificate is not trusted: \(reason)", isDate ? .date : .authority)
+        }
+    }
+
+    /// The TLS error that another library's last call left in this thread, if any.
+    package static func pending() -> TLSError? { ERR_GET_LIB(ERR_peek_error()) == ERR_LIB_SSL ? last() : nil }
+}

@@ -1,0 +1,56 @@
+import ChardIO
+import Glibc
+
+extension PostgresURL {
+    /// The mode that libpq takes from the environment.
+    static var environmentSSLMode: PostgresSSLMode? {
+        if let text = variable("PGSSLMODE") { return PostgresSSLMode(rawValue: text) }
+        return variable("PGREQUIRESSL")?.first == "1" ? .require : nil
+    }
+
+    static func variable(_ name: String) -> String? {
+        getenv(name).map { String(cString: $0) }.flatMap { $0.isEmpty ? nil : $0 }
+    }
+
+    /// Takes whatever the URL does not set itself from a `tls` block. Without `sslmode`, the block turns TLS on.
+    package mutating func use(_ tls: TLSSettings) {
+        guard !isUnixSocket else { return }
+        if chosenSSLMode == nil {
+            sslMode = !tls.verifiesPeer ? .require : tls.verifiesHostname ? .verifyFull : .verifyCA
+        }
+        guard sslMode != .disable else { return }
+        // With a CA file, libpq verifies in every mode. `prefer` would fall back to clear text if that failed.
+        if sslRootCertificate == nil, sslMode.isVerified || sslMode == .require && tls.verifiesPeer {
+            let system = sslMode.isVerified ? TLSSettings.environmentBundle ?? TLSSettings.systemBundle : nil
+            sslRootCertificate = tls.authorityPath ?? Self.variable("PGSSLROOTCERT") ?? system
+        }
+        if sslCertificate == nil, let certificate = tls.certificatePath {
+            (sslCertificate, sslKey) = (certificate, sslKey ?? tls.keyPath ?? certificate)
+        }
+        if tls.minimumVersion == .v1_3, parameters[Self.minimumVersion] == nil {
+            parameters[Self.minimumVersion] = "TLSv1.3"
+        }
+    }
+
+    /// What the connection guarantees, or nil if it may be unencrypted.
+    package var tls: TLSSettings? {
+        guard sslMode.isEncrypted, !isUnixSocket else { return nil }
+        let authority = sslRootCertificate ?? Self.variable("PGSSLROOTCERT")
+        var settings = TLSSettings(
+            authorityPath: [TLSSettings.systemBundle, "system"].contains(authority ?? "") ? nil : authority,
+            certificatePath: sslCertificate ?? Self.variable("PGSSLCERT"),
+            keyPath: sslKey ?? Self.variable("PGSSLKEY"),
+            verifiesPeer: sslMode.isVerified || authority != nil,
+            verifiesHostname: sslMode == .verifyFull
+        )
+        if parameters[Self.minimumVersion] == "TLSv1.3" { settings.minimumVersion = .v1_3 }
+        return settings
+    }
+
+    private static let minimumVersion = "ssl_min_protocol_version"
+}
+
+extension PostgresSSLMode {
+    var isVerified: Bool { self == .verifyCA || self == .verifyFull }
+    var isEncrypted: Bool { self == .require || isVerified }
+}
