@@ -1,6 +1,6 @@
 # Everything here installs what it needs and runs its own RabbitMQ and Redis on loopback; see scripts/.
 .DEFAULT_GOAL := help
-.PHONY: help run demo test lint test-cluster test-versions conformance soak bench build package wheel format clean install services-up services-down services-status
+.PHONY: help run demo test lint test-cluster test-versions conformance soak fuzz bench build package wheel format clean install services-up services-down services-status
 
 help: ## List these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -25,6 +25,9 @@ test-versions: ## Run the compatibility tests against the servers of Debian 12 a
 
 soak: ## Run all task types while workers and servers fail, then verify every outcome (options: MINUTES=30 SOAK='--help')
 	@scripts/soak $(if $(MINUTES),--minutes $(MINUTES)) $(SOAK)
+
+fuzz: ## Fuzz Chard's own parsers for ten minutes each (options: PARSERS='json url' MINUTES=1)
+	@$(if $(MINUTES),MINUTES=$(MINUTES)) scripts/fuzz $(PARSERS)
 
 conformance: ## Run Celery's own integration suite against a Chard worker (options: CONFORMANCE='--fixed')
 	@scripts/conformance $(CONFORMANCE)

@@ -40,7 +40,10 @@ public enum AMQPTable {
     }
 
     static func text(_ bytes: [UInt8], _ range: Range<Int>) -> String {
-        String(decoding: bytes[range], as: UTF8.self)
+        let text = String(decoding: bytes[range], as: UTF8.self)
+        guard text.utf8.count > 255, range.count <= 255 else { return text }
+        // U+FFFD takes three bytes for each invalid one, so this short string could not be written again.
+        return String(String.UnicodeScalarView(text.unicodeScalars.map { $0 == "\u{FFFD}" ? "?" : $0 }))
     }
 
     /// The value itself, copied out of the bytes.
