@@ -83,7 +83,7 @@ SECTIONS: list[tuple[str, str, dict[str, tuple[str, str]]]] = [
         "chard_gateway_connections": ("", "Open connections."),
         "chard_gateway_open_requests": ("", "Requests in progress, including long polls and event streams."),
     }),
-    ("Autoscaler", "`chard autoscale` [scales Docker Swarm services](autoscaling.md).", {
+    ("Autoscaler", "`chard autoscale` [scales Kubernetes Deployments or Swarm services](autoscaling.md).", {
         "chard_autoscaler_leading": ("", "1 if this autoscaler is the leader."),
         "chard_autoscaler_fence": ("", "The fencing token of this autoscaler's lease, or 0 if it has no lease."),
         "chard_autoscaler_replicas": ("service", "The replica count that is set in Docker."),
@@ -95,7 +95,7 @@ SECTIONS: list[tuple[str, str, dict[str, tuple[str, str]]]] = [
                                     "`queue_length`, `oldest_message` in seconds, `arrival_rate` and `finish_rate` "
                                     "per second, `active`, `slots`, and the `paused` and `parked` tasks."),
         "chard_autoscaler_changes_total": ("service direction", "Applied changes, `up` or `down`."),
-        "chard_autoscaler_refused_total": ("service", "Changes that Docker did not apply."),
+        "chard_autoscaler_refused_total": ("service", "Changes that Docker or Kubernetes did not apply."),
     }),
     ("Monitor", "[The monitor](monitor.md) reports on all workers, including Celery's, and on the broker. Without "
      "`management.url`, it knows\nonly the depths and consumers of the configured queues.", {
@@ -145,6 +145,10 @@ SECTIONS: list[tuple[str, str, dict[str, tuple[str, str]]]] = [
     ("Common metrics", "The `process_` metrics cover only the `chard` process, not its child processes.", {
         "chard_info": ("kind name version", "Always 1. The labels identify the program. Not in the monitor."),
         "chard_health": ("check", "1 if the [health check](health.md) passes. Not in the monitor."),
+        "chard_certificate_expiry_timestamp_seconds": ("setting file", "The Unix time at which a certificate or CA in "
+                                                       "the settings expires."),
+        "chard_certificate_expiring": ("setting file", "1 if it [expires soon](certificates.md#expiry-warnings), has "
+                                       "expired or cannot be used."),
         "process_cpu_seconds_total": ("", "User and system CPU time."),
         "process_resident_memory_bytes": ("", "Resident memory."),
         "process_open_fds": ("", "Open file descriptors."),

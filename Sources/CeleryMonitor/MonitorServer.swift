@@ -57,6 +57,7 @@ package struct MonitorServer: Service {
         let history = try History(
             settings,
             logger: logger,
+            keys: celery.configuration.encryption.keys,
             redact: { redaction.text($0) },
             route: { [catalogue = celery.configuration.catalogue] task, worker in
                 TaskQueue.guess(

@@ -42,7 +42,9 @@ extension Celery {
         var draft = draft(call.name, args: call.args, kwargs: call.kwargs, call.options)
         draft.traceHeaders = textHeaders
         let queue = try queue(for: draft, task: call.name, call.options)
-        let message = AMQPMessage(try draft.publication(routingKey: queue, now: Timestamp(microsecondsSince1970: now)))
+        let message = AMQPMessage(
+            try publication(of: draft, routingKey: queue, now: Timestamp(microsecondsSince1970: now))
+        )
         return EncodedTask(draft: draft, queue: queue, message: configuration.catalogue.addressed(message))
     }
 

@@ -1,5 +1,6 @@
 public import CeleryProtocol
 import ChardAMQP
+import ChardCrypto
 import ChardIO
 import ChardRedis
 import Foundation
@@ -26,6 +27,8 @@ public final class Celery: Sendable {
     package let stores: Stores?
     /// What keeps this process from working, for its health and its log.
     package let troubles: Troubles
+    /// Nil unless messages are signed or encrypted.
+    package let envelopes: Envelopes?
     package let middleware = MiddlewareList()
     private let publisherBox = Mutex<AMQPPublisher?>(nil)
     private let mailboxBox = Mutex<ControlMailbox?>(nil)
@@ -46,12 +49,14 @@ public final class Celery: Sendable {
 
     package init(configuration: WorkerConfiguration, logger: Logger?, stores: Stores?) {
         self.stores = stores
+        envelopes = Envelopes(configuration)
         self.configuration = configuration
         logLevel = LogLevelSwitch(configuration.worker.logLevel)
         self.logger = logger ?? CeleryLogHandler.logger(logLevel, configuration.worker.logFormat)
         troubles = Troubles(logger: self.logger)
         let url = stores == nil ? configuration.resultBackend.url : nil
-        results = url.map { RedisResults(configuration.resultBackend, url: $0) }
+        results = url.map { RedisResults(configuration.resultBackend, url: $0, keys: configuration.encryption.keys) }
+        configuration.encryption.ring?.onProblem { [logger = self.logger] in logger.error("\($0)") }
         origin = "gen\(processID)@\(Hostname.full)"
     }
 
@@ -186,11 +191,11 @@ public final class Celery: Sendable {
                 let now = Timestamp(microsecondsSince1970: now)
                 // Nothing is added to it then, so that it need not be copied.
                 guard let spans else {
-                    return AMQPMessage(try drafts[index].publication(routingKey: queues[index], now: now))
+                    return AMQPMessage(try publication(of: drafts[index], routingKey: queues[index], now: now))
                 }
                 var draft = drafts[index]
                 spans.begin(&draft, routingKey: queues[index])
-                return AMQPMessage(try draft.publication(routingKey: queues[index], now: now))
+                return AMQPMessage(try publication(of: draft, routingKey: queues[index], now: now))
             }
             // When one is wrong none is to be sent.
             let together = drafts.allSatisfy(\.isSound) ? Publishing.part : max(1, drafts.count)

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardCrypto
 import ChardIO
 import ChardRedis
 
@@ -22,8 +23,9 @@ package struct Deed: Sendable, Hashable {
         case denials
     }
 
-    /// The action of every entry in ``Log/denials``.
+    /// The actions of the entries in ``Log/denials``.
     package static let denialAction = "gateway-denied"
+    package static let rejectionAction = "message-rejected"
 
     package init(
         who: String,
@@ -64,6 +66,7 @@ extension Celery {
             "details": .string(deed.details), "outcome": .string(deed.outcome), "error": .bool(deed.isError),
             "address": deed.address.map(CeleryValue.string) ?? .null,
         ]
+        let json = JSONWriter.bytes(value)
         let command = RedisCommand(
             "XADD",
             key: deedsKey,
@@ -72,7 +75,7 @@ extension Celery {
             Self.mostDeeds,
             "*",
             "deed",
-            JSONWriter.bytes(value)
+            configuration.encryption.keys?.encrypt(json) ?? json
         )
         _ = try await results.client.send(command, timeout: .seconds(3))
     }
@@ -85,7 +88,8 @@ extension Celery {
         return (reply.array ?? []).compactMap { entry in
             guard let parts = entry.array, let id = parts.first?.text?.split(separator: "-").compactMap({ Int($0) }),
                 id.count == 2,
-                let bytes = parts.last?.array?.last?.bytes, let value = try? JSONParser.parse(bytes)
+                let bytes = parts.last?.array?.last?.bytes,
+                let value = try? JSONParser.parse(Ciphertext.decryptIfNeeded(bytes))
             else { return nil }
             var deed = Deed(
                 who: value["who"]?.stringValue ?? "",

@@ -11,7 +11,9 @@ package final class WorkerSite: Sendable {
     package let logger: Logger
     package let accept: AcceptContent
     package let limits: DecodingLimits
+    package let audit: RejectionAudit
     let clock: any EngineClock
+    let envelopes: Envelopes?
 
     init(celery: Celery, configuration: WorkerConfiguration, nodename: String, logger: Logger) throws {
         self.celery = celery
@@ -19,6 +21,13 @@ package final class WorkerSite: Sendable {
         self.configuration = configuration
         self.nodename = nodename
         self.logger = logger
+        envelopes = celery.envelopes
+        audit = RejectionAudit(celery, nodename: nodename)
+        if configuration.signing?.mode == .strict, celery.resultStore == nil {
+            throw CeleryError.notRunning(
+                "signing.mode is strict, which needs Redis to detect replays; set result_backend.url"
+            )
+        }
         var accept = try AcceptContent(configuration.worker.acceptContent)
         if let python = configuration.python {
             accept.opaqueTypes = python.app.manifest.contentTypes
@@ -28,8 +37,18 @@ package final class WorkerSite: Sendable {
         limits = DecodingLimits(maxBodyBytes: configuration.worker.maxBodySize)
     }
 
-    package func decode(_ delivery: Delivery) throws(MessageError) -> TaskMessage {
-        try TaskMessage.decode(
+    /// - Parameter isFromBroker: False if a worker has handed the message over, and has checked its destination.
+    package func decode(_ delivery: Delivery, isFromBroker: Bool = true) throws(MessageError) -> TaskMessage {
+        if let envelopes {
+            return try envelopes.decode(
+                RawMessage(delivery.frame, in: delivery.batch.bytes),
+                deliveryInfo: delivery.info,
+                queues: isFromBroker ? [delivery.lane.queue.name, delivery.lane.queue.title] : nil,
+                accept: accept,
+                limits: limits
+            )
+        }
+        return try TaskMessage.decode(
             properties: delivery.frame.properties,
             body: delivery.frame.body,
             in: delivery.batch.bytes,

@@ -14,6 +14,8 @@ package struct InferenceConfiguration: Sendable {
     package var healthInterval: Duration = .seconds(5)
     package var breaker = BreakerSettings()
     package var cache = CacheSettings()
+    /// Nil: the cache in Redis is not encrypted.
+    package var cacheCipher: (any CacheCipher)?
     package var batch = BatchSettings()
     /// Before every Redis key, and the name of the channel that announces breakers. Default `chard:inference:`.
     package var keyPrefix = "chard:inference:"

@@ -163,6 +163,7 @@ package final class InferenceService: Sendable {
                 configuration.cache,
                 redis: redis,
                 prefix: configuration.keyPrefix + "cache:",
+                cipher: configuration.cacheCipher,
                 logger: logger
             ),
             redis: redis,

@@ -90,7 +90,7 @@ extension StateDocuments {
             key.append(contentsOf: batch.keySuffix)
             commands.append(contentsOf: batch.start)
             RESPWriter.append(prefix: batch.keyPrefix, key.span, into: &commands)
-            if data.count <= min(options.compressAbove, options.maxDocumentBytes) {
+            if options.keys == nil, data.count <= min(options.compressAbove, options.maxDocumentBytes) {
                 RESPWriter.append(prefix: batch.plainHeader, data.span, into: &commands)
             } else {
                 let content = try tail(data, batch.writer, try self.key(name))

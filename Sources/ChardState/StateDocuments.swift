@@ -114,7 +114,7 @@ package struct StateDocuments: DocumentStorage {
         guard data.count <= options.maxDocumentBytes else {
             throw .tooLarge(key: key, bytes: data.count, limit: options.maxDocumentBytes)
         }
-        return StateEnvelope.tail(of: data, writer: writer, compressAbove: options.compressAbove)
+        return StateEnvelope.tail(of: data, writer: writer, compressAbove: options.compressAbove, keys: options.keys)
     }
 
     func document(_ name: String, key: String, _ value: RedisValue) throws(StateError) -> StateDocument? {

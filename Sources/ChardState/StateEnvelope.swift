@@ -1,15 +1,20 @@
 import ChardCompression
+import ChardCrypto
 
 /// How a document is spelled in Redis: one line of text, then the data.
 ///
 ///     <version> <encoding> <writer>\n<data>
 ///
-/// The version is decimal, the encoding `plain` or `zstd`, and the writer 16 hex digits that one write drew: whoever
+/// The version is decimal, the encoding one of `Encoding`, and the writer 16 hex digits that one write drew: whoever
 /// loses the answer to a write can see by it whether the write was carried out.
 struct StateEnvelope: Hashable {
-    enum Encoding: String { case plain, zstd }
+    enum Encoding: String {
+        case plain, zstd
+        /// A `Ciphertext` of `plain`, and one of `zstd`. Scripts accept only lower-case letters here.
+        case aes, zstdaes
+    }
 
-    /// No header is longer (19 + 1 + 5 + 1 + 16 + 1).
+    /// No header is longer (19 + 1 + 7 + 1 + 16 + 1).
     static let maxHeader = 64
 
     var version: Int
@@ -19,13 +24,17 @@ struct StateEnvelope: Hashable {
     /// What follows the version: scripts put that before it.
     ///
     /// Data is compressed where that makes it smaller.
-    static func tail(of data: [UInt8], writer: String, compressAbove: Int) -> [UInt8] {
+    static func tail(of data: [UInt8], writer: String, compressAbove: Int, keys: KeyRing? = nil) -> [UInt8] {
         var encoding = Encoding.plain
         var content = data[...]
         if data.count > compressAbove, let packed = try? Compression.compress(.zstd, content), packed.count < data.count
         {
             encoding = .zstd
             content = packed[...]
+        }
+        if let keys {
+            encoding = encoding == .zstd ? .zstdaes : .aes
+            content = keys.encrypt(Array(content))[...]
         }
         var tail: [UInt8] = []
         tail.reserveCapacity(content.count + 32)
@@ -56,7 +65,15 @@ struct StateEnvelope: Hashable {
 
     /// The data behind a header.
     func unpack(_ content: ArraySlice<UInt8>, key: String, maxBytes: Int) throws(StateError) -> [UInt8] {
-        guard encoding == .zstd else { return Array(content) }
+        var content = content
+        if encoding == .aes || encoding == .zstdaes {
+            do {
+                content = try Ciphertext.decrypt(content)[...]
+            } catch {
+                throw error.isMissingKey ? .missingKey(key: key, reason: "\(error)") : .wrongData(key: key, reason: "\(error)")
+            }
+        }
+        guard encoding == .zstd || encoding == .zstdaes else { return Array(content) }
         do throws(CompressionError) {
             return try Compression.decompress(.zstd, content, maxBytes: maxBytes)
         } catch {

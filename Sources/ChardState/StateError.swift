@@ -14,6 +14,8 @@ package enum StateError: Error, Sendable, Hashable {
     case contended(key: String, attempts: Int)
     /// What is stored is not what Chard stores there.
     case wrongData(key: String, reason: String)
+    /// The value is encrypted with a key that this process does not have.
+    case missingKey(key: String, reason: String)
     /// The stored value is valid, but is not of the type that the reader asked for.
     case wrongType(key: String, type: String)
     /// The value cannot be stored.
@@ -37,6 +39,7 @@ extension StateError: CustomStringConvertible {
             "can't update \(key): all \(attempts) attempts conflicted with other writes; try again later"
         case .wrongData(let key, let reason):
             "\(key) contains unexpected data: \(reason); delete the key, or use another database"
+        case .missingKey(let key, let reason): "cannot read \(key): \(reason)"
         case .wrongType(let key, let type):
             "can't read \(key) as \(type): its value has another structure; use the type that wrote it, or CeleryValue"
         case .badValue(let key, let reason): "can't store \(key): \(reason)"

@@ -1,3 +1,5 @@
+import ChardCrypto
+
 /// How shared state is stored.
 package struct StateOptions: Sendable {
     /// Precedes every key and channel. It must not contain braces or pattern characters.
@@ -6,6 +8,8 @@ package struct StateOptions: Sendable {
     package var sessionTTL: Duration? = .seconds(86_400)
     /// Sessions and agents' states of more bytes are compressed (zstd). Default 1,024.
     package var compressAbove = 1_024
+    /// Encrypts sessions and agents' states; nil stores them unencrypted.
+    package var keys: KeyRing?
     /// The most bytes of a session or of an agent's state, uncompressed. Default 16 MiB.
     package var maxDocumentBytes = 16 << 20
     /// The most bytes of a model's weights; Redis itself takes no more than 512 MB. Default 256 MiB.

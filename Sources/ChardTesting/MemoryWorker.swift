@@ -12,7 +12,8 @@ final class MemoryWorker: Sendable {
     init(_ configuration: WorkerConfiguration, logger: Logger, flowControl: Bool) throws {
         let accept = try AcceptContent(configuration.worker.acceptContent)
         let limits = DecodingLimits(maxBodyBytes: configuration.worker.maxBodySize)
-        let broker = MemoryBroker { (message) throws(AMQPError) in try Self.decode(message, accept, limits) }
+        let envelopes = Envelopes(configuration)
+        let broker = MemoryBroker { (message) throws(AMQPError) in try Self.decode(message, envelopes, accept, limits) }
         servers = MemoryServers(clock: clock, broker: broker)
         var stores = MemoryLink(to: servers).stores(withHolds: flowControl)
         stores.state = MemoryState(clock: clock, sessionTTL: configuration.state.sessionTTL)
@@ -21,15 +22,17 @@ final class MemoryWorker: Sendable {
 
     private static func decode(
         _ message: AMQPMessage,
+        _ envelopes: Envelopes?,
         _ accept: AcceptContent,
         _ limits: DecodingLimits
     ) throws(AMQPError) -> TaskMessage {
-        let (bytes, body) = (message.properties + message.body, message.properties.count)
+        let raw = RawMessage(properties: message.properties, body: message.body)
         do {
+            let opened = try envelopes?.open(raw, limits: limits) ?? raw
             return try TaskMessage.decode(
-                properties: 0..<body,
-                body: body..<bytes.count,
-                in: bytes,
+                properties: opened.properties,
+                body: opened.body,
+                in: opened.bytes,
                 deliveryInfo: DeliveryInfo(exchange: "", routingKey: message.routingKey, redelivered: false),
                 accept: accept,
                 limits: limits

@@ -387,6 +387,14 @@ def test_token_and_tls(member, guarded, make_app, queue, chard, tmp_path):
     assert check(service)["state"] == "ok"
     assert "lacks permissions: write service someone; see docs/permissions.md" in check("someone")["finding"]
 
+    def audit(token):
+        section = {"url": client.url, "token": token, "tls": {"ca": ca}}
+        config = catalogue.write(tmp_path / "check.yaml", {queue: catalogue.queue()}, consul=section)
+        out, _ = chard("check", "--security", "--config", config, "--json", status=None)
+        return [one["finding"] for one in json.loads(out) if one["what"] == "consul"]
+    assert audit(secret) == ["verified TLS", "ACLs are enforced, and the token is restricted"]
+    assert "the token can manage ACLs" in audit(client.token)[1]
+
     stranger = member(url=client.url, service=service, consul={"token": str(uuid.UUID(int=7)), "tls": {"ca": ca}})
     stranger.wait_for_log("check consul.token")
     distrusting = member(url=client.url, service=service, consul={"token": secret})

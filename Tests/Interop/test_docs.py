@@ -12,7 +12,7 @@ from conftest import CHARD, clean_environment
 from support.services import ROOT
 
 MANUAL = sorted((ROOT / "docs").glob("*.md"))
-PAGES = [*(ROOT / name for name in ("README.md", "CHANGELOG.md", "CONTRIBUTING.md", "deploy/README.md")), *MANUAL]
+PAGES = [*(ROOT / name for name in ("README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "deploy/README.md")), *MANUAL]
 EXAMPLE = re.compile(r"^```(\w+)\n(.*?)^```", re.M | re.S)
 
 
@@ -48,8 +48,11 @@ def test_examples_can_be_read(page: Path) -> None:
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 def test_settings_are_taken_as_they_stand(page: Path, tmp_path: Path) -> None:
     """Only the secrets that an example leaves out may be missed."""
+    if page.name == "signing.md":                                         # its settings name the files that this makes
+        commands = page.read_text("utf-8").split("```sh\n")[1].split("```")[0]
+        subprocess.run(["sh", "-ec", commands], cwd=tmp_path, capture_output=True, check=True, timeout=120)
     for language, text in EXAMPLE.findall(page.read_text("utf-8")):
-        if language != "yaml":
+        if language != "yaml" or text.startswith("# values.yaml"):        # test_helm_chart.py checks those
             continue
         inner = "monitor:\n  alerts:\n" if text.startswith("    ") else ""
         (tmp_path / "queues.yaml").write_text(inner + text)

@@ -112,7 +112,7 @@ def test_documentation_has_no_warning(module: str, tmp_path: Path) -> None:
 OTHER_TEXT = re.compile(r"(ACL|CREATE|GRANT|\w+_prefix|quorum_queue\.|minute) ?")
 #: Programs that are not Chard's. What they are given is not looked at, but for files of this repository.
 OTHERS = {"apt", "cd", "curl", "docker", "eval", "git", "install", "rabbitmqctl", "set", "sudoedit", ".", "swift",
-          "systemctl", "pip", "celery", "python", ".run/venv/bin/python", "kill", "cat"}
+          "helm", "kubectl", "systemctl", "pip", "celery", "python", ".run/venv/bin/python", "kill", "cat"}
 PUNCTUATION = set("();<>|&")
 
 

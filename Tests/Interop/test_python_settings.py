@@ -208,6 +208,7 @@ def test_tls_is_as_strict_as_the_apps(check: Check) -> None:
 
     assert tls(True) == {"verify_hostname": False}
     assert tls({"server_hostname": None}) is None
+    assert tls({"server_hostname": None, "tls_minimum_version": ssl.TLSVersion.TLSv1_3}) == {"min_version": "1.3"}
     assert tls({"cert_reqs": ssl.CERT_NONE}) == {"verify": False}
     assert tls({"context": {"cafile": __file__, "check_hostname": True}}) == {"ca": __file__}
     assert tls({"certfile": Path(__file__), "cert_reqs": ssl.CERT_OPTIONAL, "server_hostname": "r"}) == {
@@ -227,7 +228,8 @@ def test_tls_is_as_strict_as_the_apps(check: Check) -> None:
         ({"broker_url": "a:s3cret/x@r"}, "percent-encode"),
         ({"broker_use_ssl": ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)}, "SSLContext"),
         ({"broker_use_ssl": {"ciphers": "HIGH"}}, "ciphers"),
-        ({"broker_use_ssl": {"tls_minimum_version": ssl.TLSVersion.TLSv1_3}}, "tls_minimum_version"),
+        ({"broker_use_ssl": {"tls_maximum_version": ssl.TLSVersion.TLSv1_2}}, "tls_maximum_version"),
+        ({"broker_login_method": "GSSAPI"}, "broker_login_method"),
         ({"broker_use_ssl": {"server_hostname": "other"}}, "server_hostname"),
         ({"broker_use_ssl": {"ca_certs": "/no/such.pem"}}, "/no/such.pem"),
         ({"broker_login_method": "EXTERNAL"}, "broker_login_method"),

@@ -8,6 +8,7 @@ from kombu.utils import json
 
 from .channel import SUCCEEDED, End
 from .message import Message
+from .signing.publishing import signs_replies
 
 
 def own_commands() -> list[str]:
@@ -26,14 +27,14 @@ class Control:
         command = json.dumps(message.decode(self._accept), default_kwargs={"default": _as_json})
         return End(SUCCEEDED, result=command.encode())
 
-    def run_command(self, message: Message) -> None:
-        self._dispatch(message, Panel.data)
+    def run_command(self, message: Message, signed: bool = False) -> None:
+        self._dispatch(message, Panel.data, signed)
 
-    def reply(self, message: Message, answer: Any) -> None:
+    def reply(self, message: Message, answer: Any, signed: bool = False) -> None:
         """Sends the worker's answer to one of Celery's own commands."""
-        self._dispatch(message, {message.decode(self._accept)["method"]: lambda *_, **__: answer})
+        self._dispatch(message, {message.decode(self._accept)["method"]: lambda *_, **__: answer}, signed)
 
-    def _dispatch(self, message: Message, handlers: dict[str, Any]) -> None:
+    def _dispatch(self, message: Message, handlers: dict[str, Any], signed: bool) -> None:
         worker, command = self._worker, message.decode(self._accept)
         state = AttributeDict(app=worker.app, hostname=worker.hostname, consumer=worker.consumer, tset=set)
         with worker.app.connection_for_write() as connection:
@@ -41,6 +42,7 @@ class Control:
             if message.content_type == "application/json":
                 mailbox.serializer = "json"
             node = mailbox.Node(worker.hostname, state=state, handlers=handlers)
+            signs_replies.set(signed)
             node.dispatch(command["method"], command.get("arguments"), command.get("reply_to"), command.get("ticket"))
 
 

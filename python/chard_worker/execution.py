@@ -17,7 +17,7 @@ from kombu import Exchange, Queue
 from kombu.serialization import prepare_accept_content
 from kombu.utils.encoding import safe_repr
 
-from . import channel, chords, confirms, handover, monitor_log, retry_state, shortcuts
+from . import channel, chords, confirms, handover, monitor_log, retry_state, shortcuts, signing
 from .celery_request import RecordedRequest, has_own_request
 from .channel import End
 from .job import Job, current_job
@@ -37,7 +37,7 @@ class Executor:
         self._hostname = hostname
         self._tasks = app.tasks
         self._queues = app.amqp.queues
-        self._accept = prepare_accept_content(app.conf.accept_content)
+        self._accept = prepare_accept_content(app.conf.accept_content) | signing.opened_types()
         self._own_requests = {name for name, task in app.tasks.items() if has_own_request(task)}
         self._handover = handover.Handover(app)
         confirms.install()

@@ -8,6 +8,7 @@ from celery.utils.log import get_logger
 from kombu.serialization import prepare_accept_content
 from kombu.utils.encoding import safe_repr
 
+from . import signing
 from .channel import FAILED, REQUEST, SUCCEEDED, UNSTORED, Channel, End, Order
 from .control import Control
 from .duplicates import Duplicates
@@ -24,7 +25,7 @@ class Helper:
     """A request's name is a method of one of the parts. It gets the message, if there is one, and the arguments."""
 
     def __init__(self, worker: Any, runs_beat: bool) -> None:
-        accept = prepare_accept_content(worker.app.conf.accept_content)
+        accept = prepare_accept_content(worker.app.conf.accept_content) | signing.opened_types()
         self._lifecycle = Lifecycle(worker, runs_beat)
         self._parts = self._lifecycle, Endings(worker, accept), Control(worker, accept), Duplicates(worker.app, accept)
 

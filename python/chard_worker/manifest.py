@@ -11,9 +11,10 @@ from typing import Any
 import celery
 import click
 from celery import signals
+from celery.exceptions import SecurityError
 from celery.utils.nodenames import node_format
 
-from . import async_tasks, compatibility, environment
+from . import async_tasks, compatibility, environment, signing, tls
 from .celery_request import has_own_request
 from .children import Setup
 from .command_line import CommandLine
@@ -30,12 +31,14 @@ _FIRST_DIRECTORY = os.getcwd()
 
 
 def of_app(app: Any, line: CommandLine, for_file: bool) -> dict[str, Any]:
+    _sign_by_variables(app)
     return _common(translate(app, for_file=for_file), [line.command, *line.rest] if line.command else [])
 
 
 def of_worker(worker: Any, own_options: list[str], async_concurrency: str | None) -> tuple[dict[str, Any], Setup]:
     app, pool = worker.app, compatibility.pool_name(worker)
     compatibility.check(worker)
+    _sign_by_variables(app)
     signals.celeryd_after_setup.send(sender=worker.hostname, instance=worker, conf=app.conf)
     # First: translating the routes adds their queues to the app's.
     options = WorkerOptions(worker, pool)
@@ -69,8 +72,19 @@ def of_worker(worker: Any, own_options: list[str], async_concurrency: str | None
 def of_beat(beat: Any, line: CommandLine, own_options: list[str]) -> dict[str, Any]:
     beat.app.loader.init_worker()
     beat.app.finalize(auto=True)
+    by_variables = _sign_by_variables(beat.app)
     translation = translate(beat.app)
     if reasons := _reasons_for_celery_beat(translation, beat.scheduler_cls, own_options):
+        if tls.applies_to(beat.app):
+            raise Unsupported(
+                "this app needs Celery's own beat, which does not read Chard's tls settings; set broker_use_ssl in "
+                "the app"
+            )
+        if by_variables:
+            raise Unsupported(
+                "this app needs Celery's own beat, which does not read the CHARD_SIGNING_ variables; call "
+                "chard_worker.signing.setup(app) in the app"
+            )
         return {
             "protocol": PROTOCOL,
             "replacement": [*environment.celery_command(beat.app), *line.globals, "beat", *line.rest],
@@ -86,6 +100,13 @@ def of_beat(beat: Any, line: CommandLine, own_options: list[str]) -> dict[str, A
     if getattr(beat, "remote_control", None):
         translation.notes.append("Chard's beat does not answer remote control; use its health port")
     return _common(translation, arguments) | _daemon_options("celery")
+
+
+def _sign_by_variables(app: Any) -> bool:
+    try:
+        return signing.follow_variables(app)
+    except (ImportError, OSError, TypeError, ValueError, SecurityError) as error:
+        raise Unsupported(f"applying the CHARD_SIGNING_ variables to the app: {error}") from None
 
 
 def _common(translation: Translation, arguments: list[str]) -> dict[str, Any]:

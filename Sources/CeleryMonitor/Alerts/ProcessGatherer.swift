@@ -1,4 +1,5 @@
 import CeleryProtocol
+import CeleryWorker
 import ChardDurableProcesses
 import OrderedCollections
 import ProcessEngine
@@ -62,7 +63,9 @@ struct ProcessGatherer: Sendable {
         .init(
             id: process.displayID,
             title: "\(process.name) \(process.version)",
-            reason: Format.short(redaction.text(process.reason ?? ""), 300),
+            // Alerts are stored and sent unencrypted, and a reason may quote the input.
+            reason: engine.celery.configuration.encryption.keys == nil
+                ? Format.short(redaction.text(process.reason ?? ""), 300) : "see the process for the reason",
             topic: Self.topic(process)
         )
     }

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardAMQP
+import ChardCrypto
 import ChardIO
 import OrderedCollections
 import Synchronization
@@ -79,7 +80,8 @@ extension TaskRecord {
         name = message.task
         (eta, expires) = (headers.text("eta"), headers.text("expires"))
         (rootID, parentID, groupID) = (headers.text("root_id"), headers.text("parent_id"), headers.text("group"))
-        (args, kwargs) = (redaction.text(headers.text("argsrepr")), redaction.text(headers.text("kwargsrepr")))
+        args = redaction.text(headers.text("argsrepr").map(Ciphertext.revealed))
+        kwargs = redaction.text(headers.text("kwargsrepr").map(Ciphertext.revealed))
         retries = message.retries
     }
 }

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardCrypto
 import GRDB
 import OrderedCollections
 
@@ -14,6 +15,8 @@ struct EventBatch {
     private var states: [String: Int] = [:]
     /// Whether the events count in the charts and for their workers.
     var isCounting = true
+    /// Nil without encryption.
+    var keys: KeyRing?
     var redactedKeys = ["args", "kwargs", "result", "exception", "traceback"]
     /// A task of many attempts keeps the newest moments only.
     static let maxMoments = 200
@@ -131,7 +134,7 @@ struct EventBatch {
         }
         states[row.record.state, default: 0] += 1
         guard let number = row.number else { return }
-        try TaskTexts.replace(before?.texts, by: row.texts, number, db)
+        try TaskTexts.replace(before, by: row.texts, number, keys: keys, db)
         if before?.foreignWorkflow == nil, let workflow = row.foreignWorkflow {
             try addToWorkflow(workflow, row.record.timestamp)
         }
@@ -167,7 +170,7 @@ struct EventBatch {
         )
         let next = (last ?? 0) + 1
         try db.cachedStatement(sql: "INSERT INTO moments VALUES (?, ?, ?, ?, ?, ?)").execute(
-            arguments: [number, next, moment.type, moment.time, moment.worker, moment.text]
+            arguments: [number, next, moment.type, moment.time, moment.worker, moment.text.map { keys?.encryptOnce($0) ?? $0 }]
         )
         guard next > Self.maxMoments else { return }
         try db.cachedStatement(sql: "DELETE FROM moments WHERE task = ? AND number <= ?").execute(

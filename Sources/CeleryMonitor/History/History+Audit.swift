@@ -1,3 +1,4 @@
+import ChardCrypto
 import GRDB
 
 /// Which entries of the audit log.
@@ -34,8 +35,8 @@ extension History {
                     address: row["address"],
                     action: row["action"],
                     subject: row["subject"],
-                    details: row["details"],
-                    outcome: row["outcome"],
+                    details: Ciphertext.revealed(row["details"]),
+                    outcome: Ciphertext.revealed(row["outcome"]),
                     isError: row["is_error"]
                 )
             }

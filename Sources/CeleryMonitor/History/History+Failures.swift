@@ -71,7 +71,7 @@ extension History {
                     first: row[3],
                     last: row[4],
                     exampleID: row[5],
-                    exampleText: row[6]
+                    exampleText: EncryptedException.revealed(row[6])
                 )
             }
         }

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardCrypto
 import Foundation
 import GRDB
 import OrderedCollections
@@ -40,14 +41,15 @@ extension History {
 
         var isEmpty: Bool { lines.isEmpty }
 
-        func write(to db: Database) throws {
+        func write(to db: Database, keys: KeyRing?) throws {
             let insert = try db.cachedStatement(
                 sql: "INSERT INTO lines (task, attempt, time, level, text) VALUES (?, ?, ?, ?, ?)"
             )
             let index = try db.cachedStatement(sql: "INSERT INTO line_words(rowid, text) VALUES (?, ?)")
             for (task, line) in lines {
-                try insert.execute(arguments: [task, line.attempt, line.time, line.level, line.text])
-                try index.execute(arguments: [db.lastInsertedRowID, line.text])
+                let text = keys?.encrypt(line.text) ?? line.text
+                try insert.execute(arguments: [task, line.attempt, line.time, line.level, text])
+                if !Ciphertext.matches(text.utf8) { try index.execute(arguments: [db.lastInsertedRowID, text]) }
             }
         }
     }
@@ -59,7 +61,7 @@ extension History {
                 db,
                 sql: "SELECT attempt, time, level, text FROM lines WHERE task = ? ORDER BY time, number LIMIT ?",
                 arguments: [id, Self.mostOfTask]
-            ).map { LogLine(attempt: $0[0], time: $0[1], level: $0[2], text: $0[3]) }
+            ).map { LogLine(attempt: $0[0], time: $0[1], level: $0[2], text: Ciphertext.revealed($0[3])) }
         }
     }
 
@@ -84,7 +86,8 @@ extension History {
         let exist = try db.cachedStatement(sql: "SELECT 1 FROM lines WHERE \(condition) LIMIT 1")
         guard try Bool.fetchOne(exist, arguments: [argument]) == true else { return }
         for sql in [
-            "INSERT INTO line_words(line_words, rowid, text) SELECT 'delete', number, text FROM lines WHERE \(condition)",
+            "INSERT INTO line_words(line_words, rowid, text) SELECT 'delete', number, text FROM lines WHERE \(condition)"
+                + " AND text NOT GLOB '\(Ciphertext.prefix)*'",
             "DELETE FROM lines WHERE \(condition)",
         ] {
             try db.cachedStatement(sql: sql).execute(arguments: [argument])

@@ -62,7 +62,7 @@ extension History {
         for number in numbers {
             guard let row = try Row.fetchOne(read, arguments: [number]).map(TaskRow.init) else { continue }
             states[row.record.state, default: 0] -= 1
-            try TaskTexts.unindex(row.texts, number, db)
+            try TaskTexts.unindex(row, number, db)
             for table in ["tasks", "texts"] {
                 try db.cachedStatement(sql: "DELETE FROM \(table) WHERE number = ?").execute(arguments: [number])
             }
@@ -99,14 +99,14 @@ extension History {
         let newest = Double(try Int.fetchOne(db, sql: "SELECT max(number) FROM audit") ?? 0)
         guard newest - (try Facts.number("audit pruned", db) ?? 0) > Double(kept / 100) else { return }
         try Facts.set(newest, "audit pruned", db)
-        for comparison in ["=", "<>"] {
+        for comparison in ["IN", "NOT IN"] {
             try db.execute(
                 sql: """
-                    DELETE FROM audit WHERE action \(comparison) ?1 AND number <= (
-                        SELECT number FROM audit WHERE action \(comparison) ?1 ORDER BY number DESC LIMIT 1 OFFSET ?2
+                    DELETE FROM audit WHERE action \(comparison) (?1, ?3) AND number <= (
+                        SELECT number FROM audit WHERE action \(comparison) (?1, ?3) ORDER BY number DESC LIMIT 1 OFFSET ?2
                     )
                     """,
-                arguments: [Deed.denialAction, kept]
+                arguments: [Deed.denialAction, kept, Deed.rejectionAction]
             )
         }
     }

@@ -1,3 +1,4 @@
+import ChardCrypto
 import GRDB
 
 /// The tasks of a workflow without their arguments and results, which would make a large one slow to read.
@@ -65,7 +66,7 @@ extension History {
                 arguments: [workflow, WorkflowOutline.maxTasks]
             )
             while let row = try moments.next() {
-                let moment = TaskMoment(type: row[1], time: row[2], worker: row[3], text: row[4])
+                let moment = TaskMoment(type: row[1], time: row[2], worker: row[3], text: (row[4] as String?).map(Ciphertext.revealed))
                 outline.earlier[row[0], default: []].append(moment)
             }
             return outline
@@ -91,7 +92,9 @@ extension History {
                 sql: "SELECT x.args, x.kwargs FROM tasks t JOIN texts x ON x.number = t.number WHERE t.id = ?"
             )
             return try ids.reduce(into: [:]) { all, id in
-                if let row = try Row.fetchOne(read, arguments: [id]) { all[id] = (row[0], row[1]) }
+                guard let row = try Row.fetchOne(read, arguments: [id]) else { return }
+                let texts = TaskRow.Texts(args: row[0], kwargs: row[1]).revealed
+                all[id] = (texts.args, texts.kwargs)
             }
         }
     }

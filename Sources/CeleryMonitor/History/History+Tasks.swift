@@ -1,3 +1,4 @@
+import ChardCrypto
 import GRDB
 
 extension History {
@@ -40,7 +41,7 @@ extension History {
                 db,
                 sql: "SELECT type, time, worker, text FROM moments WHERE task = ?",
                 arguments: [number]
-            ).map { TaskMoment(type: $0[0], time: $0[1], worker: $0[2], text: $0[3]) }
+            ).map { TaskMoment(type: $0[0], time: $0[1], worker: $0[2], text: ($0[3] as String?).map(Ciphertext.revealed)) }
             let own = row.record.ownMoments.filter { own in
                 !stored.contains { $0.type == own.type && $0.time == own.time }
             }

@@ -49,13 +49,14 @@ extension History {
     /// - Returns: Whether it did.
     func settle(_ task: TaskRecord, as stored: TaskRecord, now: Double) async throws -> Bool {
         guard let event = task.finalEvent(from: stored, now: now) else { return false }
-        let (settings, redact, route) = (settings, redact, route)
+        let (settings, redact, route, keys) = (settings, redact, route, keys)
         return try await write("correcting a task") { db in
             guard try EventBatch.row(task.id, db)?.record == task, let reading = TaskEventReading(event, now: now)
             else { return false }
             var batch = EventBatch(db, maxText: settings.maxText, redact: redact, route: route, now: now)
             // The real event may still arrive, and would be counted again.
             batch.isCounting = false
+            batch.keys = keys
             _ = try batch.add([reading])
             return true
         } ?? false

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardCrypto
 import ChardIO
 import GRDB
 
@@ -29,11 +30,12 @@ extension History {
         let lines = LineBatch(events, now: now, redact: redact)
         let masks = MaskBatch(events, now: now)
         guard !readings.isEmpty || !scaling.isEmpty || !lines.isEmpty || !masks.isEmpty else { return Accepted() }
-        let (settings, redact, route) = (settings, redact, route)
+        let (settings, redact, route, keys) = (settings, redact, route, keys)
         return try await write("adding \(Format.number(events.count, "event"))") { db in
             try scaling.write(to: db)
-            try lines.write(to: db)
+            try lines.write(to: db, keys: keys)
             var batch = EventBatch(db, maxText: settings.maxText, redact: redact, route: route, now: now)
+            batch.keys = keys
             if !redactsArguments { batch.redactedKeys.removeAll(where: TaskSecrets.argumentKeys.contains) }
             let accepted = try batch.add(readings)
             try masks.write(to: db)
@@ -55,6 +57,7 @@ extension History {
     ///
     /// - Parameter place: Among the deeds of the command line, if it is one.
     func add(_ entry: AuditEntry, from place: Deed.Place? = nil, in log: Deed.Log = .commands) async throws {
+        let (details, outcome) = (keys?.encrypt(entry.details) ?? entry.details, keys?.encrypt(entry.outcome) ?? entry.outcome)
         _ = try await write("adding to the audit log", byAnybody: true) { db in
             try db.execute(
                 sql: """
@@ -62,7 +65,7 @@ extension History {
                     VALUES (?, ?, ?, ?, ?, ?, ?, ?)
                     """,
                 arguments: [
-                    entry.time, entry.who, entry.address, entry.action, entry.subject, entry.details, entry.outcome,
+                    entry.time, entry.who, entry.address, entry.action, entry.subject, details, outcome,
                     entry.isError,
                 ]
             )

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardCrypto
 import Foundation
 import GRDB
 import Logging
@@ -28,6 +29,8 @@ final class History: Sendable {
     /// Of the file, from the root; `:memory:` for none.
     let path: String
     let database: any DatabaseWriter
+    /// Encrypts arguments, results, log lines and audit details; nil without encryption.
+    let keys: KeyRing?
     let redact: Redact
     let route: Route
     let logger: Logger
@@ -45,11 +48,13 @@ final class History: Sendable {
     init(
         _ settings: MonitorSettings,
         logger: Logger,
+        keys: KeyRing? = nil,
         redact: @escaping Redact = { $0 },
         route: @escaping Route = { _, _ in nil }
     ) throws {
         self.settings = settings
         self.logger = logger
+        self.keys = keys
         self.redact = redact
         self.route = route
         let isKept = settings.history.map { $0 != ":memory:" } ?? false

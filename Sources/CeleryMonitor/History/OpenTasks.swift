@@ -27,7 +27,8 @@ struct OpenTasks {
             while let row = try rows.next() {
                 var task = TaskRecord(id: "", name: row[1], state: state, timestamp: 0)
                 (task.queue, task.eta, task.isOrphaned, task.retries) = (row[2], row[3], row[4], row[5])
-                (task.args, task.kwargs) = (row[6], row[7])
+                let texts = TaskRow.Texts(args: row[6], kwargs: row[7]).revealed
+                (task.args, task.kwargs) = (texts.args, texts.kwargs)
                 let phase = rules.phase(of: task)
                 guard !phase.states.contains(state) else { continue }
                 entries.append(Entry(number: row[0], state: state, queue: task.queue, phase: phase))

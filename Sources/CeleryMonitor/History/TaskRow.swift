@@ -5,6 +5,8 @@ struct TaskRow {
     /// The row's; nil: not in the file yet.
     var number: Int64?
     var record: TaskRecord
+    /// The texts as they were read from the file, where they may be encrypted.
+    var storedTexts = Texts()
 
     /// The large texts, which are written and indexed only when one of them has changed.
     struct Texts: Hashable {
@@ -70,11 +72,17 @@ struct TaskRow {
         record.routingKey = row[24]
         record.eta = row[25]
         record.expires = row[26]
-        record.args = row[27]
-        record.kwargs = row[28]
-        record.result = row[29]
-        record.exception = row[30]
-        record.traceback = row[31]
+        storedTexts = Texts(
+            name: record.name,
+            args: row[27],
+            kwargs: row[28],
+            result: row[29],
+            exception: row[30],
+            traceback: row[31]
+        )
+        let texts = storedTexts.revealed
+        (record.args, record.kwargs, record.result) = (texts.args, texts.kwargs, texts.result)
+        (record.exception, record.traceback) = (texts.exception, texts.traceback)
         record.traceID = row[32]
         record.isQueueTold = row[33]
         (record.groupID, record.chordID, record.chordTask, record.workflow) = (row[34], row[35], row[36], row[37])

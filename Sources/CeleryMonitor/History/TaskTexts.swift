@@ -1,13 +1,16 @@
+import ChardCrypto
 import GRDB
 
 /// The large texts of a task, and the index of their words.
 enum TaskTexts {
-    static func replace(_ old: TaskRow.Texts?, by new: TaskRow.Texts, _ number: Int64, _ db: Database) throws {
-        guard old != new else { return }
+    static func replace(_ old: TaskRow?, by texts: TaskRow.Texts, _ number: Int64, keys: KeyRing?, _ db: Database) throws {
+        guard old?.texts != texts else { return }
         if let old { try unindex(old, number, db) }
+        let new = keys.map { texts.encrypted(with: $0) } ?? texts
+        let words = new.searchable
         try db.cachedStatement(
             sql: "INSERT INTO words (rowid, name, args, kwargs, result, exception) VALUES (?, ?, ?, ?, ?, ?)"
-        ).execute(arguments: [number, new.name, new.args, new.kwargs, new.result, new.exception])
+        ).execute(arguments: [number, words.name, words.args, words.kwargs, words.result, words.exception])
         guard [new.args, new.kwargs, new.result, new.exception, new.traceback].contains(where: { $0 != nil }) else {
             return
         }
@@ -18,7 +21,8 @@ enum TaskTexts {
     }
 
     /// An index without content must be told what it holds (https://www.sqlite.org/fts5.html#the_delete_command).
-    static func unindex(_ old: TaskRow.Texts, _ number: Int64, _ db: Database) throws {
+    static func unindex(_ row: TaskRow, _ number: Int64, _ db: Database) throws {
+        let old = row.storedTexts.searchable
         try db.cachedStatement(
             sql: """
                 INSERT INTO words (words, rowid, name, args, kwargs, result, exception)

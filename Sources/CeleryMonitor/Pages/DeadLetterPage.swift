@@ -164,7 +164,7 @@ struct DeadLetterPage: Page {
     }
 
     private func edit(_ letter: DeadMessage) -> Edit {
-        let body = String(decoding: letter.body, as: UTF8.self)
+        let body = String(decoding: letter.openedBody ?? letter.body, as: UTF8.self)
         return Edit(
             headersText: DeadEdit.headersText(letter),
             bodyEdit: body,

@@ -26,6 +26,7 @@ public struct MessageError: Error, Sendable, Hashable, CustomStringConvertible {
     public internal(set) var contentEncoding: String?
     /// The first KiB of the body as Python's `repr` prints bytes, and its length.
     public internal(set) var bodyDump = ""
+    package internal(set) var envelopeFault: EnvelopeFault?
 
     init(_ kind: Kind, _ reason: String) {
         self.kind = kind

@@ -12,12 +12,19 @@ extension ControlLoop {
     ) throws(AMQPError) {
         // Clients as a rule have no clock to adjust to.
         core.control.clock.forward()
+        let (message, isSigned): (RawMessage, Bool)
+        do {
+            (message, isSigned) = try screen.open(RawMessage(delivery, in: bytes))
+        } catch {
+            core.site.audit.record(subject: "control command", reason: error.description)
+            return core.logger.error("remote control: rejected a command: \(error)")
+        }
         let request: ControlRequest
         do {
             request = try ControlRequest(
-                properties: delivery.properties,
-                body: delivery.body,
-                in: bytes,
+                properties: message.properties,
+                body: message.body,
+                in: message.bytes,
                 accept: core.site.accept,
                 limits: core.site.limits
             )
@@ -25,12 +32,13 @@ extension ControlLoop {
             guard try request.isMeant(for: core.nodename) else { return }
         } catch {
             // The app may send commands with a serializer that only Python reads.
-            if core.python != nil { return core.control(throughPython: delivery, in: bytes) }
+            if core.python != nil { return core.control(throughPython: message, isSigned: isSigned) }
             return core.logger.error("Control command error: a message of \(delivery.body.count) bytes: \(error)")
         }
         core.logger.debug("pidbox received method \(request.method)")
-        if core.needsPython(request) { return core.control(throughPython: delivery, in: bytes) }
-        let answer = ControlCommands.run(request, on: core)
+        let denial = core.denial(of: request)
+        if denial == nil, core.needsPython(request) { return core.control(throughPython: message, isSigned: isSigned) }
+        let answer = denial ?? ControlCommands.run(request, on: core)
         guard let answer, let target = request.replyTo else { return }
         let reply = ControlReply(
             nodename: core.nodename,
@@ -38,12 +46,14 @@ extension ControlLoop {
             ticket: request.ticket,
             clock: core.control.clock.forward()
         )
-        try send(reply, to: target, on: connection)
+        try send(reply, to: target, isSigned: isSigned, on: connection)
     }
 
+    /// - Parameter isSigned: Whether the request was. Otherwise its client may be unable to read a signed reply.
     private func send(
         _ reply: ControlReply,
         to target: ControlRequest.ReplyTo,
+        isSigned: Bool,
         on connection: AMQPConnection
     ) throws(AMQPError) {
         guard channels.isOpen(.replies), !isBlocked else {
@@ -51,14 +61,14 @@ extension ControlLoop {
         }
         do throws(AMQPError) {
             try declareReplies(target.exchange, connection)
-            try connection.publish(
+            let message = AMQPMessage(
                 exchange: target.exchange,
                 routingKey: target.routingKey,
                 mandatory: false,
                 properties: reply.properties,
-                body: reply.body,
-                channel: Part.replies.rawValue
+                body: reply.body
             )
+            try connection.send(isSigned ? try signing.signed(reply: message) : message, channel: Part.replies.rawValue)
         } catch {
             if error.endsConnection { throw error }
             core.logger.error("remote control: replying to exchange '\(target.exchange)': \(error)")

@@ -121,7 +121,7 @@ extension ControlLoop: AMQPSessionDelegate {
             arguments: ["x-expires": .integer(60_000), "x-message-ttl": .integer(2000)],
             channel: channel
         )
-        try connection.bindQueue(queue, exchange: exchanges.events, routingKey: "worker.#", channel: channel)
+        try gossip.bind(queue, on: connection)
         try connection.consume(queue, consumerTag: "gossip", noAck: true, channel: channel)
     }
 

@@ -32,6 +32,8 @@ final class ControlLoop: ReactorSource {
     let exchanges: ControlExchanges
     let gossip: Gossip
     let mingle: Mingle
+    let signing: ControlSigning
+    var screen: CommandScreen
     var channels = ControlChannels()
     /// Reply exchanges that were declared on this connection.
     var declared: Set<String> = []
@@ -48,6 +50,9 @@ final class ControlLoop: ReactorSource {
         self.core = core
         self.session = session
         exchanges = core.configuration.exchanges
+        signing = ControlSigning(core.configuration)
+        screen = CommandScreen(core.configuration)
+        core.warnOfUnknownAllowedCommands()
         gossip = Gossip(core)
         mingle = Mingle(core)
         eventProperties = EventMessage.properties(hostname: core.nodename)
@@ -64,6 +69,7 @@ final class ControlLoop: ReactorSource {
             if !isBlocked {
                 for part in channels.due(now) { try open(part, on: connection) }
                 deadline = min(deadline, channels.nextAttempt, try mingle.turn(now, self, connection))
+                if channels.isOpen(.gossip) { deadline = min(deadline, try gossip.sample(now, connection)) }
             }
             for request in core.control.takeRequests() { try carryOut(request, on: connection) }
             deadline = min(deadline, try beat(now, connection), gossip.turn(now))
@@ -103,6 +109,10 @@ final class ControlLoop: ReactorSource {
         case .event(let type, let fields): try publish(type, fields, on: connection)
         case .election(let id, let topic, let action):
             guard core.configuration.worker.gossip else { return }
+            // The winner would sign a task that it took from an unsigned event.
+            guard !signing.trustsEventsLess else {
+                return core.logger.error("remote control: ignored an election, because signing.events is off")
+            }
             gossip.begin(id)
             try publish(
                 "worker-elect",
@@ -149,14 +159,19 @@ final class ControlLoop: ReactorSource {
 
     private func publish(_ batch: EventSink.Batch, on connection: AMQPConnection) throws(AMQPError) {
         guard channels.isOpen(.events), !isBlocked else { return }
-        try connection.publish(
+        var message = AMQPMessage(
             exchange: exchanges.events,
             routingKey: batch.routingKey,
             mandatory: false,
             properties: eventProperties,
-            body: batch.bytes,
-            channel: Part.events.rawValue
+            body: batch.bytes
         )
+        do {
+            message = try signing.signed(event: message)
+        } catch {
+            return core.celery.troubles.note("sending events", error, isBypassed: true)
+        }
+        try connection.send(message, channel: Part.events.rawValue)
     }
 
     /// Sends the task events that have piled up: at once when there are few, else at a pace.

@@ -9,13 +9,26 @@ import OrderedCollections
 ///
 /// Lives on the control thread.
 final class Gossip {
-    private static let sweep = Duration.seconds(5)
+    private static let allEvents = "worker.#"
+    private static let channel = ControlLoop.Part.gossip.rawValue
 
     private let core: WorkerCore
     private var elections = Elections()
-    private var nextSweep = MonotonicTime(nanoseconds: 0)
+    private var sampling = HeartbeatSampling(at: .now)
+    private var queue = ""
 
     init(_ core: WorkerCore) { self.core = core }
+
+    /// Binds the new queue of the gossip channel. Elections and shutdowns arrive even while heartbeats do not.
+    func bind(_ queue: String, on connection: AMQPConnection) throws(AMQPError) {
+        let exchange = core.configuration.exchanges.events
+        for key in ["worker.elect", "worker.offline", Self.allEvents] {
+            try connection.bindQueue(queue, exchange: exchange, routingKey: key, channel: Self.channel)
+        }
+        self.queue = queue
+        sampling = HeartbeatSampling(at: .now)
+        core.control.roster.resume(at: .now)
+    }
 
     /// This worker takes part in an election.
     func begin(_ id: String) { elections.begin(id, at: .now) }
@@ -28,10 +41,11 @@ final class Gossip {
     ) throws(AMQPError) {
         let events: [CeleryMap]
         do {
+            let message = try loop.signing.open(event: RawMessage(delivery, in: bytes))
             events = try EventMessage.decode(
-                properties: delivery.properties,
-                body: delivery.body,
-                in: bytes,
+                properties: message.properties,
+                body: message.body,
+                in: message.bytes,
                 limits: core.site.limits
             )
         } catch {
@@ -65,14 +79,30 @@ final class Gossip {
         }
     }
 
-    /// Notices who has fallen silent.
+    /// Concludes the elections that are over.
     func turn(_ now: MonotonicTime) -> MonotonicTime {
         guard core.configuration.worker.gossip else { return .distantFuture }
         for (id, winner) in elections.results(at: now) { elected(winner, id) }
-        guard now >= nextSweep else { return min(nextSweep, elections.nextEnd) }
-        for name in core.control.roster.newlyLost(at: now) { core.logger.info("missed heartbeat from \(name)") }
-        nextSweep = now.advanced(by: Self.sweep)
-        return min(nextSweep, elections.nextEnd)
+        return elections.nextEnd
+    }
+
+    /// Notices workers that have fallen silent, and pauses or resumes the heartbeats. The channel must be open.
+    func sample(_ now: MonotonicTime, _ connection: AMQPConnection) throws(AMQPError) -> MonotonicTime {
+        guard now >= sampling.end else { return sampling.end }
+        let (roster, exchange) = (core.control.roster, core.configuration.exchanges.events)
+        let wasListening = sampling.isListening
+        if wasListening {
+            for name in roster.newlyLost(at: now) { core.logger.info("missed heartbeat from \(name)") }
+        }
+        sampling.advance(at: now, neighbours: roster.aliveCount)
+        if !sampling.isListening {
+            try connection.unbindQueue(queue, exchange: exchange, routingKey: Self.allEvents, channel: Self.channel)
+        } else if !wasListening {
+            try connection.bindQueue(queue, exchange: exchange, routingKey: Self.allEvents, channel: Self.channel)
+            roster.resume(at: .now)
+            sampling = HeartbeatSampling(at: .now)
+        }
+        return sampling.end
     }
 
     private func elected(_ winner: Elections.Candidate, _ id: String) {

@@ -14,6 +14,7 @@ final class Mingle {
 
     private let core: WorkerCore
     private let exchanges: ControlExchanges
+    private let signing: ControlSigning
     private var ticket = ""
     private var until: MonotonicTime?
     private var neighbours: Set<String> = []
@@ -21,6 +22,7 @@ final class Mingle {
     init(_ core: WorkerCore) {
         self.core = core
         exchanges = core.configuration.exchanges
+        signing = ControlSigning(core.configuration)
     }
 
     /// Asks; the channel is open.
@@ -51,7 +53,7 @@ final class Mingle {
         let revoked = core.revocations.snapshot.map(CeleryValue.string)
         var request = ControlRequest(
             "hello",
-            arguments: ["from_node": .string(core.nodename), "revoked": .array(revoked)]
+            arguments: ["from_node": .string(core.nodename), "revoked": .array(revoked), "only_new": true]
         )
         request.ticket = ticket
         request.replyTo = .init(exchange: exchanges.replies, routingKey: oid)
@@ -63,23 +65,24 @@ final class Mingle {
         _ connection: AMQPConnection,
         _ channel: UInt16
     ) throws(AMQPError) {
-        try connection.publish(
-            exchange: exchanges.requests,
-            routingKey: "",
-            mandatory: false,
-            properties: request.properties(expires: Date().timeIntervalSince1970 + Self.patience.secondsValue),
-            body: request.body,
-            channel: channel
-        )
+        let expires = Date().timeIntervalSince1970 + Self.patience.secondsValue
+        let message: AMQPMessage
+        do {
+            message = try signing.message(for: request, expires: expires, exchange: exchanges.requests)
+        } catch {
+            return core.logger.error("mingle: \(error)")
+        }
+        try connection.send(message, channel: channel)
     }
 
     func received(_ delivery: AMQPDelivery, _ bytes: [UInt8]) {
         let replies: [ControlReply]
         do {
+            let message = try signing.open(reply: RawMessage(delivery, in: bytes))
             replies = try ControlReply.decode(
-                properties: delivery.properties,
-                body: delivery.body,
-                in: bytes,
+                properties: message.properties,
+                body: message.body,
+                in: message.bytes,
                 accept: core.site.accept,
                 limits: core.site.limits
             )

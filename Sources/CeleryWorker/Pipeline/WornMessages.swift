@@ -44,7 +44,7 @@ struct WornMessages: WorkerPart {
     /// Publishes copies and acknowledges the messages; returns those of which that is done.
     func renew(_ worn: [Int: Delivery]) async -> Set<Int> {
         do {
-            let copies = try worn.sorted { $0.key < $1.key }.map { AMQPMessage(try $0.value.copy()) }
+            let copies = try worn.sorted { $0.key < $1.key }.map { AMQPMessage(try $0.value.copy(at: site)) }
             try await celery.publish(copies, timeout: Self.patience)
         } catch {
             logger.warning("cannot republish \(worn.count.counted("message")) after many redeliveries: \(error)")

@@ -90,9 +90,9 @@ extension WorkerCore {
     }
 
     /// Runs a control request with Python's help, and replies in the app's serializer.
-    func control(throughPython delivery: AMQPDelivery, in bytes: [UInt8]) {
+    func control(throughPython command: RawMessage, isSigned: Bool) {
         guard let python else { return }
-        let message = PythonMessage(delivery, in: bytes, DeliveryInfo(exchange: "", routingKey: "", redelivered: false))
+        let message = PythonMessage(command, DeliveryInfo(exchange: "", routingKey: "", redelivered: false))
         Task { [self] in
             do {
                 let properties = ControlRequest("").properties(expires: 0)
@@ -104,9 +104,14 @@ extension WorkerCore {
                     accept: .json
                 )
                 guard try request.isMeant(for: nodename) else { return }
-                if needsPython(request) { return await python.notify("run_command", about: message) }
-                guard let answer = ControlCommands.run(request, on: self), request.replyTo != nil else { return }
-                await python.notify("reply", ["answer": answer], about: message)
+                let denial = denial(of: request)
+                if denial == nil, needsPython(request) {
+                    return await python.notify("run_command", ["signed": .bool(isSigned)], about: message)
+                }
+                guard let answer = denial ?? ControlCommands.run(request, on: self), request.replyTo != nil else {
+                    return
+                }
+                await python.notify("reply", ["answer": answer, "signed": .bool(isSigned)], about: message)
             } catch {
                 logger.error("Control command error: \(error)")
             }

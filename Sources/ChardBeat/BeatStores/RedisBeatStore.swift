@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardCrypto
 import ChardRedis
 
 /// Remembers in Redis: texts, hashes and lists under the prefix.
@@ -172,7 +173,7 @@ struct RedisBeatStore: BeatStore {
         _ = try await client.send(RedisCommand("HSET", key: pausedKey, entry, pause.text))
     }
 
-    func liveEntries() async throws -> [String: String] { try await live.texts() }
+    func liveEntries() async throws -> [String: String] { try await live.texts().mapValues(Ciphertext.revealed) }
 
     func importMark() async throws -> String? { try await client.send(RedisCommand("GET", key: importedKey)).text }
 

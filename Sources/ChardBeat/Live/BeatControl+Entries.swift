@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardCrypto
 import Yams
 
 /// Periodic tasks that are made, changed and deleted while beats run.
@@ -91,7 +92,8 @@ extension BeatControl {
         try await skipRunsIfDisabled(name)
         // First, or a running beat would count the entry from now.
         if let lastRun { try await store.importLastRun(lastRun, of: entry) }
-        try await store.live.set(live.text, of: name, change: Self.change())
+        let text = celery.configuration.encryption.keys?.encrypt(live.text) ?? live.text
+        try await store.live.set(text, of: name, change: Self.change())
         return entry
     }
 

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardCrypto
 import ChardInference
 import ChardState
 import ChardTenantStore
@@ -15,8 +16,10 @@ struct InferenceTasks: Sendable {
     /// - Parameter metrics: Where the service's counts go, as `metrics:inference:…`; nil: nowhere.
     init(_ celery: Celery, metrics: Metrics?) {
         let settings = celery.configuration.section(InferenceSettings.self)
+        var configuration = settings.service
+        configuration.cacheCipher = celery.configuration.encryption.keys
         service = InferenceService(
-            settings.service,
+            configuration,
             redis: celery.configuration.resultBackend.url,
             logger: celery.logger,
             onCount: Self.counting(in: metrics)
@@ -62,4 +65,8 @@ extension InferenceError: PythonException {
             ExceptionRecord(module: "chard", type: "InferenceNotConfigured", message: [.string(description)])
         }
     }
+}
+
+extension KeyRing: CacheCipher {
+    package func decrypt(answer: [UInt8]) -> [UInt8]? { try? Ciphertext.decrypt(answer[...]) }
 }

@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardAMQP
+import ChardCrypto
 import ChardIO
 import Logging
 
@@ -90,7 +91,7 @@ final class OutboxDrain {
                 var task = try OutboxTask(row, celery)
                 if row.created <= takeover || doubtful.contains(row.id) { task.markAsRepeat() }
                 tasks.append(task)
-            } catch {
+            } catch  where !(error is SigningError) {
                 invalid.append(.init(id: row.id, label: row.label, reason: "\(error)"))
             }
         }

@@ -34,7 +34,8 @@ struct OutboxTask: Sendable {
             (message, topology, self.outgoing) = (outgoing.message, .configured(queue: outgoing.queue), outgoing)
         } else {
             let envelope = try OutboxEnvelope(row.kwargs, ttl: ttl)
-            (message, topology, outgoing) = (envelope.message, envelope.topology, nil)
+            let sealed = try celery.envelopes?.seal(envelope.message) ?? envelope.message
+            (message, topology, outgoing) = (sealed, envelope.topology, nil)
         }
         guard message.routingKey.utf8.count < 256, message.exchange.utf8.count < 256 else {
             throw Invalid("the name of the queue or exchange is longer than 255 bytes")

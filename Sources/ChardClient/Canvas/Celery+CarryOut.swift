@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardCrypto
 import ChardAMQP
 import ChardRedis
 import OrderedCollections
@@ -44,7 +45,7 @@ extension Celery {
                         for (name, value) in headers { draft.headers[name] = value }
                         if let chain { outgoing.append(try chain.prepare(&draft, queue: queue)) }
                     }
-                } catch {
+                } catch  where !(error is SigningError) {
                     throw UnsendableSignature(error)
                 }
             }

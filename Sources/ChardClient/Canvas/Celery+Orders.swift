@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardAMQP
+import ChardCrypto
 
 extension Celery {
     /// Why the broker did not take a message.
@@ -28,6 +29,8 @@ extension Celery {
             do {
                 let message = try SignatureMessage(signature, celery: self, now: now, mayRepeat: mayRepeat)
                 messages.append((place, configuration.catalogue.addressed(AMQPMessage(message.publication))))
+            } catch let error as SigningError {
+                undelivered[place] = Undelivered(description: error.description, isFinal: false)
             } catch {
                 undelivered[place] = Undelivered(description: UnsendableSignature(error).description, isFinal: true)
             }

@@ -36,7 +36,7 @@ struct SignatureMessage {
         let (exchange, key) = Self.route(signature, own, celery, builtinsQueue, fallbackAgent: draft.rootID ?? id)
         try prepare(&draft, key)
         spans?.begin(&draft, exchange: exchange, routingKey: key)
-        publication = try draft.publication(exchange: exchange, routingKey: key, now: now)
+        publication = try celery.publication(of: draft, exchange: exchange, routingKey: key, now: now)
         // A detour ends at the default exchange; what goes elsewhere waits where it arrives.
         guard exchange.isEmpty, let eta = draft.eta else { return }
         let wait = Duration.microseconds(eta.microsecondsSince1970 - now.microsecondsSince1970)

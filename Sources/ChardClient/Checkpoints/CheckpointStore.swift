@@ -1,4 +1,5 @@
 import ChardCompression
+import ChardCrypto
 import ChardRedis
 
 /// Checkpoints in Redis, beside the results; compressed when that makes them smaller.
@@ -13,6 +14,9 @@ package struct CheckpointStore: CheckpointLedger {
     let limit: Int
     /// From this size on compression is worth its while.
     private static let compressed = 1024
+
+    /// Precedes the name of the compression.
+    private static let encrypted = "aes:"
 
     private var seconds: Int { max(1, Int(expires.components.seconds)) }
 
@@ -29,6 +33,7 @@ package struct CheckpointStore: CheckpointLedger {
             let packed = try Compression.compress(.zstd, bytes[...])
             if packed.count < bytes.count { (data, format) = (packed, Compression.Format.zstd.rawValue) }
         }
+        if let keys = results.keys { (data, format) = (keys.encrypt(data), Self.encrypted + format) }
         let reply = try await client.evaluate(
             CheckpointScripts.write,
             keys: keys(id, writer),
@@ -47,8 +52,12 @@ package struct CheckpointStore: CheckpointLedger {
             arguments: [writer.fence, seconds]
         )
         guard let fields = reply.array, fields.count == 3 else { throw CheckpointError.superseded }
-        guard let data = fields[0].bytes else { return nil }
-        guard let name = fields[1].text, !name.isEmpty else { return data }
+        guard var data = fields[0].bytes else { return nil }
+        var name = fields[1].text ?? ""
+        if name.hasPrefix(Self.encrypted) {
+            (data, name) = (try Ciphertext.decrypt(data[...]), String(name.dropFirst(Self.encrypted.count)))
+        }
+        guard !name.isEmpty else { return data }
         guard let format = Compression.Format(rawValue: name) else {
             throw CheckpointError.unreadable("its compression \(name) is not supported")
         }

@@ -65,9 +65,10 @@ public struct ControlClient: Sendable {
         request.pattern = options.pattern
         request.matcher = options.matcher
         let replies = ReplyBox()
+        let decrypts = celery.configuration.encryption.ring != nil
         let answers = options.timeout.map { timeout in
             ControlMailbox.Inquiry.Answers(timeout: timeout, limit: options.limit ?? request.limit) { reply in
-                let reply = Reply(node: reply.nodename, value: reply.value)
+                let reply = Reply(node: reply.nodename, value: decrypts ? EncryptedFields.revealed(reply: reply.value) : reply.value)
                 replies.all.withLock { $0.append(reply) }
                 onReply?(reply)
             }

@@ -59,6 +59,8 @@ final class ControlMailbox: Sendable {
                     inbox: inbox,
                     exchanges: configuration.exchanges,
                     accept: accept,
+                    signing: ControlSigning(configuration),
+                    logger: logger,
                     brokers: configuration.broker.urls.count
                 )
             ]

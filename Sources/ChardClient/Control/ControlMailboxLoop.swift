@@ -1,6 +1,7 @@
 import CeleryProtocol
 import ChardAMQP
 import ChardIO
+import Logging
 import Synchronization
 
 /// The mailbox's side on the thread that owns its connection.
@@ -22,6 +23,8 @@ final class ControlMailboxLoop: ReactorSource {
     private let inbox: ControlMailbox.Inbox
     private let exchanges: ControlExchanges
     private let accept: AcceptContent
+    private let signing: ControlSigning
+    private let logger: Logger
     private let brokers: Int
     private let oid = TaskID.make()
     private let clock = LamportClock()
@@ -39,12 +42,16 @@ final class ControlMailboxLoop: ReactorSource {
         inbox: ControlMailbox.Inbox,
         exchanges: ControlExchanges,
         accept: AcceptContent,
+        signing: ControlSigning,
+        logger: Logger,
         brokers: Int
     ) {
         self.session = session
         self.inbox = inbox
         self.exchanges = exchanges
         self.accept = accept
+        self.signing = signing
+        self.logger = logger
         self.brokers = brokers
         session.delegate = self
     }
@@ -97,16 +104,16 @@ final class ControlMailboxLoop: ReactorSource {
             let deadline = MonotonicTime.now.advanced(by: answers.timeout)
             open[ticket] = Open(inquiry: inquiry, answers: answers, deadline: deadline)
         }
+        let message: AMQPMessage
+        do {
+            message = try signing.message(for: request, expires: expires, exchange: exchanges.requests)
+        } catch {
+            if let ticket = request.ticket { open[ticket] = nil }
+            return inquiry.done(error)
+        }
         published += 1
         if inquiry.answers == nil { unconfirmed[published] = inquiry }
-        try connection.publish(
-            exchange: exchanges.requests,
-            routingKey: "",
-            mandatory: false,
-            properties: request.properties(expires: expires),
-            body: request.body,
-            channel: Self.channel
-        )
+        try connection.send(message, channel: Self.channel)
     }
 
     /// Returns when the next one is overdue.
@@ -151,10 +158,17 @@ extension ControlMailboxLoop: AMQPSessionDelegate {
 
     func session(_ connection: AMQPConnection, received batch: AMQPDeliveryBatch) {
         for delivery in batch.deliveries {
+            let message: RawMessage
+            do {
+                message = try signing.open(reply: RawMessage(delivery, in: batch.bytes))
+            } catch {
+                logger.warning("remote control: dropped a reply: \(error)")
+                continue
+            }
             let replies = try? ControlReply.decode(
-                properties: delivery.properties,
-                body: delivery.body,
-                in: batch.bytes,
+                properties: message.properties,
+                body: message.body,
+                in: message.bytes,
                 accept: accept
             )
             for reply in replies ?? [] { take(reply) }

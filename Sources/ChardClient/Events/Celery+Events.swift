@@ -37,13 +37,18 @@ extension Celery {
         let urls = configuration.broker.urls
         let waker = Waker()
         let inbox = EventInbox(maxEvents: maxEvents, maxBytes: maxBytes, waker: waker)
-        let exchanges = configuration.exchanges
+        let (exchanges, signing) = (configuration.exchanges, ControlSigning(configuration))
         let reactor = Reactor(name: "chard-events", waker: waker) { [logger] _ in
             let session = AMQPSession(urls: urls, options: options, logger: logger)
-            return [EventReceiver(session, exchanges: exchanges, patience: patience, inbox: inbox, logger: logger)]
+            return [
+                EventReceiver(session, exchanges: exchanges, signing: signing, patience: patience, inbox: inbox, logger: logger)
+            ]
         }
         defer { reactor.stop() }
-        while !Task.isCancelled, let batch = await inbox.take() { await body(batch) }
+        while !Task.isCancelled, var batch = await inbox.take() {
+            if configuration.encryption.ring != nil { batch.events = batch.events.map { EncryptedFields.revealed(event: $0) } }
+            await body(batch)
+        }
     }
 
     /// Tells monitors of sent tasks, as far as `send_sent_event` asks for it. What cannot be told is not an error of
@@ -55,8 +60,9 @@ extension Celery {
     func publishSentEvents(_ drafts: [TaskMessage.Draft], queues: [String]) async {
         do {
             try await declareEvents()
+            let signing = ControlSigning(configuration)
             try await publisher.publish(
-                zip(drafts, queues).map { sentEvent($0, queue: $1) },
+                try zip(drafts, queues).map { try signing.signed(event: sentEvent($0, queue: $1)) },
                 timeout: configuration.broker.publishTimeout
             )
         } catch {
@@ -88,7 +94,7 @@ extension Celery {
             properties: EventMessage.properties(hostname: nodename),
             body: body
         )
-        try await publisher.publish([message], timeout: timeout)
+        try await publisher.publish([try ControlSigning(configuration).signed(event: message)], timeout: timeout)
     }
 
     private func declareEvents() async throws(AMQPError) {
@@ -101,7 +107,8 @@ extension Celery {
     }
 
     private func sentEvent(_ draft: TaskMessage.Draft, queue: String) -> AMQPMessage {
-        let event = TaskEvent.sent(TaskEvent.Description(draft), queue: queue, exchange: "", routingKey: queue)
+        var event = TaskEvent.sent(TaskEvent.Description(draft), queue: queue, exchange: "", routingKey: queue)
+        if let keys = configuration.encryption.keys { event = keys.hiding(event) }
         let format = EventFormat(nodename: origin, pid: Int(processID))
         var body: [UInt8] = []
         // Receivers put their own clock in its place (celery/events/receiver.py).

@@ -15,6 +15,7 @@ final class EventReceiver: ReactorSource, AMQPSessionDelegate {
     private let logger: Logger
     private let inbox: EventInbox
     private let exchanges: ControlExchanges
+    private let signing: ControlSigning
     /// How long events wait in the broker while they are not read, milliseconds.
     private let patience: Int32
     private var nextSlowTurn = MonotonicTime(nanoseconds: 0)
@@ -22,12 +23,14 @@ final class EventReceiver: ReactorSource, AMQPSessionDelegate {
     init(
         _ session: AMQPSession,
         exchanges: ControlExchanges,
+        signing: ControlSigning,
         patience: Duration,
         inbox: EventInbox,
         logger: Logger
     ) {
         self.session = session
         self.exchanges = exchanges
+        self.signing = signing
         self.patience = Int32(clamping: patience.nanoseconds / 1_000_000)
         self.inbox = inbox
         self.logger = logger
@@ -69,7 +72,7 @@ final class EventReceiver: ReactorSource, AMQPSessionDelegate {
         try connection.consume(queue, consumerTag: "events", noAck: true, channel: channel)
         do throws(AMQPError) {
             try askForHeartbeats(connection)
-        } catch  where error.code == .channelClosed(403) {
+        } catch  where error.code == .channelClosed(403) || error.code == .invalid {
             logger.debug("cannot request heartbeats from workers: \(error)")
         }
         inbox.put(.connected(WallClock.seconds))
@@ -79,26 +82,16 @@ final class EventReceiver: ReactorSource, AMQPSessionDelegate {
         let channel = Self.requestChannel
         try connection.openChannel(channel)
         try connection.declareExchange(exchanges.requests, type: "fanout", durable: false, channel: channel)
-        let request = ControlRequest("heartbeat")
-        try connection.publish(
-            exchange: exchanges.requests,
-            routingKey: "",
-            mandatory: false,
-            properties: request.properties(expires: 0),
-            body: request.body,
-            channel: channel
-        )
+        let request = try signing.message(for: ControlRequest("heartbeat"), expires: 0, exchange: exchanges.requests)
+        try connection.send(request, channel: channel)
     }
 
     func session(_ connection: AMQPConnection, received batch: AMQPDeliveryBatch) {
         var (events, unreadable): ([CeleryMap], Int) = ([], 0)
         for delivery in batch.deliveries {
             do {
-                events += try EventMessage.decode(
-                    properties: delivery.properties,
-                    body: delivery.body,
-                    in: batch.bytes
-                )
+                let message = try signing.open(event: RawMessage(delivery, in: batch.bytes))
+                events += try EventMessage.decode(properties: message.properties, body: message.body, in: message.bytes)
             } catch {
                 unreadable += 1
                 logger.error("cannot decode an event: \(error)")

@@ -1,3 +1,4 @@
+import ChardCrypto
 import ChardRedis
 import Synchronization
 
@@ -26,7 +27,9 @@ package final class LiveEntries: Sendable {
     package func texts() async throws -> [String: String] {
         let change = try await client.send(RedisCommand("GET", key: changeKey)).text
         let known = known.withLock { $0 }
-        if change == known.change { return known.texts }
+        // `chard encryption reencrypt` replaces ciphertexts without a new change mark, and their old key may be retired.
+        let hasCiphertext = known.texts.values.contains { Ciphertext.matches($0.utf8) }
+        if change == known.change, !hasCiphertext { return known.texts }
         guard let change else {
             try await restore(known)
             return known.texts

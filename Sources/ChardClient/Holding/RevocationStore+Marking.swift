@@ -18,7 +18,7 @@ extension RevocationStore {
     private func markTogether(_ ids: [String]) async throws {
         for start in stride(from: 0, to: ids.count, by: Self.idsPerCall) {
             let part = ids[start..<min(start + Self.idsPerCall, ids.count)]
-            let documents = part.map { Self.document($0) }
+            let documents = part.map { results.commands.protect(Self.document($0)) }
             _ = try await results.client.evaluate(
                 Self.markScript,
                 keys: part.map { results.commands.key(of: $0) },

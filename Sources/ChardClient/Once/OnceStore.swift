@@ -1,3 +1,4 @@
+import ChardCrypto
 import ChardRedis
 
 /// Which steps were done, and what they answered.
@@ -57,7 +58,7 @@ struct OnceStore: OnceLedger {
         )
         guard let fields = reply.array, let word = fields.first?.text else { throw OnceError.unreadable(step.name) }
         switch word {
-        case "done": return .done(fields.dropFirst().first?.bytes ?? [])
+        case "done": return .done(try Ciphertext.decryptIfNeeded(fields.dropFirst().first?.bytes ?? []))
         case "wait": return .isRunning
         case "doubt": return .inDoubt
         default: return .mayRun
@@ -80,9 +81,9 @@ struct OnceStore: OnceLedger {
         let reply = try await client.evaluate(
             OnceScripts.finish,
             keys: [key(step.name)],
-            arguments: [answer, step.lifetime.milliseconds]
+            arguments: [results.keys?.encrypt(answer) ?? answer, step.lifetime.milliseconds]
         )
-        return reply.bytes ?? answer
+        return try Ciphertext.decryptIfNeeded(reply.bytes ?? answer)
     }
 
     func leave(_ step: OnceStep) async throws {

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardAMQP
+import ChardCrypto
 import ChardIO
 
 /// Celery's `rpc://` backend: every state goes back to the task's sender as a message (`celery/backends/rpc.py`).
@@ -20,7 +21,11 @@ package struct RPCResults: ResultBackend {
         guard let message, let queue = message.replyTo, !queue.isEmpty else { return }
         var stamp = DateStamp()
         var properties = BasicProperties()
+        var body = document.bytes(now: WallClock.microseconds, stamp: &stamp)
         properties.contentType = "application/json"
+        if let keys = celery.configuration.encryption.keys {
+            (body, properties.contentType) = (keys.encrypt(body), Ciphertext.contentType)
+        }
         properties.contentEncoding = "utf-8"
         properties.deliveryMode = deliveryMode
         properties.priority = 0
@@ -31,7 +36,7 @@ package struct RPCResults: ResultBackend {
             routingKey: queue,
             mandatory: false,
             properties: try properties.encoded(),
-            body: document.bytes(now: WallClock.microseconds, stamp: &stamp)
+            body: body
         )
         try await celery.publisher.publish(reply, timeout: celery.configuration.broker.publishTimeout)
     }

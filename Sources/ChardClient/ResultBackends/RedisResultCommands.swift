@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardCrypto
 import ChardRedis
 
 /// How a task's state is stored in Redis: keys, expiry, and the guard that a SUCCESS is never overwritten, and no other end
@@ -21,6 +22,8 @@ package struct RedisResultCommands: Sendable {
     /// Seconds; nil for ever.
     package let expiry: Int?
     let isCluster: Bool
+    /// Nil without encryption.
+    let keys: KeyRing?
 
     /// What stands before the key of a first state, and between it and the key that is published to.
     private let firstHead: [UInt8]
@@ -29,7 +32,8 @@ package struct RedisResultCommands: Sendable {
     /// - Parameters:
     ///   - expires: How long a state is kept; nil for ever.
     ///   - isCluster: Whether keys that are used together must be in one slot.
-    package init(keyPrefix: String, expires: Duration?, isCluster: Bool = false, environmentPrefix: String = "") {
+    package init(keyPrefix: String, expires: Duration?, isCluster: Bool = false, environmentPrefix: String = "", keys: KeyRing? = nil) {
+        self.keys = keys
         self.environmentPrefix = environmentPrefix
         self.isCluster = isCluster
         // `global_keyprefix` gets a `_` unless it ends in a separator (celery/backends/base.py, _add_global_keyprefix).
@@ -44,6 +48,11 @@ package struct RedisResultCommands: Sendable {
 
     package func key(of id: String) -> String { String(decoding: keyPrefix, as: UTF8.self) + id }
 
+    /// A state or a chord's part as it is stored. `StoredPayload.text` is the reverse.
+    package func protect(_ document: [UInt8]) -> [UInt8] {
+        keys.map { EncryptedResult.encrypt(document, with: $0) } ?? document
+    }
+
     /// Writes the commands that store a document and tell those who wait.
     ///
     /// - Parameter runBegan: See ``ResultDocument/runBegan``.
@@ -55,6 +64,7 @@ package struct RedisResultCommands: Sendable {
         runBegan: Int64? = nil,
         into commands: inout [UInt8]
     ) -> Int {
+        let document = protect(document)
         guard isFirst else {
             commands += storeCommand(document[...], key: Array(key(of: id).utf8)[...], runBegan: runBegan).bytes
             return 1

@@ -58,7 +58,7 @@ extension RedisResults: ResultStore {
                 of: part.group,
                 task: part.task,
                 index: part.index,
-                part: part.json,
+                part: commands.protect(part.json),
                 token: token,
                 isFirst: part.isFirst,
                 size: part.size

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardCrypto
 import ChardIO
 import ChardRedis
 import Synchronization
@@ -12,13 +13,14 @@ package final class RedisResults: ResultReader {
     private let subscriber = Mutex<RedisSubscriber?>(nil)
     private let url: RedisURL
 
-    init(_ settings: ResultBackendSettings, url: RedisURL) {
+    init(_ settings: ResultBackendSettings, url: RedisURL, keys: KeyRing? = nil) {
         self.url = url
         commands = RedisResultCommands(
             keyPrefix: settings.keyPrefix,
             expires: settings.expires,
             isCluster: url.isCluster,
-            environmentPrefix: settings.environmentPrefix
+            environmentPrefix: settings.environmentPrefix,
+            keys: keys
         )
         chords = ChordCommands(
             keyPrefix: commands.prefix,
@@ -40,7 +42,7 @@ package final class RedisResults: ResultReader {
     /// Stores a state unless it is late; returns when it is stored.
     package func store(_ document: ResultDocument) async throws {
         var stamp = DateStamp()
-        let bytes = document.bytes(now: WallClock.microseconds, stamp: &stamp)
+        let bytes = commands.protect(document.bytes(now: WallClock.microseconds, stamp: &stamp))
         _ = try await client.evaluateState(
             RedisResultCommands.storeScript,
             keys: [commands.key(of: document.taskID)],

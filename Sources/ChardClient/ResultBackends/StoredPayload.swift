@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardCompression
+import ChardCrypto
 import ChardIO
 import ChardRedis
 
@@ -16,8 +17,26 @@ enum StoredPayload {
 
     /// The text.
     ///
-    /// - Throws: `ResultTooLarge` when it has more bytes than `maxBytes`; `CompressionError` when it can't be unpacked.
+    /// - Throws: `ResultTooLarge` when it has more bytes than `maxBytes`; `CompressionError` when it can't be unpacked;
+    ///   `DecryptionError`.
     static func text(_ bytes: [UInt8], maxBytes: Int = DecodingLimits().maxBodyBytes) throws -> [UInt8] {
+        try EncryptedResult.decrypt(decompressed(bytes, maxBytes: maxBytes))
+    }
+
+    /// Nil if it can never be read.
+    ///
+    /// - Throws: `DecryptionError` for a missing key, which an operator can still add.
+    static func value(_ bytes: [UInt8]) throws -> CeleryValue? {
+        do {
+            return try JSONParser.parse(text(bytes))
+        } catch let error as DecryptionError where error.isMissingKey {
+            throw error
+        } catch {
+            return nil
+        }
+    }
+
+    fileprivate static func decompressed(_ bytes: [UInt8], maxBytes: Int) throws -> [UInt8] {
         guard isCompressed(bytes) else { return bytes }
         let rest = bytes[mark.count...]
         let end = rest.firstIndex(of: 0) ?? rest.endIndex
@@ -49,7 +68,7 @@ extension RedisClient {
     func storeAsText(_ key: String) async throws {
         let stored = try await send(RedisCommand("GET", key: key))
         guard let bytes = stored.bytes, StoredPayload.isCompressed(bytes) else { return }
-        let text = (try? StoredPayload.text(bytes, maxBytes: 500 << 20)) ?? []
+        let text = (try? StoredPayload.decompressed(bytes, maxBytes: 500 << 20)) ?? []
         _ = try await evaluate(Self.replaceScript, keys: [key], arguments: [Digest.hex(Digest.sha1(bytes)), text])
     }
 

@@ -37,6 +37,7 @@ extension Celery {
             options.keyPrefix = settings.keyPrefix
             options.sessionTTL = settings.sessionTTL
             options.compressAbove = settings.compressAbove
+            options.keys = configuration.encryption.keys
             store = StateStore(url: url, options: options, node: nodename, logger: logger)
             return store
         }

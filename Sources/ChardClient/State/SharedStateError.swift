@@ -46,6 +46,7 @@ public struct SharedStateError: Error, Sendable, Hashable, CustomStringConvertib
             case .missing: .missing
             case .conflict, .contended: .conflict
             case .wrongData, .wrongType: .wrongData
+            case .missingKey: .unavailable
             case .badValue: .invalidValue
             case .tooLarge: .tooLarge
             case .redis: .unavailable

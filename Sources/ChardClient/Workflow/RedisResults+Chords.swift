@@ -30,7 +30,7 @@ extension ResultStore {
     /// - Throws: `ChordFailure` when a part has failed, or a result cannot be had.
     package func chordValues(of group: String) async throws -> [CeleryValue] {
         if let bytes = try await groupDocument(group) {
-            let stored = try? JSONParser.parse(StoredPayload.text(bytes))
+            let stored = try StoredPayload.value(bytes)
             guard let saved = stored?["result"].flatMap(ResultTuple.init(celeryValue:)) else {
                 throw ChordFailure(text: "Join error: the saved group \(group) cannot be read", cause: nil)
             }
@@ -38,7 +38,7 @@ extension ResultStore {
         }
         let parts = try await chordParts(group)
         return try parts.map { part in
-            guard let bytes = part, case .array(let fields) = try? JSONParser.parse(StoredPayload.text(bytes)),
+            guard let bytes = part, case .array(let fields) = try StoredPayload.value(bytes),
                 fields.count == 4,
                 let id = fields[1].stringValue, let state = fields[2].stringValue
             else { throw ChordFailure(text: "Join error: a part of group \(group) cannot be read", cause: nil) }

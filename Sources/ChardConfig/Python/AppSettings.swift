@@ -1,6 +1,7 @@
 import CeleryProtocol
 import ChardAMQP
 import ChardChildProcesses
+import ChardCrypto
 import ChardRedis
 import Foundation
 import OrderedCollections
@@ -18,6 +19,8 @@ package struct AppSettings: Sendable {
     private let broker: BrokerSettings
     private let backend: ResultBackendSettings
     private let deployment: DeploymentEnvironment
+    private let encryption: EncryptionSettings
+    private let signing: SigningSettings?
     private let fileText: String?
 
     init(_ app: PythonApp, fileText: String?) throws(ConfigurationError) {
@@ -25,6 +28,8 @@ package struct AppSettings: Sendable {
         self.fileText = fileText
         let (own, tasks) = try Self.read(app.manifest)
         self.tasks = tasks
+        signing = own.signing
+        encryption = own.encryption
         (broker, backend, deployment) = (own.broker, own.resultBackend, own.environment)
     }
 
@@ -104,6 +109,22 @@ package struct AppSettings: Sendable {
                 "points to a different broker (\(ours[0])) than the app (\(theirs[0])), so the app's tasks "
                     + "would not arrive; remove it, or set CELERY_BROKER_URL for both",
                 key: "broker.url",
+                line: nil
+            )
+        }
+        if final.encryption.ring !== encryption.ring || final.encryption.keys !== encryption.keys {
+            context.problem(
+                "differs from the app's, whose tasks send messages and store results by themselves; remove it, and call "
+                    + "chard_worker.encryption.setup(app, key_file) in the app",
+                key: ConfigKeys.Encryption.section.name,
+                line: nil
+            )
+        }
+        if let wanted = final.signing, signing?.fulfils(wanted) != true {
+            context.problem(
+                "the app would not sign its own messages this way; call app.setup_security() or "
+                    + "chard_worker.signing.setup(app), or use the CHARD_SIGNING_ variables, which apply to both",
+                key: ConfigKeys.Signing.section.name,
                 line: nil
             )
         }

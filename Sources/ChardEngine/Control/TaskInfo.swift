@@ -33,13 +33,14 @@ package struct TaskInfo: WorkerPart {
     ///   - safe: Show the arguments as the texts that the sender made of them.
     package func one(_ message: TaskMessage, run: TaskRun? = nil, safe: Bool = false) -> CeleryValue {
         let delivery = message.deliveryInfo
-        let arguments = safe || message.isOpaque ? nil : try? message.body.values(limits: site.limits)
+        let keys = configuration.encryption.keys
+        let arguments = safe || message.isOpaque || keys != nil ? nil : try? message.body.values(limits: site.limits)
         let start = run.flatMap { startTime(of: $0) }
         return [
             "id": .string(message.id),
             "name": .string(message.name),
-            "args": arguments.map { .array($0.args) } ?? .string(message.argsRepr),
-            "kwargs": arguments.map { .map($0.kwargs) } ?? .string(message.kwargsRepr),
+            "args": arguments.map { .array($0.args) } ?? .string(keys?.hiding(arguments: message.argsRepr) ?? message.argsRepr),
+            "kwargs": arguments.map { .map($0.kwargs) } ?? .string(keys?.hiding(arguments: message.kwargsRepr) ?? message.kwargsRepr),
             "type": .string(message.task),
             "hostname": .string(nodename),
             "time_start": start.map { .double($0) } ?? .null,

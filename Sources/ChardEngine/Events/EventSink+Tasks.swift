@@ -9,7 +9,9 @@ extension EventSink {
     /// - Parameter queue: The name of the queue that it came from.
     func received(_ message: TaskMessage, from queue: String) {
         guard isEnabled else { return }
-        guard EventFormat.isUsual(message) else { return add(message.id, .received(TaskEvent.Description(message, from: queue))) }
+        guard keys == nil, EventFormat.isUsual(message) else {
+            return add(message.id, .received(TaskEvent.Description(message, from: queue)))
+        }
         append { $0.writeReceived(message, queue: queue, clock: $1, now: $2, into: &$3) }
     }
 
@@ -119,7 +121,7 @@ extension EventSink {
             let name = PythonRepr.full(sender.exception.message.first ?? "")
             event = .failed(exception: "NotRegistered(\(name))", traceback: nil)
         case .maxDeliveries: event = .failed(exception: sender.exception.pythonRepr, traceback: "")
-        case .undecodable, .contentDisallowed, .invalid, .rejected: return
+        case .undecodable, .contentDisallowed, .invalid, .rejected, .signature, .replay, .tooOld: return
         }
         add(sender.id, event, about: refusal.message.map { TaskEvent.Description($0, from: queue) })
         if let message = refusal.message { reportIfMasked(message) }

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardCrypto
 import ChardIO
 import Synchronization
 
@@ -47,13 +48,16 @@ package final class EventSink: Sendable {
     private let isOn: Atomic<Bool>
     /// Whether the worker was started with `-E`; it then always sends task events.
     private let isForced: Bool
+    /// Encrypts arguments, results, exceptions and log lines; nil without encryption.
+    let keys: KeyRing?
     private let state: Mutex<State>
     private let clock: LamportClock
     private let waker: Waker
     package typealias Relay = @Sendable (_ type: String, _ fields: CeleryMap) -> Void
     private let relay = Mutex<Relay?>(nil)
 
-    init(format: EventFormat, clock: LamportClock, waker: Waker, isForced: Bool) {
+    init(format: EventFormat, clock: LamportClock, waker: Waker, isForced: Bool, keys: KeyRing? = nil) {
+        self.keys = keys
         self.clock = clock
         self.waker = waker
         self.isForced = isForced
@@ -84,7 +88,8 @@ package final class EventSink: Sendable {
         about task: @autoclosure () -> TaskEvent.Description? = nil
     ) {
         guard isEnabled else { return }
-        let (event, task) = (event(), task())
+        var (event, task) = (event(), task())
+        if let keys { (event, task) = (keys.hiding(event), task.map { keys.hiding($0) }) }
         append { $0.write(event, id: id, clock: $1, now: $2, about: task, into: &$3) }
     }
 
@@ -117,6 +122,7 @@ package final class EventSink: Sendable {
     /// Adds an event of any type, which travels alone; whether or not task events are on.
     func add(_ type: String, _ fields: CeleryMap) {
         if let relay = relay.withLock({ $0 }) { return relay(type, fields) }
+        let fields = keys?.hiding(fields) ?? fields
         let isFirst = state.withLock { state in
             guard hasRoom(&state) else { return false }
             close(&state)

@@ -1,5 +1,6 @@
 package import CeleryProtocol
-package import OrderedCollections
+import ChardCrypto
+import OrderedCollections
 
 /// Detects a custom `argsrepr` or `kwargsrepr`. Events contain only those texts, so a monitor that retried the task from
 /// its events would send the placeholders as arguments.
@@ -34,7 +35,11 @@ extension EventSink {
     /// Only for tasks that did not succeed, because it parses the body.
     func reportIfMasked(_ message: TaskMessage) {
         guard isEnabled, !message.isOpaque,
-            MaskedArguments.differ(args: message.argsRepr, kwargs: message.kwargsRepr, from: try? message.body.values())
+            MaskedArguments.differ(
+                args: Ciphertext.revealed(message.argsRepr),
+                kwargs: Ciphertext.revealed(message.kwargsRepr),
+                from: try? message.body.values()
+            )
         else { return }
         add(MaskedArguments.eventType, ["uuid": .string(message.id)])
     }

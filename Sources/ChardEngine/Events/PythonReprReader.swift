@@ -1,5 +1,5 @@
 package import CeleryProtocol
-package import OrderedCollections
+import OrderedCollections
 
 /// Reads arguments from the text that events tell of them: what Celery's `saferepr` (`celery/utils/saferepr.py`) or
 /// Python's `repr` makes of tuples, lists, dictionaries and plain values.

@@ -44,7 +44,7 @@ final class FlowKeys: WorkerPart {
         let arguments = try await arguments(of: run)
         guard arguments.isAlone else { return nil }
         warnIfMissing(rule.key, arguments, run, rule: "unique", effect: "such tasks are not deduplicated")
-        return rule.claimKey(run.message.task, arguments)
+        return rule.claimKey(run.message.task, arguments).map(stored)
     }
 
     /// Nil for a task that is in no burst.
@@ -53,8 +53,10 @@ final class FlowKeys: WorkerPart {
         let arguments = try await arguments(of: run)
         guard arguments.isAlone else { return nil }
         warnIfMissing(rule.key, arguments, run, rule: "debounce", effect: "such tasks are not debounced")
-        return arguments.exactKey(rule.key).map { "\(run.message.task)\t\($0)" }
+        return arguments.exactKey(rule.key).map { stored("\(run.message.task)\t\($0)") }
     }
+
+    private func stored(_ key: String) -> String { configuration.encryption.keys?.hiding(claim: key) ?? key }
 
     /// Whether it is the last task of a chain or the body of a chord, which have nothing to do afterwards.
     ///

@@ -122,7 +122,7 @@ final class Parking: WorkerPart {
         }
         func room(_ one: Message) -> Int { rooms[Group(lane: one.delivery.lane.index, line: one.line)] ?? 0 }
         let copies = try all.map { one in
-            var copy = AMQPMessage(try one.delivery.copy(adding: one.headers, mayExpire: false))
+            var copy = AMQPMessage(try one.delivery.copy(at: site, adding: one.headers, mayExpire: false))
             copy.routingKey = ParkedMessage.room(room(one), of: one.delivery.lane.queue.name)
             return (copy, one.delivery.lane.queue)
         }

@@ -1,5 +1,6 @@
 /// All gates, in the order in which a message passes them.
 final class Gates: Sendable {
+    private let checksReplays: Bool
     private let attempt: AttemptGate
     private let admission: AdmissionGate
     private let rate: RateGate
@@ -10,6 +11,7 @@ final class Gates: Sendable {
 
     /// - Parameter flow: The gates that apply only to a run with holds.
     init(
+        replay: ReplayGate?,
         attempt: AttemptGate,
         admission: AdmissionGate,
         flow: [any Gate],
@@ -20,7 +22,9 @@ final class Gates: Sendable {
         self.attempt = attempt
         self.admission = admission
         self.rate = rate
-        entry = [attempt, admission] + flow + [rate]
+        checksReplays = replay != nil
+        let first: [(any Gate)?] = [replay, attempt, admission]
+        entry = first.compactMap { $0 } + flow + [rate]
         start = [lease, redelivery]
     }
 
@@ -28,6 +32,6 @@ final class Gates: Sendable {
     @inline(__always)
     func mayApply(to run: TaskRun) -> Bool {
         run.holds != nil || run.isRepeat || run.delivery.hold != nil || admission.applies(to: run)
-            || rate.applies(to: run) || attempt.applies(to: run)
+            || rate.applies(to: run) || attempt.applies(to: run) || checksReplays
     }
 }

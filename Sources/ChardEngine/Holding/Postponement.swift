@@ -82,7 +82,7 @@ package final class Postponement: WorkerPart {
         let isMoved = await repeater.untilDone(delivery, false, "delaying \(message.label)", hasSlot: false) {
             // A worker's own queue is gone soon after it: what waits for its time waits here.
             guard delivery.lane.queue.broadcast == nil else { return isRefused.store(true, ordering: .relaxed) }
-            let copy = try delivery.copy(adding: headers)
+            let copy = try delivery.copy(at: self.site, adding: headers)
             let isThere = try await self.mayWaitThere {
                 try await self.celery.publish(copy, delay: wait, isFine: isFine)
             }
@@ -167,7 +167,7 @@ package final class Postponement: WorkerPart {
         let queue = run.delivery.lane.queue.name
         try await SendSpans.during { spans in
             spans?.begin(&retry, routingKey: queue)
-            let message = try retry.publication(routingKey: queue, now: now)
+            let message = try celery.publication(of: retry, routingKey: queue, now: now)
             // Refused, it comes back at once, and is kept here until its time.
             if try await !mayWaitThere({ try await celery.publish(message, delay: delay) }) {
                 try await celery.publish(message)

@@ -34,14 +34,21 @@ struct LeaseHeader: Sendable, Hashable {
 
 extension LeaseStore.Message {
     /// The message of a run, as it came but for what must not come twice.
-    init(_ run: TaskRun) throws {
-        var properties = run.message.properties.forTheSameQueue
+    init(_ run: TaskRun, _ signing: SigningSettings?) throws {
+        let (delivery, bytes) = (run.delivery, run.delivery.batch.bytes)
+        var properties = try BasicProperties(decoding: bytes, range: delivery.frame.properties).forTheSameQueue
         properties.headers?[LeaseHeader.name] = nil
         // It has begun in time; where it goes on later, it must not expire.
         properties.expiration = nil
         if properties.headers?["expires"] != nil { properties.headers?["expires"] = .null }
-        let delivery = run.delivery
-        self.init(properties: try properties.encoded(), body: Array(delivery.batch.bytes[delivery.frame.body]))
+        var message = AMQPMessage(
+            exchange: "",
+            routingKey: delivery.lane.queue.name,
+            properties: try properties.encoded(),
+            body: Array(bytes[delivery.frame.body])
+        )
+        try signing?.signHeaders(of: &message)
+        self.init(properties: message.properties, body: message.body)
     }
 
     /// The message for its queue again, marked as a repeat.

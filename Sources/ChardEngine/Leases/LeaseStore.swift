@@ -151,7 +151,7 @@ struct LeaseStore: Sendable {
     /// Stores a state under the task's id; false when the lease is not the run's any more.
     func store(_ document: ResultDocument, _ hold: LeaseHold) async throws -> Bool {
         var stamp = DateStamp()
-        let bytes = document.bytes(now: WallClock.microseconds, stamp: &stamp)
+        let bytes = results.protect(document.bytes(now: WallClock.microseconds, stamp: &stamp))
         let began: [UInt8] = document.runBegan.map { RedisResultCommands.time($0) } ?? []
         let reply = try await client.evaluateState(
             LeaseScripts.store,

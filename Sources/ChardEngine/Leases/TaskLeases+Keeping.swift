@@ -54,7 +54,8 @@ extension TaskLeases {
         case .unknown:
             logger.warning("Redis has lost the lease of \(run.message.label); restoring it")
             guard hold.isHeld else { return }
-            if try await !leases.restore(hold, LeaseStore.Message(run), worker: nodename) { runs.loseLease(run) }
+            let message = try LeaseStore.Message(run, celery.envelopes?.signing)
+            if try await !leases.restore(hold, message, worker: nodename) { runs.loseLease(run) }
         }
     }
 

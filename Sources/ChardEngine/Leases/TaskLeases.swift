@@ -89,7 +89,7 @@ package final class TaskLeases: WorkerPart {
                 }
                 return try await leases.take(
                     hold,
-                    LeaseStore.Message(run),
+                    LeaseStore.Message(run, celery.envelopes?.signing),
                     worker: nodename,
                     copy: copy,
                     mostStarts: run.known.rules.maxDeliveries,
@@ -241,7 +241,9 @@ package final class TaskLeases: WorkerPart {
     ) async throws {
         guard case .claimed(let fence, let starts, let message, _) = claim else { return }
         let header = LeaseHeader(fence: fence, starts: starts)
-        try await celery.publish(try message.publication(queue: queue, header))
+        var copy = AMQPMessage(try message.publication(queue: queue, header))
+        try celery.envelopes?.signing?.renewHeaders(of: &copy)
+        try await celery.publish(TaskPublication(copy))
         try await leases.markQueued(entry, fence: fence, queue: queue)
     }
 }

@@ -79,6 +79,9 @@ enum DeadLetterReason: String, Sendable {
     case unknownTask = "unknown-task"
     case maxDeliveries = "max-deliveries"
     case rejected
+    case signature
+    case replay
+    case tooOld = "too-old"
 }
 
 extension Admission.Refusal {
@@ -103,13 +106,16 @@ extension Admission.Refusal {
     }
 
     static func undecodable(_ error: MessageError) -> Self {
+        if error.envelopeFault == .signature { return untrusted(.signature, error.reason, task: error.task, id: error.id) }
         let reason: DeadLetterReason =
             switch error.kind {
             case .undecodable: .undecodable
             case .contentDisallowed: .contentDisallowed
             case .invalid, .unknownMessage: .invalid
             }
-        return Self(reason: reason, sender: Sender(error), text: error.logText)
+        let looksSigned = error.contentType == ContentType.data.mime && error.contentEncoding == "utf-8"
+        let advice = looksSigned ? "to accept signed messages, set signing.trusted" : ""
+        return Self(reason: reason, sender: Sender(error), text: error.logText, advice: advice)
     }
 }
 

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardAMQP
+import ChardCrypto
 import ChardIO
 
 /// Keeps messages that will not be run where somebody can look at them.
@@ -17,6 +18,7 @@ struct DeadLetters: WorkerPart {
 
     private func publish(_ delivery: Delivery, _ reason: DeadLetterReason, _ text: String) async throws {
         let now = Timestamp(microsecondsSince1970: WallClock.microseconds)
+        let error = String(text.prefix(2000))
         let letter = try TaskPublication.deadLetter(
             properties: delivery.frame.properties,
             body: delivery.frame.body,
@@ -24,7 +26,7 @@ struct DeadLetters: WorkerPart {
             routingKey: delivery.lane.queue.deadLetterQueue,
             headers: [
                 "x-chard-reason": .string(reason.rawValue),
-                "x-chard-error": .string(String(text.prefix(2000))),
+                "x-chard-error": .string(configuration.encryption.keys?.encrypt(error) ?? error),
                 "x-chard-queue": .string(delivery.lane.queue.title),
                 "x-chard-exchange": .string(delivery.exchange),
                 "x-chard-routing-key": .string(delivery.routingKey),

@@ -6,7 +6,11 @@ extension Delivery {
     /// The message as it came, to be delivered once more, with more headers.
     ///
     /// - Parameter mayExpire: Whether the broker may drop it when its time is over; else its worker does, and tells the sender.
-    package func copy(adding headers: CeleryMap = [:], mayExpire: Bool = true) throws -> TaskPublication {
+    package func copy(
+        at site: WorkerSite,
+        adding headers: CeleryMap = [:],
+        mayExpire: Bool = true
+    ) throws -> TaskPublication {
         var properties = try BasicProperties(decoding: batch.bytes, range: frame.properties).forTheSameQueue
         var headers = headers
         // The copy is not marked as delivered before; that it may have been started before must not be forgotten.
@@ -17,11 +21,13 @@ extension Delivery {
         }
         if !headers.isEmpty { properties.headers = (properties.headers ?? [:]).merging(headers) { $1 } }
         if !mayExpire { properties.expiration = nil }
-        return TaskPublication(
+        var copy = AMQPMessage(
             exchange: "",
             routingKey: lane.queue.name,
             properties: try properties.encoded(),
             body: Array(batch.bytes[frame.body])
         )
+        try site.envelopes?.signing?.renewHeaders(of: &copy, route: (exchange, routingKey))
+        return TaskPublication(copy)
     }
 }

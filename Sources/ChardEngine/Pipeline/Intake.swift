@@ -58,6 +58,11 @@ package final class Intake: WorkerPart {
         do throws(MessageError) {
             message = if let decoded = entry.message { decoded } else { try site.decode(delivery) }
         } catch {
+            if error.envelopeFault == .cipher(isTemporary: true),
+                await KeyWait(site: site, repeater: parts.departures.refusals.deadLetters.repeater).untilKeyArrives(for: delivery)
+            {
+                return await handle(entry, lane: index, in: task)
+            }
             return await parts.departures.leave(delivery, nil, refusal: .undecodable(error))
         }
         let known = parts.overrides.applied(to: delivery.lane.task(named: message.task))

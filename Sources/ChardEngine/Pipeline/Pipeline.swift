@@ -58,7 +58,8 @@ package final class Pipeline: WorkerPart {
             format: EventFormat(nodename: nodename, pid: Int(celery.processID)),
             clock: observers.clock,
             waker: observers.waker,
-            isForced: configuration.worker.taskEvents
+            isForced: configuration.worker.taskEvents,
+            keys: configuration.encryption.keys
         )
         log = RunLog(site)
         troubles = celery.troubles
@@ -134,6 +135,7 @@ package final class Pipeline: WorkerPart {
             PythonRunner(site, $0, pool, runs: runs, outbox: outbox, events: events, services: services)
         }
         let gates = Gates(
+            replay: ReplayGate(site),
             attempt: AttemptGate(results: results, logger: logger),
             admission: AdmissionGate(revocations: revocations, clock: site.clock),
             flow: flowParts.gates(revocations, broker, site.clock),

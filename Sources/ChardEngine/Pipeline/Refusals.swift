@@ -28,6 +28,9 @@ struct Refusals: WorkerPart {
                 metadata: refusal.message.flatMap { log.details($0) }
             )
         }
+        if refusal.isUntrusted {
+            site.audit.record(subject: "queue \(delivery.lane.queue.title)", reason: refusal.text)
+        }
         events.turnedAway(refusal, from: delivery.lane.queue.name)
         var plan = SettlementPlan(refusal, keepsRejected: isKept)
         if case .deadLetter(let reason, let text) = plan.publication,
@@ -48,7 +51,7 @@ struct Refusals: WorkerPart {
         // A dropped duplicate has no state of its own, and its followers follow the original.
         if let run {
             let fate = document.map { HoldRelease.Fate.refused(Followers.Ending(of: $0.taskID, run.known, $0)) }
-            guard await release.settle(run, as: fate ?? .dropped) else { return }
+            guard await release.settle(run, as: fate ?? (refusal.isUntrusted ? .discarded : .dropped)) else { return }
         }
         if case .nothing = plan.storing { document = nil }
         if python?.stores(refusal, delivery) == true { (plan.report, document) = (nil, nil) }

@@ -56,7 +56,7 @@ package final class RunLog: WorkerPart {
         case .succeeded(let value):
             let runtime = Double(run.elapsed(at: .now)) / 1e9
             // The replies of durable processes repeat their input, which may contain secrets.
-            let isShown = { !run.message.task.hasPrefix("chard.process.") }
+            let isShown = { self.configuration.encryption.keys == nil && !run.message.task.hasPrefix("chard.process.") }
             logger.info(
                 "\(task) succeeded in \(runtime)s: \(isShown() ? LogText.line(PythonRepr.repr(json: value)) : "...")",
                 metadata: details

@@ -47,7 +47,8 @@ struct PythonEndings: WorkerPart {
         let isLate = run.known.rules.delivery == .atLeastOnce
         let arguments = arguments.merging(["late": .bool(isLate)]) { $1 }
         let fallback = PythonEnd(kind, text: name)
-        return await request(name, arguments, run.delivery, isOnlyCopy: !isLate, fallback: fallback).map(Outcome.python)
+        return await request(name, arguments, run.delivery, run.message, isOnlyCopy: !isLate, fallback: fallback)
+            .map(Outcome.python)
     }
 
     /// Whether the app's backend, not Chard's, holds the state of a message that is not run.
@@ -70,6 +71,7 @@ struct PythonEndings: WorkerPart {
         case .maxDeliveries, .rejected:
             guard stores else { return true }
             name = "failed"
+        case .signature, .replay, .tooOld: return true
         case .unknownTask, .undecodable, .contentDisallowed, .invalid:
             name = refusal.reason == .unknownTask ? "unknown" : "invalid"
             guard stores || helper.signals.contains(name == "unknown" ? "task_unknown" : "task_rejected") else {
@@ -78,7 +80,8 @@ struct PythonEndings: WorkerPart {
             arguments["task_id"] = refusal.sender.map { .string($0.id) } ?? .null
             arguments["stores"] = .bool(stores)
         }
-        return await request(name, arguments, delivery, isOnlyCopy: false, fallback: PythonEnd(.failed)) != nil
+        let failed = PythonEnd(.failed)
+        return await request(name, arguments, delivery, refusal.message, isOnlyCopy: false, fallback: failed) != nil
     }
 
     /// Repeats a request while the app's backend is unavailable.
@@ -86,6 +89,7 @@ struct PythonEndings: WorkerPart {
         _ name: String,
         _ arguments: CeleryMap,
         _ delivery: Delivery,
+        _ message: TaskMessage?,
         isOnlyCopy: Bool,
         fallback: PythonEnd
     ) async -> PythonEnd? {
@@ -94,7 +98,7 @@ struct PythonEndings: WorkerPart {
         let isDone = await pool.runners.uncancelled {
             await repeater.untilDone(delivery, isOnlyCopy, what) {
                 do throws(PythonHelper.Failure) {
-                    let end = try await helper.request(name, arguments, about: PythonMessage(delivery))
+                    let end = try await helper.request(name, arguments, about: PythonMessage(delivery, message))
                     progress.withLock { $0.end = end }
                 } catch {
                     let attempts = progress.withLock { progress in

@@ -107,7 +107,7 @@ package struct PythonHelper: Sendable {
             arguments = FlowArguments(args: values.args, kwargs: values.kwargs, parameters: task.parameters)
             arguments.isAlone = !message.body.continuesWorkflow
         } else {
-            let reply = try await value("arguments", about: PythonMessage(delivery))
+            let reply = try await value("arguments", about: PythonMessage(delivery, message))
             let (args, kwargs) = (reply["args"]?.arrayValue ?? [], reply["kwargs"]?.mapValue ?? [:])
             arguments = FlowArguments(args: args, kwargs: kwargs, parameters: task.parameters)
             arguments.isAlone = reply["alone"]?.boolValue ?? false

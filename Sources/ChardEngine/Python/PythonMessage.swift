@@ -8,10 +8,10 @@ package struct PythonMessage: Sendable {
     private let bodyRange: Range<Int>
     let info: DeliveryInfo
 
-    package init(_ frame: AMQPDelivery, in bytes: [UInt8], _ info: DeliveryInfo) {
-        self.bytes = bytes
-        properties = frame.properties
-        bodyRange = frame.body
+    package init(_ message: RawMessage, _ info: DeliveryInfo) {
+        bytes = message.bytes
+        properties = message.properties
+        bodyRange = message.body
         self.info = info
     }
 
@@ -25,14 +25,18 @@ package struct PythonMessage: Sendable {
         return info.exchange.isEmpty || isDetour ? nil : info
     }
 
-    init(_ delivery: Delivery) {
+    /// - Parameter message: With its envelopes opened; nil if it could not be decoded.
+    init(_ delivery: Delivery, _ message: TaskMessage?) {
         let direct = DeliveryInfo(
             exchange: "",
             routingKey: delivery.lane.queue.name,
             redelivered: delivery.frame.redelivered
         )
         let info = Self.originalRoute(of: delivery) ?? direct
-        self.init(delivery.frame, in: delivery.batch.bytes, info)
+        var frame = delivery.frame
+        // Python's `auth` serializer would unpickle whatever the unsigned content type inside the envelope names.
+        if message == nil, RawMessage(frame, in: delivery.batch.bytes).looksSigned { frame.body = 0..<0 }
+        self.init(message.map { RawMessage($0) } ?? RawMessage(frame, in: delivery.batch.bytes), info)
     }
 
     var body: ArraySlice<UInt8> { bytes[bodyRange] }

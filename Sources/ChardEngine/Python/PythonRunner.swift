@@ -37,7 +37,7 @@ final class PythonRunner: WorkerPart, PythonJob.Observer {
     /// Waits for a child and runs the task in it. Time limits count from when the child gets the task.
     func execute(_ run: TaskRun) async -> Outcome {
         run.pause()
-        let message = PythonMessage(run.delivery)
+        let message = PythonMessage(run.delivery, run.message)
         let role: PythonRole = run.known.task.python?.asyncConcurrency == nil ? .tasks : .asyncTasks
         let job = PythonJob(role, in: helper.pool, run: run, observer: self) { number in
             PythonFrame.order(.run, job: number, flags: flags(of: run).rawValue, body: message.body) {
@@ -93,7 +93,11 @@ final class PythonRunner: WorkerPart, PythonJob.Observer {
         guard run.known.task.python?.hasOwnRequest == true, run.state.withLock(\.stop) == .softTimeLimit else { return }
         let limit = run.softTimeLimit?.secondsValue ?? 0
         Task { [helper] in
-            await helper.notify("soft_limit", ["limit": .double(limit)], about: PythonMessage(run.delivery))
+            await helper.notify(
+                "soft_limit",
+                ["limit": .double(limit)],
+                about: PythonMessage(run.delivery, run.message)
+            )
         }
     }
 

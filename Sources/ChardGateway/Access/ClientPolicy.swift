@@ -69,6 +69,8 @@ struct ClientPolicy: Sendable {
         return tasks.contains { $0.matches(task) }
     }
 
+    var allowsEveryTask: Bool { tasks.contains { $0.text == "*" } }
+
     private func allows(queue: String) -> Bool {
         if ReservedNames.needsExactName(queue: queue) { return queues.contains { $0.text == queue } }
         return queues.contains { $0.matches(queue) }

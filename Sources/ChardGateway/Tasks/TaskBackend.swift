@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardAMQP
+import ChardCrypto
 import ChardIO
 import ChardRedis
 import Synchronization
@@ -100,7 +101,7 @@ final class TaskBackend: Sendable {
         let commands = ids.map { RedisCommand("GET", key: results.commands.key(of: $0)) }
         let replies = try await results.client.pipeline(commands, timeout: timeout)
         if let error = replies.lazy.compactMap(\.firstError).first { throw RedisError.server(error) }
-        return zip(ids, replies).map { id, reply in reply.bytes.map { Self.meta($0, of: id) } }
+        return try zip(ids, replies).map { id, reply in try reply.bytes.map { try Self.state($0, of: id) } }
     }
 
     /// Passes on the current state and later ones, up to a final one. A slow caller skips to the latest.
@@ -120,7 +121,7 @@ final class TaskBackend: Sendable {
         var lastReport: TaskView?
         while !view.hasEnded {
             guard let event = await events.next() else { throw CancellationError() }
-            let published: TaskView? = if case .message(let bytes) = event { Self.view(of: record, bytes) } else { nil }
+            let published: TaskView? = if case .message(let bytes) = event { try Self.view(of: record, bytes) } else { nil }
             if let published, published.hasEnded || !everyState {
                 if let lastReport { try await receive(lastReport) }
                 view = published
@@ -136,13 +137,24 @@ final class TaskBackend: Sendable {
     }
 
     private func read(_ record: TaskRecord, at key: String) async throws -> TaskView {
-        Self.view(of: record, try await results.client.send(RedisCommand("GET", key: key), timeout: timeout).bytes)
+        try Self.view(of: record, await results.client.send(RedisCommand("GET", key: key), timeout: timeout).bytes)
     }
 
     /// Not inlined, which keeps the large `ResultMeta` out of the frame of a waiting request.
     @inline(never)
-    private static func view(of record: TaskRecord, _ bytes: [UInt8]?) -> TaskView {
-        TaskView(record: record, meta: bytes.map { meta($0, of: record.id) })
+    private static func view(of record: TaskRecord, _ bytes: [UInt8]?) throws -> TaskView {
+        TaskView(record: record, meta: try bytes.map { try state($0, of: record.id) })
+    }
+
+    /// - Throws: For a missing key. A failure would be made final, although the result can be read later.
+    private static func state(_ bytes: [UInt8], of id: String) throws(Problem) -> ResultMeta {
+        do {
+            return try ResultMeta(stored: bytes)
+        } catch DecryptionError.missingKey(let key) {
+            throw Problem(.unavailable, "the gateway lacks the encryption key \(key) of a result", retryAfter: .seconds(5))
+        } catch {
+            return meta(bytes, of: id)
+        }
     }
 
     static func meta(_ bytes: [UInt8], of id: String) -> ResultMeta {

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardCrypto
 import ChardIO
 import ChardRedis
 
@@ -112,7 +113,8 @@ final class TaskLedger: Sendable {
         let prefix = site.prefix(of: views[0].record.client)
         var arguments: [any RedisArgument] = [prefix]
         for place in places {
-            arguments += [views[place].record.id, Self.end(of: views[place])] as [any RedisArgument]
+            let end = Self.end(of: views[place])
+            arguments += [views[place].record.id, site.celery.configuration.encryption.keys?.encrypt(end) ?? end] as [any RedisArgument]
         }
         let reply = try await site.redis.evaluate(TaskScripts.settle, keys: [prefix + "tasks"], arguments: arguments)
         var views = views

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardCrypto
 import Synchronization
 
 /// Delivers the due webhooks of one client, so that a slow receiver delays no other client.
@@ -51,7 +52,8 @@ final class WebhookCourier: Sendable {
 
     private func deliver(_ attempt: WebhookQueue.Attempt) async {
         do {
-            switch try await sender.send(attempt.body, id: attempt.subject.messageID, to: attempt.url) {
+            let body = try Ciphertext.decryptIfNeeded(attempt.body)
+            switch try await sender.send(body, id: attempt.subject.messageID, to: attempt.url) {
             case .delivered:
                 counts.delivered.add(1, ordering: .relaxed)
                 // In a task of its own, so that a shutdown at this moment does not cause a duplicate.

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardCrypto
 import ChardWeb
 import Foundation
 import ProcessEngine
@@ -52,7 +53,10 @@ struct WebhookWatch: Sendable {
         }
         try await withThrowingDiscardingTaskGroup { group in
             for (subject, resource) in ended {
-                group.addTask { try await queue.enqueue(subject, body: Self.body(subject, resource)) }
+                group.addTask {
+                    let body = Self.body(subject, resource)
+                    try await queue.enqueue(subject, body: gateway.site.celery.configuration.encryption.keys?.encrypt(body) ?? body)
+                }
             }
         }
         guard !missing.isEmpty else { return }

@@ -10,16 +10,19 @@ final class ResponseCache: Sendable {
     private let settings: CacheSettings
     private let redis: RedisClient?
     private let prefix: String
+    private let cipher: (any CacheCipher)?
     private let logger: Logger
     private let local: Mutex<LRUCache>
 
     /// A cache that is slower than this is not worth asking.
     private static let timeout = Duration.milliseconds(500)
 
-    init(_ settings: CacheSettings, redis: RedisClient?, prefix: String, logger: Logger) {
+    init(_ settings: CacheSettings, redis: RedisClient?, prefix: String, cipher: (any CacheCipher)?, logger: Logger) {
         self.settings = settings
         self.redis = redis
-        self.prefix = prefix
+        // A worker without the keys must not take a ciphertext for an answer.
+        self.prefix = cipher == nil ? prefix : prefix + "encrypted:"
+        self.cipher = cipher
         self.logger = logger
         local = Mutex(LRUCache(maxBytes: settings.localBytes))
     }
@@ -35,7 +38,8 @@ final class ResponseCache: Sendable {
         guard settings.isOn, let redis, !keys.isEmpty else { return Array(repeating: nil, count: keys.count) }
         let commands = keys.map { RedisCommand("GET", key: prefix + $0) }
         do {
-            let found = try await redis.pipeline(commands, timeout: Self.timeout).map(\.bytes)
+            var found = try await redis.pipeline(commands, timeout: Self.timeout).map(\.bytes)
+            if let cipher { found = found.map { $0.flatMap(cipher.decrypt) } }
             for case (let key, let value?) in zip(keys, found) { keep(value, key) }
             return found
         } catch {
@@ -51,7 +55,7 @@ final class ResponseCache: Sendable {
         for (key, value) in values { keep(value, key) }
         guard let redis, !values.isEmpty else { return }
         let lifetime = Int(max(1, settings.redisTTL.milliseconds))
-        let commands = values.map { RedisCommand("SET", key: prefix + $0.key, $0.value, "PX", lifetime) }
+        let commands = values.map { RedisCommand("SET", key: prefix + $0.key, cipher?.encrypt($0.value) ?? $0.value, "PX", lifetime) }
         do {
             _ = try await redis.pipeline(commands, timeout: Self.timeout)
         } catch {

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardCompression
+import ChardCrypto
 import ChardDurableProcesses
 import ChardIO
 import ChardPostgres
@@ -20,8 +21,10 @@ final class ArtifactDesk: ArtifactShelf, Sendable {
 
     private let store: ArtifactStore
     private let state = Mutex(State())
+    /// Encrypts all that the transaction stores; nil without encryption.
+    let keys: KeyRing?
 
-    init(_ store: ArtifactStore) { self.store = store }
+    init(_ store: ArtifactStore, keys: KeyRing?) { (self.store, self.keys) = (store, keys) }
 
     func keep(_ value: CeleryValue, among count: Int) -> String? {
         let limit = max(min(store.limit, Self.least), store.limit / max(1, count))
@@ -66,9 +69,8 @@ final class ArtifactDesk: ArtifactShelf, Sendable {
             }
             guard let json = new[id] else { continue }
             store.remember(id, value(id), size: json.count)
-            statements.append(
-                PostgresStatement(Self.insert, [.text(id), .bytes(try Compression.compress(.zstd, json[...]))])
-            )
+            let packed = try Compression.compress(.zstd, json[...])
+            statements.append(PostgresStatement(Self.insert, [.text(id), .bytes(keys?.encrypt(packed) ?? packed)]))
         }
         return statements + [PostgresStatement(Self.use, [artifacts.value, processes.value])]
     }

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardCompression
+import ChardCrypto
 import ChardDurableProcesses
 import ChardPostgres
 
@@ -31,7 +32,7 @@ final class ArtifactStore: Sendable {
         guard !missing.isEmpty else { return found }
         let sql = "SELECT id, value FROM chard.process_artifacts WHERE id = ANY ($1::text[])"
         for row in try await ask(PostgresStatement(sql, [ArrayText.of(missing)])) {
-            let (id, packed) = (try row.text(0), try row.bytes(1))
+            let (id, packed) = (try row.text(0), try Ciphertext.decryptIfNeeded(row.bytes(1)))
             let json = try Compression.decompress(.zstd, packed[...], maxBytes: .max)
             let value = try StoredJSON.parse(json)
             found[id] = value

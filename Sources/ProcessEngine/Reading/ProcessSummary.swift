@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardCrypto
 import ChardDurableProcesses
 import ChardPostgres
 
@@ -32,7 +33,8 @@ package struct ProcessSummary: Sendable {
 
     init(_ row: PostgresRow) throws {
         (id, name, version) = (try row.text(0), try row.text(1), try row.text(2))
-        (project, parent, reason) = (try row.nullableText(3), try row.nullableText(4), try row.nullableText(6))
+        (project, parent) = (try row.nullableText(3), try row.nullableText(4))
+        reason = try row.nullableText(6).map(Ciphertext.revealed)
         displayID = try row.nullableText(10) ?? id
         status = ProcessState.Status(rawValue: try row.text(5)) ?? .stuck
         (started, changed, ended) = (try row.time(7), try row.time(8), try row.nullableTime(9))

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardCrypto
 import ChardDurableProcesses
 import ChardPostgres
 
@@ -79,12 +80,15 @@ struct KeptRequest: Sendable {
 struct KeptRequestChanges {
     private var added = (processes: ArrayText(), tasks: ArrayText(), labels: ArrayText(), texts: ArrayText(), count: 0)
     private var removed = (processes: ArrayText(), tasks: ArrayText(), count: 0)
+    private let keys: KeyRing?
+
+    init(keys: KeyRing?) { self.keys = keys }
 
     mutating func add(_ request: KeptRequest, key: String, id: String) {
         added.processes.append(key)
         added.tasks.append(request.task)
         added.labels.append(id)
-        added.texts.append(json: request.json.map(StoredJSON.bytes))
+        added.texts.append(json: request.json.map { StoredJSON.encrypted(StoredJSON.bytes($0), with: keys) })
         added.count += 1
     }
 

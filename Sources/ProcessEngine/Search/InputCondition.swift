@@ -22,6 +22,6 @@ package struct InputCondition: Sendable, Hashable, CustomStringConvertible {
     }
 
     func keys(of processes: [String], in project: String?) -> [Int] {
-        processes.flatMap { process in texts.map { InputKeys.key(process, project, path, $0) } }
+        processes.flatMap { process in texts.flatMap { InputKeys.candidates(process, project, path, $0) } }
     }
 }

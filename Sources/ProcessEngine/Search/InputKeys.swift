@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardCrypto
 import ChardIO
 import OrderedCollections
 
@@ -10,7 +11,12 @@ enum InputKeys {
     private static let mostParts = 1000
 
     /// One key of each value for all processes of that name, and one for those of the project: a page of either takes the same time.
-    static func of(_ input: CeleryMap, of process: String, in project: String?) -> [Int] {
+    static func of(_ input: CeleryMap, of process: String, in project: String?, keys: KeyRing?) -> [Int] {
+        // With encryption the hash is keyed, or the index would confirm a guessed value.
+        func key(_ process: String, _ project: String?, _ path: String, _ text: String) -> Int {
+            let bytes = Self.bytes(process, project, path, text)
+            return number(keys?.hash(bytes) ?? Digest.sha256(bytes))
+        }
         let values = values(of: input)
         let all = values.map { key(process, nil, $0.path, $0.text) }
         return project.map { project in all + values.map { key(process, project, $0.path, $0.text) } } ?? all
@@ -43,11 +49,18 @@ enum InputKeys {
         return values
     }
 
-    static func key(_ process: String, _ project: String?, _ path: String, _ text: String) -> Int {
-        let whose = project.map { "\u{1}\($0)\0" } ?? ""
-        let digest = Digest.sha256(Array("\(whose)\(process)\0\(path)\0\(text)".utf8))
-        return digest.prefix(8).reduce(0) { $0 << 8 | Int($1) }
+    /// The keys that a value may have: without encryption, and under each encryption key.
+    static func candidates(_ process: String, _ project: String?, _ path: String, _ text: String) -> [Int] {
+        let bytes = Self.bytes(process, project, path, text)
+        return ([Digest.sha256(bytes)] + KeyRing.hashes(bytes)).map(number)
     }
+
+    private static func bytes(_ process: String, _ project: String?, _ path: String, _ text: String) -> [UInt8] {
+        let whose = project.map { "\u{1}\($0)\0" } ?? ""
+        return Array("\(whose)\(process)\0\(path)\0\(text)".utf8)
+    }
+
+    private static func number(_ digest: [UInt8]) -> Int { digest.prefix(8).reduce(0) { $0 << 8 | Int($1) } }
 
     /// Numbers and texts that look alike are the same: nobody knows which of them a client has sent. Nil: nothing to look for.
     static func text(_ value: CeleryValue) -> String? {

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardCrypto
 import ChardDurableProcesses
 import ChardPostgres
 import OrderedCollections
@@ -18,7 +19,7 @@ struct ProcessChanges {
     /// Rare updates of single processes.
     private var updates: [PostgresStatement] = []
     var approvals = ApprovalChanges()
-    var requests = KeptRequestChanges()
+    var requests: KeptRequestChanges
     /// By artifact, the processes that use it.
     private(set) var artifacts: [String: Set<String>] = [:]
     /// By project, how many queued processes are admitted.
@@ -26,7 +27,11 @@ struct ProcessChanges {
     /// Milliseconds since 1970, by the database's clock.
     let now: Int
 
-    init(now: Int) { self.now = now }
+    private let encryption: KeyRing?
+
+    init(now: Int, keys: KeyRing?) {
+        (self.now, encryption, requests) = (now, keys, KeptRequestChanges(keys: keys))
+    }
 
     private struct Columns {
         static let changing = 9
@@ -34,16 +39,16 @@ struct ProcessChanges {
         var arrays = [ArrayText](repeating: ArrayText(), count: 16)
         var count = 0
 
-        mutating func append(_ process: StoredProcess, snapshot: [UInt8]?, _ polling: Polling) {
+        mutating func append(_ process: StoredProcess, snapshot: [UInt8]?, _ polling: Polling, _ keys: KeyRing?) {
             let state = process.state
             arrays[0].append(process.key)
             arrays[1].append(state.status.rawValue)
             arrays[2].append(state.ended)
             arrays[3].append(state.due)
-            arrays[4].append(state.reason.map { String($0.prefix(500)) })
+            arrays[4].append(state.reason.map { String($0.prefix(500)) }.map { keys?.encrypt($0) ?? $0 })
             arrays[5].append(process.progress.events)
             arrays[6].append(process.progress.snapshot)
-            arrays[7].append(json: snapshot)
+            arrays[7].append(json: snapshot.map { StoredJSON.encrypted($0, with: keys) })
             arrays[8].append(polling.rawValue)
             count += 1
         }
@@ -71,19 +76,19 @@ struct ProcessChanges {
         let (isNew, json) = (process.isNew, StoredJSON.bytes(.array(events.map(\.json))))
         let snapshot = process.advance(by: json.count, at: now)
         let hasNewInput = events.contains { $0.kind == .started || $0.kind == .corrected }
-        let keys = hasNewInput ? ArrayText.text(InputKeys.of(input(), of: process.name, in: process.project)) : nil
+        let keys = hasNewInput ? ArrayText.text(InputKeys.of(input(), of: process.name, in: process.project, keys: encryption)) : nil
         if isNew {
-            new.append(process, snapshot: snapshot, polling)
+            new.append(process, snapshot: snapshot, polling, encryption)
             new.appendConstants(process, keys ?? "{}")
         } else {
-            old.append(process, snapshot: snapshot, polling)
+            old.append(process, snapshot: snapshot, polling, encryption)
             // A row that had lost its start. The index of inputs needs both times to agree.
             if events.first?.kind == .started { set("started = \(Self.time("$2::bigint"))", .int(now), of: process) }
         }
         if let keys { inputs.add(process.key, keys, started: process.state.started, isNew: isNew) }
         self.events.processes.append(process.key)
         self.events.numbers.append(process.progress.events)
-        self.events.events.append(json)
+        self.events.events.append(StoredJSON.encrypted(json, with: encryption))
         self.events.count += 1
         for event in events {
             if let artifact = event.artifact { artifacts[artifact, default: []].insert(process.key) }
@@ -95,7 +100,7 @@ struct ProcessChanges {
     }
 
     mutating func setCallers(_ callers: [ProcessCaller], of process: StoredProcess) {
-        let json = StoredJSON.bytes(.array(callers.map(\.json)))
+        let json = StoredJSON.encrypted(StoredJSON.bytes(.array(callers.map(\.json))), with: encryption)
         set("callers = $2::json", .text(String(decoding: json, as: UTF8.self)), of: process)
     }
 
@@ -108,7 +113,7 @@ struct ProcessChanges {
 
     mutating func add(_ message: ProcessMessage, id: Int) {
         messages.ids.append(id)
-        messages.texts.append(StoredJSON.bytes(message.json))
+        messages.texts.append(StoredJSON.encrypted(StoredJSON.bytes(message.json), with: encryption))
         messages.count += 1
     }
 

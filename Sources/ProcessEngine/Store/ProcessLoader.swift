@@ -90,7 +90,7 @@ struct ProcessLoader {
             version: version
         )
         (process.project, process.replies) = (try row.nullableText(4), try row.bool(5))
-        process.callers = try row.nullableBytes(6)
+        process.callers = try row.nullableBytes(6).map { try StoredJSON.decrypted($0) }
         return process
     }
 

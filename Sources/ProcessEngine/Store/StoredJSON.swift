@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardCrypto
 import OrderedCollections
 
 /// JSON that PostgreSQL accepts and that can be read back, for any value.
@@ -7,13 +8,24 @@ import OrderedCollections
 /// are stored as a map with the single key `__chard__`.
 enum StoredJSON {
     private static let marker = "__chard__"
+    private static let encryptedHead = Array("{\"\(marker)\": \"".utf8)
     /// A value at the depth limit of a message lies some levels deeper in a state.
     private static let limits = DecodingLimits(maxBodyBytes: .max, maxDepth: 512)
 
     static func bytes(_ value: CeleryValue) -> [UInt8] { JSONWriter.bytes(needsEscape(value) ? escaped(value) : value) }
 
+    /// With keys, the ciphertext under the marker, where no escaped value has such a string.
+    static func encrypted(_ json: [UInt8], with keys: KeyRing?) -> [UInt8] {
+        keys.map { encryptedHead + $0.encrypt(json) + #""}"#.utf8 } ?? json
+    }
+
+    static func decrypted(_ json: [UInt8]) throws(DecryptionError) -> [UInt8] {
+        let rest = json.dropFirst(encryptedHead.count).dropLast(2)
+        return json.starts(with: encryptedHead) && Ciphertext.matches(rest) ? try Ciphertext.decrypt(rest) : json
+    }
+
     static func parse(_ bytes: [UInt8]) throws -> CeleryValue {
-        let value = try JSONParser.parse(bytes, limits: limits)
+        let value = try JSONParser.parse(decrypted(bytes), limits: limits)
         return needsEscape(value) ? restored(value) : value
     }
 

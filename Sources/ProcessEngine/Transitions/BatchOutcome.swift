@@ -16,7 +16,7 @@ struct BatchOutcome {
     var affectsQuotas = false
 
     init(_ batch: ProcessBatch) {
-        changes = ProcessChanges(now: batch.now)
+        changes = ProcessChanges(now: batch.now, keys: batch.desk.keys)
         for key in batch.keys { apply(batch.requests[key] ?? [], to: key, batch) }
     }
 

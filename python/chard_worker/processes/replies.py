@@ -13,8 +13,8 @@ from uuid import uuid4
 from celery import Celery
 from celery.app.backends import by_url
 from kombu import Consumer, Queue
-from kombu.utils import json
 
+from ..encryption.results import loads
 from .errors import UnsupportedBackend
 
 #: A stored task result, with `status` and `result`.
@@ -67,7 +67,7 @@ class RedisReplies:
                 outage = error
                 continue
             outage = None
-            if stored and (reply := json.loads(stored))["status"] in _READY:
+            if stored and (reply := loads(stored))["status"] in _READY:
                 # If this fails, the key expires like any other result.
                 with suppress(*self._backend.connection_errors):
                     self._backend.client.delete(*keys)
@@ -110,7 +110,7 @@ class QueueReplies:
         replies: list[Reply] = []
 
         def receive(message: Any) -> None:
-            if (reply := json.loads(message.body))["status"] in _READY:
+            if (reply := loads(message.body))["status"] in _READY:
                 replies.append(reply)
 
         # Not from the pool: an idle connection there may be dead, and a reconnect would lose the queue.

@@ -9,7 +9,7 @@ from typing import Any
 from celery import Celery
 
 from .. import environment
-from . import backend, broker, coverage, queues, routes, schedule, state, tasks, worker
+from . import backend, broker, coverage, queues, routes, schedule, signing, state, tasks, worker
 from .queues import consumed_queues
 from .report import Report, Unsupported
 
@@ -59,7 +59,9 @@ def translate(app: Celery, *, for_file: bool = False) -> Translation:
         "defaults": ({"queue": default_queue} if default_queue else {}) | defaults,
         "queues": queue_entries,
         "beat": beat,
+        "signing": signing.translate(report),
         "state": state.translate(app, report),
+        "encryption": app.conf.get("chard_encryption"),
     }
     if for_file:
         settings["tasks"] = {

@@ -10,6 +10,7 @@ from kombu import serialization
 from kombu.utils import json as kombu_json
 
 from .. import environment
+from ..encryption import SERIALIZER
 from . import redis_url
 from .report import Report, Unsupported
 from .values import DAY, number, present, reads_as_none
@@ -41,7 +42,7 @@ def translate(app: Celery, report: Report) -> Results:
     if "celery.backends.redis.RedisBackend" in ancestors:
         return _redis(app, kind, url, report)
     if "celery.backends.rpc.RPCBackend" in ancestors:
-        if app.conf.result_serializer != "json":
+        if app.conf.result_serializer not in ("json", SERIALIZER):
             report.note_for_swift("result_serializer is ignored by Swift tasks: their results are JSON")
         return Results(present(url="rpc://", persistent=bool(app.conf.result_persistent) or None))
     report.note_for_swift("result_backend is left out: Swift tasks store results only in Redis or send them by rpc://")
@@ -92,7 +93,7 @@ def _obstacle(app: Celery, kind: type, expires: int) -> str | None:
     is_overridden = type(app)._get_backend is not Celery._get_backend or type(app).backend is not Celery.backend
     if kind.__module__ != "celery.backends.redis" or is_overridden:
         return "it has its own backend class"
-    if conf.result_serializer != "json":
+    if conf.result_serializer not in ("json", SERIALIZER):
         return "result_serializer is not json"
     if getattr(serialization.registry._encoders.get("json"), "encoder", None) is not kombu_json.dumps:
         return "it replaces the json serializer"

@@ -52,6 +52,7 @@ TABLE: list[tuple[Chard | Python | NoEffect, str]] = [
         redis_backend_use_ssl redis_db redis_host redis_password redis_port redis_socket_timeout redis_username
         result_backend result_backend_transport_options result_chord_expires result_compression result_expires
         result_extended result_failure_expires result_persistent result_serializer
+        security_cert_store security_certificate security_digest security_key security_key_password
         task_acks_late task_annotations task_create_missing_queue_exchange_type task_create_missing_queue_type
         task_create_missing_queues task_default_exchange task_default_exchange_type task_default_queue
         task_default_queue_type task_default_rate_limit task_default_routing_key task_ignore_result
@@ -71,7 +72,6 @@ TABLE: list[tuple[Chard | Python | NoEffect, str]] = [
         result_accept_content result_backend_always_retry result_backend_base_sleep_between_retries_ms
         result_backend_max_retries result_backend_max_sleep_between_retries_ms result_cache_max
         result_chord_join_timeout result_chord_retry_interval result_exchange result_exchange_type
-        security_cert_store security_certificate security_digest security_key security_key_password
         task_always_eager task_compression task_eager_propagates task_protocol task_publish_retry
         task_publish_retry_policy task_repr_maxlevels task_serializer task_store_eager_result
         worker_deduplicate_successful_tasks worker_hijack_root_logger worker_log_color worker_pool
@@ -108,7 +108,7 @@ TABLE: list[tuple[Chard | Python | NoEffect, str]] = [
         event_queue_exclusive event_queue_expires event_queue_prefix event_queue_ttl
         """,
     ),
-    (NoEffect("Chard sends events as JSON"), "event_serializer"),
+    (NoEffect("Chard sends events as JSON", same=("auth",)), "event_serializer"),
     (
         NoEffect(_OWN_LOOP),
         "worker_agent worker_autoscaler worker_consumer worker_pool_putlocks worker_timer worker_timer_precision",

@@ -72,7 +72,7 @@ def _check_scheduler(app: Celery, report: Report) -> None:
 
 
 def _check_sending(app: Celery, report: Report) -> None:
-    if app.conf.task_serializer != "json":
+    if app.conf.task_serializer not in ("json", "auth"):
         report.note(f"task_serializer is {app.conf.task_serializer}, but Chard's beat sends JSON")
     for signal in (signals.before_task_publish, signals.after_task_publish):
         if signal.receivers:

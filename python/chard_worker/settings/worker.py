@@ -6,6 +6,7 @@ from celery import Celery
 from kombu.exceptions import SerializerNotInstalled
 from kombu.serialization import prepare_accept_content
 
+from .. import encryption, signing
 from .report import Report
 from .values import DAY, bounded, present, whole
 
@@ -16,7 +17,7 @@ _LARGEST = 2**53
 
 def content_types(app: Celery) -> list[str]:
     """The MIME types of accept_content. A serializer that is not registered has none."""
-    types: set[str] = set()
+    types = signing.opened_types()
     for name in _accepted(app):
         try:
             types |= prepare_accept_content([name])
@@ -73,18 +74,22 @@ def _check_serializers(app: Celery, types: list[str], report: Report) -> None:
     if "auth" in _accepted(app) and "application/json" not in types:
         # Chard would obey unsigned control commands, which this app's workers reject.
         report.refuse(
-            "the app accepts only signed messages, but Chard cannot check signatures on control commands and Swift "
-            "tasks; run this app with celery worker"
+            "the app accepts only signed messages, but Chard does not know its keys; call app.setup_security() when "
+            "the app is imported"
         )
+    signs = signing.current_settings() is not None
     for name in _accepted(app):
+        if name == "auth" and signs:
+            continue
         try:
             kinds = prepare_accept_content([name])
         except SerializerNotInstalled:
             report.note(f"accept_content: {name} is ignored, because no such serializer is registered")
             continue
-        if not kinds <= SERIALIZERS.keys():
+        if not kinds <= SERIALIZERS.keys() and name != encryption.SERIALIZER:
             report.note_for_swift(f"accept_content: {name} is left out; Swift tasks read json, msgpack and yaml")
-    if conf.task_serializer not in SERIALIZERS.values() and conf.worker_enable_remote_control:
+    is_readable = conf.task_serializer in SERIALIZERS.values() or (signs and conf.task_serializer == "auth")
+    if not is_readable and conf.worker_enable_remote_control:
         report.note_for_swift(
             f"task_serializer is {conf.task_serializer}, and Celery also uses it for control commands such as revoke, "
             "which Chard reads only under -A; send them with chard control, or from an app that uses json"

@@ -11,6 +11,7 @@ from datetime import timedelta
 from typing import Any, Generic, Literal, TypeVar
 from uuid import UUID
 
+from ..encryption import keys
 from .errors import StateError
 
 T = TypeVar("T")
@@ -30,7 +31,7 @@ FRAMES = {
 }
 
 _MAX_SECONDS = 315_360_000
-_HEADER = re.compile(rb"(\d{1,19}) (plain|zstd) [0-9a-f]+ *\n")
+_HEADER = re.compile(rb"(\d{1,19}) (plain|zstd|aes|zstdaes) [0-9a-f]+ *\n")
 
 
 @dataclass(frozen=True)
@@ -70,6 +71,8 @@ def pack(data: bytes, compress_above: int) -> bytes:
     encoding = "plain"
     if len(data) > compress_above and (zstd := _zstd()) and len(packed := zstd.compress(data)) < len(data):
         encoding, data = "zstd", packed
+    if ring := keys.for_writing():
+        encoding, data = "aes" if encoding == "plain" else "zstdaes", ring.encrypt(data).encode()
     return f" {encoding} {new_writer()}\n".encode() + data
 
 
@@ -78,7 +81,12 @@ def unpack(stored: bytes, key: str) -> Versioned[bytes]:
     if not header:
         raise wrong_data(key)
     data = stored[header.end() :]
-    return Versioned(_decompress(data, key) if header[2] == b"zstd" else data, int(header[1]))
+    if header[2].endswith(b"aes"):
+        try:
+            data = keys.decrypt(data.decode(errors="replace"))
+        except keys.DecryptionError as error:
+            raise StateError(f"cannot read {key}: {error}") from None
+    return Versioned(_decompress(data, key) if header[2].startswith(b"zstd") else data, int(header[1]))
 
 
 def wrong_data(key: str) -> StateError:

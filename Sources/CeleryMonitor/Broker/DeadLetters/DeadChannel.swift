@@ -15,6 +15,7 @@ struct DeadChannel {
     /// A message that failed so often is renewed instead of being given back, so that looking never makes the broker
     /// drop it; nil: it counts nothing.
     let deliveryLimit: Int?
+    let envelopes: Envelopes?
     /// Of the publishes on this channel.
     var published: UInt64 = 0
 
@@ -25,7 +26,7 @@ struct DeadChannel {
         guard let (batch, _) = try connection.get(queue, channel: channel), let delivery = batch.deliveries.first else {
             return nil
         }
-        return (delivery.deliveryTag, DeadMessage(batch, delivery, queue: queue), batch)
+        return (delivery.deliveryTag, DeadMessage(batch, delivery, queue: queue, envelopes: envelopes), batch)
     }
 
     /// Looks at messages from the head of the queue on, until so many are seen or `maxBytes` of bodies are kept.

@@ -37,7 +37,7 @@ struct DeadEdit: Sendable, Hashable {
         let old = message.properties?.headers ?? [:]
         var merged = old.filter { !Self.isEditable($0.key, $0.value) }
         for (name, value) in headers { merged[name] = value }
-        if bytes != message.body {
+        if bytes != message.openedBody ?? message.body {
             // They tell of the old arguments; workers make them anew.
             merged["argsrepr"] = nil
             merged["kwargsrepr"] = nil
@@ -51,7 +51,8 @@ struct DeadEdit: Sendable, Hashable {
         guard let properties = message.properties else { return "Its properties cannot be decoded." }
         if message.isCut || message.size > limit { return "It is too large." }
         if properties.headers?["compression"]?.stringValue != nil { return "Its body is compressed." }
-        guard properties.contentType == "application/json", (try? JSONParser.parse(message.body)) != nil else {
+        let isJSON = message.openedBody != nil || properties.contentType == "application/json"
+        guard isJSON, (try? JSONParser.parse(message.openedBody ?? message.body)) != nil else {
             return "Its body is not JSON."
         }
         return nil

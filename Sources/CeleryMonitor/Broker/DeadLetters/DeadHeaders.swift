@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardCrypto
 import OrderedCollections
 
 /// Why a message is a dead letter, as its headers say: Chard's (`DeadLetters.swift`), else RabbitMQ's
@@ -22,7 +23,7 @@ struct DeadHeaders: Sendable {
     var reason: String? { text("x-chard-reason") ?? death?["reason"]?.stringValue ?? text("x-first-death-reason") }
 
     var error: String? {
-        if let error = text("x-chard-error") { return String(error.prefix(2000)) }
+        if let error = text("x-chard-error") { return String(Ciphertext.revealed(error).prefix(2000)) }
         switch death?["reason"]?.stringValue {
         case "rejected": return "A worker rejected it without requeueing."
         case "expired": return "Its time to live (TTL) expired."

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardAMQP
+import ChardClient
 import ChardIO
 import OrderedCollections
 import Synchronization
@@ -35,6 +36,7 @@ final class DeadJob: Sendable {
     /// Seconds since 1970.
     let started = WallClock.seconds
     private let deliveryLimit: Int?
+    private let envelopes: Envelopes?
     /// nil for a drop.
     private let screen: RequeueScreen?
     private let state = Mutex(Progress())
@@ -46,8 +48,9 @@ final class DeadJob: Sendable {
     private static let batch = 50
     private static let tries = 20
 
-    init(id: Int, order: DeadOrder, deliveryLimit: Int?, screen: RequeueScreen? = nil) {
+    init(id: Int, order: DeadOrder, deliveryLimit: Int?, envelopes: Envelopes?, screen: RequeueScreen? = nil) {
         self.screen = order.deed.isDrop ? nil : screen
+        self.envelopes = envelopes
         self.id = id
         self.order = order
         self.deliveryLimit = deliveryLimit
@@ -132,6 +135,7 @@ final class DeadJob: Sendable {
             channel: Self.channel,
             queue: order.queue,
             deliveryLimit: deliveryLimit,
+            envelopes: envelopes,
             published: published
         )
     }
@@ -169,7 +173,9 @@ final class DeadJob: Sendable {
         var dead = channel
         let chosen = judged.filter { $1 == .requeue }.map(\.0)
         let steps = judged.filter { $1 == .retriedAsStep }.map(\.0.tag)
-        let refused = order.deed.isDrop ? [] : try dead.publish(chosen.map { order.publication(of: $0.message, $0.batch) })
+        var copies: [AMQPMessage] = []
+        for one in chosen where !order.deed.isDrop { copies.append(try order.publication(of: one.message, one.batch, envelopes)) }
+        let refused = try dead.publish(copies)
         let sent = chosen.indices.filter { !refused.contains($0) }.map { chosen[$0] }
         try dead.acknowledge(sent.map(\.tag) + steps)
         state.withLock { progress in

@@ -35,6 +35,7 @@ package struct DeadLetterQueue: Sendable {
         let redaction = configuration.section(MonitorSettings.self).redaction
         let reader = DeadLetters.connection(configuration)
         defer { reader.stop() }
+        let envelopes = Envelopes(configuration)
         return try await reader.perform { [name] (connection, channel) throws(AMQPError) in
             let there = try connection.declareQueue(name, passive: true, channel: channel).messages
             try connection.selectConfirms(channel: channel)
@@ -42,7 +43,8 @@ package struct DeadLetterQueue: Sendable {
                 connection: connection,
                 channel: channel,
                 queue: name,
-                deliveryLimit: Self.deliveryLimit
+                deliveryLimit: Self.deliveryLimit,
+                envelopes: envelopes
             )
             let (letters, seen) = try dead.read(min(there, count)) { message in
                 guard filter.selects(message) else { return nil }
@@ -51,7 +53,7 @@ package struct DeadLetterQueue: Sendable {
                     (arguments.args.map(redaction.value), redaction.value(.map(arguments.kwargs)).mapValue ?? [:])
                 }
                 // There may be many.
-                (shown.body, shown.propertyBytes, shown.properties) = ([], [], nil)
+                (shown.body, shown.openedBody, shown.propertyBytes, shown.properties) = ([], nil, [], nil)
                 return shown
             }
             return (letters, max(0, there - seen))
@@ -93,7 +95,13 @@ package struct DeadLetterQueue: Sendable {
         defer { celery.close() }
         let processes = configuration.section(ProcessSettings.self).url.map { ProcessEngine(celery, $0) }
         let screen = RequeueScreen(history: nil, processes: processes)
-        let job = DeadJob(id: 0, order: order, deliveryLimit: Self.deliveryLimit, screen: screen)
+        let job = DeadJob(
+            id: 0,
+            order: order,
+            deliveryLimit: Self.deliveryLimit,
+            envelopes: celery.envelopes,
+            screen: screen
+        )
         await job.run(DeadLetters.connection(configuration)) { progress(job.progress.done) }
         await processes?.close()
         let end = job.progress

@@ -29,6 +29,7 @@ final class DeadLetters: Sendable {
     private static let reportInterval = Duration.seconds(60)
 
     private let configuration: WorkerConfiguration
+    private let envelopes: Envelopes?
     private let broker: BrokerWatch
     private let changes: ChangeHub
     private let history: History
@@ -51,6 +52,7 @@ final class DeadLetters: Sendable {
         self.redaction = redaction
         self.logger = logger
         configuration = celery.configuration
+        envelopes = celery.envelopes
         self.broker = broker
         self.changes = changes
         reader = Self.connection(celery.configuration)
@@ -106,7 +108,7 @@ final class DeadLetters: Sendable {
         let limit = deliveryLimit(of: queue)
         return try await reader.perform { (connection, channel) throws(AMQPError) -> [UInt8]? in
             try connection.selectConfirms(channel: channel)
-            var dead = DeadChannel(connection: connection, channel: channel, queue: queue, deliveryLimit: limit)
+            var dead = DeadChannel(connection: connection, channel: channel, queue: queue, deliveryLimit: limit, envelopes: nil)
             var (count, body) = (0, [UInt8]?.none)
             while body == nil, count < DeadSnapshot.maxCount, let (tag, message, batch) = try dead.next() {
                 count += 1
@@ -126,10 +128,10 @@ final class DeadLetters: Sendable {
         defer { state.withLock { $0.work[queue] = nil } }
         let limit = deliveryLimit(of: queue)
         let (letters, unread) = try await reader.perform {
-            [redaction] (connection, channel) throws(AMQPError) -> ([DeadMessage], Int) in
+            [redaction, envelopes] (connection, channel) throws(AMQPError) -> ([DeadMessage], Int) in
             let count = try connection.declareQueue(queue, passive: true, channel: channel).messages
             try connection.selectConfirms(channel: channel)
-            var dead = DeadChannel(connection: connection, channel: channel, queue: queue, deliveryLimit: limit)
+            var dead = DeadChannel(connection: connection, channel: channel, queue: queue, deliveryLimit: limit, envelopes: envelopes)
             let (letters, _) = try dead.read(min(count, DeadSnapshot.maxCount), maxBytes: DeadSnapshot.maxBytes) {
                 $0.redacted(redaction)
             }
@@ -174,7 +176,7 @@ final class DeadLetters: Sendable {
                 )
             }
             let limit = deliveryLimit(of: order.queue)
-            let job = DeadJob(id: state.nextJob, order: order, deliveryLimit: limit, screen: screen)
+            let job = DeadJob(id: state.nextJob, order: order, deliveryLimit: limit, envelopes: envelopes, screen: screen)
             state.nextJob += 1
             state.jobs.append(job)
             if state.jobs.count > Self.keptJobs { state.jobs.removeFirst(state.jobs.count - Self.keptJobs) }

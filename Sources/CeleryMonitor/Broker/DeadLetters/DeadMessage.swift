@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardAMQP
+import ChardClient
 import ChardCompression
 import ChardIO
 import Foundation
@@ -39,6 +40,8 @@ package struct DeadMessage: Sendable {
     var propertyBytes: [UInt8]
     /// At most `bodyLimit` bytes.
     var body: [UInt8]
+    /// The JSON inside a signed or encrypted body, if it is small enough to be edited.
+    var openedBody: [UInt8]?
     package var size: Int
     var isRedelivered: Bool
 
@@ -47,7 +50,7 @@ package struct DeadMessage: Sendable {
 
     var isCut: Bool { body.count < size }
 
-    init(_ batch: AMQPDeliveryBatch, _ delivery: AMQPDelivery, queue: String) {
+    init(_ batch: AMQPDeliveryBatch, _ delivery: AMQPDelivery, queue: String, envelopes: Envelopes? = nil) {
         self.queue = queue
         propertyBytes = Array(batch.bytes[delivery.properties])
         size = delivery.body.count
@@ -64,17 +67,25 @@ package struct DeadMessage: Sendable {
         time = headers.time
         requeues = headers.requeues
         do {
+            let limits = DecodingLimits(maxBodyBytes: 8 << 20, maxDepth: 64, maxInflationRatio: 100)
+            let raw = RawMessage(delivery, in: batch.bytes)
+            let opened = try envelopes?.open(raw, limits: limits, acceptsUnsigned: true) ?? raw
+            if properties?.contentType != ContentType.json.mime, opened.body.count <= DeadEdit.limit,
+                opened.decodedProperties?.contentType == ContentType.json.mime
+            {
+                openedBody = Array(opened.bytes[opened.body])
+            }
             let message = try TaskMessage.decode(
-                properties: delivery.properties,
-                body: delivery.body,
-                in: batch.bytes,
+                properties: opened.properties,
+                body: opened.body,
+                in: opened.bytes,
                 deliveryInfo: DeliveryInfo(
                     exchange: "",
                     routingKey: source,
                     redelivered: delivery.redelivered
                 ),
                 accept: Self.accept,
-                limits: DecodingLimits(maxBodyBytes: 8 << 20, maxDepth: 64, maxInflationRatio: 100),
+                limits: limits,
                 decompress: Self.decompress
             )
             (taskID, task, retries) = (message.id, message.task, message.retries)

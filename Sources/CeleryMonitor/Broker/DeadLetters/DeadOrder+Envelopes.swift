@@ -1,0 +1,33 @@
+import CeleryProtocol
+import CeleryWorker
+import ChardAMQP
+
+extension DeadOrder {
+    /// The message as it goes back to its queue. An edited one is signed and encrypted with this program's keys.
+    func publication(
+        of letter: DeadMessage,
+        _ batch: AMQPDeliveryBatch,
+        _ envelopes: Envelopes?
+    ) throws(AMQPError) -> AMQPMessage {
+        var message = publication(of: letter, batch)
+        guard let envelopes else { return message }
+        do {
+            if case .requeue(_?) = deed {
+                var properties = try BasicProperties(decoding: message.properties)
+                (properties.contentType, properties.contentEncoding) = (
+                    ContentType.json.mime, ContentType.json.encoding
+                )
+                message.properties = try properties.encoded()
+                return try envelopes.seal(message)
+            }
+            // A replay must stay one, or requeueing all dead letters would run it.
+            guard letter.reason != "replay" else { return message }
+            let headers = DeadHeaders(letter.properties?.headers ?? [:])
+            let route = (headers.text("x-chard-exchange") ?? "", headers.text("x-chard-routing-key") ?? "")
+            try envelopes.signing?.renewHeaders(of: &message, route: route)
+            return message
+        } catch {
+            throw AMQPError(.invalid, attempt: "requeueing a dead letter", reason: "\(error)")
+        }
+    }
+}

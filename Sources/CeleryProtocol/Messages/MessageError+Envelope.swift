@@ -1,0 +1,39 @@
+import OrderedCollections
+
+extension MessageError {
+    /// Why the signed or encrypted envelope around a body could not be opened.
+    package enum EnvelopeFault: Sendable, Hashable {
+        /// Nothing in the message can be trusted, not even its task ID.
+        case signature
+        case cipher(isTemporary: Bool)
+    }
+
+    /// The error of a message whose body was not reached.
+    package init(_ fault: EnvelopeFault?, _ reason: String, _ properties: BasicProperties?) {
+        self.init(.undecodable, reason)
+        let headers = TaskHeaders(properties?.headers ?? [:])
+        envelopeFault = fault
+        (id, task, rootID, parentID, group) = (
+            headers.id, headers.task, headers.rootID, headers.parentID, headers.group
+        )
+        (replyTo, correlationID) = (properties?.replyTo, properties?.correlationID)
+        (contentType, contentEncoding) = (properties?.contentType, properties?.contentEncoding)
+        bodyDump = Self.hiddenBody
+    }
+
+    /// The same error without the body, which was encrypted and must stay out of logs and dead letters' headers.
+    package var withoutBody: MessageError {
+        var error = self
+        error.bodyDump = Self.hiddenBody
+        return error
+    }
+
+    private static let hiddenBody = "(not shown)"
+}
+
+extension TaskMessage {
+    /// The bytes that the message was decoded from, after its envelopes were opened.
+    package var decodedFrom: (bytes: [UInt8], properties: Range<Int>, body: Range<Int>) {
+        (bytes, propertiesRange, bodyRange)
+    }
+}

@@ -1,0 +1,109 @@
+import ArgumentParser
+import CeleryWorker
+import ChardCrypto
+import Foundation
+
+/// `chard encryption`: the key file, and the rotation of its keys.
+struct EncryptionCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "encryption",
+        abstract: "Create, rotate and retire the keys for encryption at rest.",
+        discussion: """
+            To rotate a key, run add-key, copy the file to every machine, run activate, and copy the file again. Later, \
+            run reencrypt, and retire the old key. Running programs read the changed file by themselves.
+            """,
+        subcommands: [AddKey.self, List.self, Activate.self, EncryptionReencrypt.self, EncryptionRetire.self]
+    )
+
+    struct AddKey: EncryptionSubcommand {
+        static let configuration = CommandConfiguration(
+            commandName: "add-key",
+            abstract: "Add a random key to the key file, and print its ID.",
+            discussion:
+                "The first key creates the file and is active. A further key only decrypts until you activate it."
+        )
+
+        @OptionGroup var settings: SettingsOptions
+        @OptionGroup var file: KeyFileOption
+
+        func run() async throws {
+            let path = try path()
+            var keys = FileManager.default.fileExists(atPath: path) ? try EncryptionKeyFile(path: path) : .init()
+            let key = EncryptionKey.random()
+            keys.add(key)
+            try keys.write(to: path)
+            print(key.id)
+        }
+    }
+
+    struct List: EncryptionSubcommand {
+        static let configuration = CommandConfiguration(commandName: "list", abstract: "List the IDs of the keys.")
+
+        @OptionGroup var settings: SettingsOptions
+        @OptionGroup var file: KeyFileOption
+        @OptionGroup var output: JSONOption
+
+        func run() async throws {
+            var table = TextTable("key", "use")
+            for (place, key) in try EncryptionKeyFile(path: path()).keys.enumerated() {
+                table.add(key.id, place == 0 ? "active" : "decrypts only")
+            }
+            output.show(table)
+        }
+    }
+
+    struct Activate: EncryptionSubcommand {
+        static let configuration = CommandConfiguration(
+            commandName: "activate",
+            abstract: "Encrypt new data with this key.",
+            discussion: "Every program must already have the key in its file."
+        )
+
+        @OptionGroup var settings: SettingsOptions
+        @OptionGroup var file: KeyFileOption
+
+        @Argument(help: "The key's ID.")
+        var id: String
+
+        func run() async throws {
+            var keys = try keys(containing: id)
+            keys.activate(id)
+            try keys.write(to: path())
+            print("key \(id) is active")
+        }
+    }
+}
+
+struct KeyFileOption: ParsableArguments {
+    @Option(help: "The key file. Overrides encryption.key_file.")
+    var keyFile: String?
+}
+
+protocol EncryptionSubcommand: AsyncParsableCommand {
+    var settings: SettingsOptions { get }
+    var file: KeyFileOption { get }
+}
+
+extension EncryptionSubcommand {
+    /// The settings are read last, because they are invalid until the file exists.
+    func path() throws -> String {
+        let variable = ProcessInfo.processInfo.environment[ConfigKeys.Encryption.keyFileVariable]
+        guard
+            let path = try file.keyFile ?? variable.flatMap({ $0.isEmpty ? nil : $0 })
+                ?? settings.load().encryption.keyFile
+        else { throw ValidationError("there is no key file; pass --key-file, or set encryption.key_file") }
+        return path
+    }
+
+    func keys(containing id: String) throws -> EncryptionKeyFile {
+        let path = try path()
+        let file = try EncryptionKeyFile(path: path)
+        guard file.keys.contains(where: { $0.id == id }) else {
+            // The argument is not repeated, because it may be the key itself.
+            throw ValidationError(
+                "\(path) has no key with this ID; its keys are \(file.keys.map(\.id).joined(separator: ", "))"
+            )
+        }
+        return file
+    }
+}

@@ -1,0 +1,74 @@
+import ArgumentParser
+import CeleryWorker
+import ChardCrypto
+
+/// `chard encryption reencrypt`.
+struct EncryptionReencrypt: EncryptionSubcommand {
+    static let configuration = CommandConfiguration(
+        commandName: "reencrypt",
+        abstract: "Encrypt stored data again with the active key.",
+        discussion: """
+            It changes the values in Redis and in the process database that an older key has encrypted, and is safe while \
+            workers run. Messages in the broker, outbox rows and the monitor's history keep their key.
+            """
+    )
+
+    @OptionGroup var settings: SettingsOptions
+    @OptionGroup var file: KeyFileOption
+    @OptionGroup var output: JSONOption
+
+    @Flag(help: "Count the values without changing them.")
+    var dryRun = false
+
+    func run() async throws {
+        let (configuration, keys) = (try settings.load().quiet, try KeyRing.load(path()))
+        let before = try await Reencryption(configuration, to: dryRun ? nil : keys).run()
+        // A second look proves the outcome, as workers may have moved or copied values meanwhile.
+        let after = dryRun ? before : try await Reencryption(configuration, to: nil).run()
+        var table = TextTable("store", "key", "found", "left")
+        for use in Set(before.keys).union(after.keys).sorted() where use.keyID != keys.activeID {
+            table.add(use.store, use.keyID, "\(before[use] ?? 0)", "\(after[use] ?? 0)")
+        }
+        output.show(table, orElse: "no stored value uses an older key")
+    }
+}
+
+/// `chard encryption retire`.
+struct EncryptionRetire: EncryptionSubcommand {
+    static let configuration = CommandConfiguration(
+        commandName: "retire",
+        abstract: "Remove a key from the key file.",
+        discussion: """
+            It fails while Redis or the process database has values that need the key. It does not check the broker, the \
+            outbox, the monitor's history or backups.
+            """
+    )
+
+    @OptionGroup var settings: SettingsOptions
+    @OptionGroup var file: KeyFileOption
+
+    @Argument(help: "The key's ID.")
+    var id: String
+
+    @Flag(help: "Do not check whether the key is still needed.")
+    var force = false
+
+    func run() async throws {
+        guard try keys(containing: id).keys[0].id != id else {
+            throw ValidationError("key \(id) is active; activate another key first")
+        }
+        if !force {
+            let uses = try await Reencryption(settings.load().quiet, to: nil).run().filter { $0.key.keyID == id }
+            guard uses.isEmpty else {
+                let places = uses.sorted { $0.key < $1.key }.map { "\($0.value.counted("value")) in \($0.key.store)" }
+                throw CeleryError.notRunning(
+                    "key \(id) is still needed for \(places.joined(separator: " and ")); run `chard encryption reencrypt`"
+                )
+            }
+        }
+        var keys = try keys(containing: id)
+        keys.remove(id)
+        try keys.write(to: path())
+        print("key \(id) is retired")
+    }
+}

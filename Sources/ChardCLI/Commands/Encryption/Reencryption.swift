@@ -1,0 +1,54 @@
+import ArgumentParser
+import CeleryWorker
+import ChardCrypto
+import ChardPostgres
+import ChardRedis
+import ProcessEngine
+
+/// One pass over the stored values, which counts their ciphertexts and may replace those of older keys.
+///
+/// It needs no knowledge of the values, because a ciphertext can be found and replaced as text. Each replacement is a
+/// compare-and-swap, so that it never undoes a worker's write.
+final class Reencryption {
+    struct Use: Hashable, Comparable {
+        let store: String
+        let keyID: String
+
+        static func < (one: Use, other: Use) -> Bool { (one.store, one.keyID) < (other.store, other.keyID) }
+    }
+
+    let configuration: WorkerConfiguration
+    private let keys: KeyRing?
+    private var uses: [Use: Int] = [:]
+
+    /// - Parameter keys: Nil to change nothing.
+    init(_ configuration: WorkerConfiguration, to keys: KeyRing?) {
+        (self.configuration, self.keys) = (configuration, keys)
+    }
+
+    /// - Returns: How many ciphertexts each key had.
+    func run() async throws -> [Use: Int] {
+        let servers = Set([configuration.resultBackend.url, configuration.state.url].compactMap { $0 })
+        let database = configuration.section(ProcessSettings.self).url
+        guard !servers.isEmpty || database != nil else {
+            throw ValidationError(
+                "no store is configured; use the workers' settings, with result_backend.url or processes.url"
+            )
+        }
+        for url in servers { try await scan(url) }
+        if let database { try await scan(database) }
+        return uses
+    }
+
+    /// - Returns: The new value, or nil if nothing in it changes. A ciphertext that cannot be read is left alone.
+    func replacement(for value: [UInt8], in store: String) -> [UInt8]? {
+        var replaced: [UInt8]?
+        for (range, id) in Ciphertext.all(in: value).reversed() {
+            uses[Use(store: store, keyID: id), default: 0] += 1
+            guard let keys, id != keys.activeID, let plain = try? Ciphertext.decrypt(value[range]) else { continue }
+            replaced = replaced ?? value
+            replaced?.replaceSubrange(range, with: keys.encrypt(plain))
+        }
+        return replaced
+    }
+}

@@ -1,0 +1,83 @@
+import CeleryProtocol
+import ChardCrypto
+import OrderedCollections
+
+/// Encrypts task messages, like the serializer in `python/chard_worker/encryption/messages.py`.
+///
+/// The plain text is a JSON body as it is, or `\0<content type>\0<content encoding>\0<body>`. The printed arguments in the
+/// headers are encrypted separately and stay so, because workers only pass them on to monitors.
+struct MessageCipher: BodyCipher {
+    /// Nil if messages are only decrypted.
+    let keys: KeyRing?
+
+    private static let json = ContentType.json.mime
+
+    init?(_ settings: EncryptionSettings) {
+        guard settings.ring != nil else { return nil }
+        keys = settings.keys
+    }
+
+    func encrypt(_ message: inout MessageParts) {
+        guard let keys, message.properties.contentType != Ciphertext.contentType else { return }
+        for name in ["argsrepr", "kwargsrepr"] {
+            guard let text = message.properties.headers?[name]?.stringValue else { continue }
+            message.properties.headers?[name] = .string(keys.hiding(arguments: text))
+        }
+        let (type, encoding) = (message.properties.contentType ?? "", message.properties.contentEncoding ?? "")
+        message.body = keys.encrypt(
+            type == Self.json ? message.body : Array("\0\(type)\0\(encoding)\0".utf8) + message.body
+        )
+        (message.properties.contentType, message.properties.contentEncoding) = (Ciphertext.contentType, "utf-8")
+    }
+
+    /// The same for a draft, without decoding its headers again, which would cost more than the encryption.
+    ///
+    /// - Returns: Nil if the draft needs the general way.
+    func publication(
+        of draft: TaskMessage.Draft,
+        exchange: String,
+        routingKey: String,
+        now: Timestamp
+    ) throws -> TaskPublication? {
+        guard let keys, draft.compression == nil, draft.headers["argsrepr"] == nil, draft.headers["kwargsrepr"] == nil
+        else { return nil }
+        var draft = draft
+        let printed = keys.hiding(TaskEvent.Description(draft))
+        (draft.argsRepr, draft.kwargsRepr) = (printed.args, printed.kwargs)
+        var publication = try draft.publication(exchange: exchange, routingKey: routingKey, now: now)
+        let plain = RawMessage(properties: publication.properties, body: [])
+        var parts = MessageParts(properties: plain.content, body: publication.body)
+        encrypt(&parts)
+        publication.properties =
+            plain.replacingContent(with: MessageParts(properties: parts.properties, body: [])).bytes
+        publication.body = parts.body
+        return publication
+    }
+
+    func decrypt(_ message: inout MessageParts) throws {
+        guard message.properties.contentType == Ciphertext.contentType else { return }
+        do {
+            message.body = try Ciphertext.decrypt(message.body[...])
+        } catch  where error.isMissingKey {
+            throw MissingKey(description: error.description)
+        }
+        guard message.body.first == 0 else {
+            (message.properties.contentType, message.properties.contentEncoding) = (Self.json, "utf-8")
+            return
+        }
+        let fields = message.body.split(separator: 0, maxSplits: 3, omittingEmptySubsequences: false)
+        guard fields.count == 4 else { throw DecryptionError.damaged }
+        message.properties.contentType = String(decoding: fields[1], as: UTF8.self)
+        message.properties.contentEncoding = String(decoding: fields[2], as: UTF8.self)
+        message.body = Array(fields[3])
+    }
+}
+
+/// A message's key is not in the key file yet.
+package struct MissingKey: TemporaryCipherError, ErrorWithRemedy, CustomStringConvertible {
+    package let description: String
+
+    package init(description: String) { self.description = description }
+
+    package var remedy: String? { DecryptionError.missingKey(id: "").remedy }
+}

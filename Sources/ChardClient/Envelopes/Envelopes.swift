@@ -1,0 +1,172 @@
+import CeleryProtocol
+import ChardAMQP
+import ChardCompression
+import OrderedCollections
+
+/// The only place where task messages are wrapped and unwrapped. A body is serialized, encrypted, signed and compressed, in
+/// this order.
+package final class Envelopes: Sendable {
+    package let signing: SigningSettings?
+    private let cipher: MessageCipher?
+
+    /// Nil if signing and encryption are off.
+    package init?(_ configuration: WorkerConfiguration) {
+        let cipher = MessageCipher(configuration.encryption)
+        guard cipher != nil || configuration.signing != nil else { return nil }
+        signing = configuration.signing
+        self.cipher = cipher
+    }
+
+    // MARK: Sending
+
+    func publication(
+        of draft: TaskMessage.Draft,
+        exchange: String,
+        routingKey: String,
+        now: Timestamp
+    ) throws -> TaskPublication {
+        if signing == nil,
+            let sent = try cipher?.publication(of: draft, exchange: exchange, routingKey: routingKey, now: now)
+        {
+            return sent
+        }
+        var plain = draft
+        plain.compression = nil
+        let publication = try plain.publication(exchange: exchange, routingKey: routingKey, now: now)
+        return TaskPublication(try seal(AMQPMessage(publication), compression: draft.compression?.format.headerValue))
+    }
+
+    /// Wraps a message that was encoded elsewhere. A body that is signed already stays as it is.
+    package func seal(_ message: AMQPMessage) throws -> AMQPMessage {
+        var message = message
+        let raw = RawMessage(properties: message.properties, body: message.body)
+        guard !raw.looksSigned else {
+            try signing?.signHeaders(of: &message)
+            return message
+        }
+        message.body = try Self.uncompressedBody(of: raw, DecodingLimits(maxInflationRatio: .max))
+        return try seal(message, compression: raw.compression)
+    }
+
+    private func seal(_ plain: AMQPMessage, compression: String?) throws -> AMQPMessage {
+        var parts = MessageParts(properties: try BasicProperties(decoding: plain.properties), body: plain.body)
+        cipher?.encrypt(&parts)
+        try signing?.wrap(&parts)
+        if let compression {
+            parts.body = try Compression.compress(Compression.Format(named: compression), parts.body[...])
+            parts.properties.headers?["compression"] = .string(compression)
+        }
+        var message = plain
+        (message.properties, message.body) = (try parts.properties.encoded(), parts.body)
+        try signing?.signHeaders(of: &message)
+        return message
+    }
+
+    // MARK: Receiving
+
+    /// Verifies, decrypts and decodes a message. Nothing in the body is parsed before its signature is verified.
+    ///
+    /// - Parameter queues: The names of the queue that it was taken from; nil if that was checked before.
+    package func decode(
+        _ message: RawMessage,
+        deliveryInfo: DeliveryInfo,
+        queues: [String]?,
+        accept: AcceptContent,
+        limits: DecodingLimits
+    ) throws(MessageError) -> TaskMessage {
+        if let signing, signing.mode == .strict {
+            do throws(UntrustedMessage) {
+                let headers = try signing.verifiedHeaders(of: message)
+                if let queues {
+                    let (exchange, key) = (deliveryInfo.exchange, deliveryInfo.routingKey)
+                    try headers.checkDestination(exchange: exchange, routingKey: key, queues: queues)
+                }
+            } catch {
+                throw MessageError(.signature, error.description, message.decodedProperties)
+            }
+        }
+        let opened = try open(message, limits: limits)
+        do throws(MessageError) {
+            return try TaskMessage.decode(
+                properties: opened.properties,
+                body: opened.body,
+                in: opened.bytes,
+                deliveryInfo: deliveryInfo,
+                accept: accept,
+                limits: limits
+            )
+        } catch {
+            throw cipher == nil ? error : error.withoutBody
+        }
+    }
+
+    /// The message as if it had been sent without compression, signature and encryption.
+    ///
+    /// - Parameter acceptsUnsigned: For showing a message, not for running it.
+    package func open(
+        _ message: RawMessage,
+        limits: DecodingLimits,
+        acceptsUnsigned: Bool = false
+    ) throws(MessageError) -> RawMessage {
+        let isRequired = !acceptsUnsigned && (signing?.mode ?? .optional) != .optional
+        var parts = MessageParts(properties: message.content, body: [])
+        do {
+            let isSigned = parts.properties.contentType == AuthEnvelope.contentType
+            if isSigned || !isRequired { parts.body = try Self.uncompressedBody(of: message, limits) }
+            try signing?.unwrap(&parts, isRequired: isRequired)
+        } catch {
+            let isUntrusted = isRequired || error is UntrustedMessage
+            throw MessageError(isUntrusted ? .signature : nil, "\(error)", message.decodedProperties)
+        }
+        do {
+            try cipher?.decrypt(&parts)
+        } catch {
+            throw MessageError(
+                .cipher(isTemporary: error is any TemporaryCipherError),
+                "\(error)",
+                message.decodedProperties
+            )
+        }
+        let opened = message.replacingContent(with: parts)
+        guard opened.compression != nil, var properties = opened.decodedProperties else { return opened }
+        properties.headers?["compression"] = nil
+        return (try? properties.encoded()).map { RawMessage(properties: $0, body: parts.body) } ?? opened
+    }
+
+    private static func uncompressedBody(of message: RawMessage, _ limits: DecodingLimits) throws -> [UInt8] {
+        let size = message.body.count
+        guard size <= limits.maxBodyBytes else {
+            throw CeleryError.unencodable("its body has \(size) bytes, the limit is \(limits.maxBodyBytes)")
+        }
+        guard let name = message.compression else { return Array(message.bytes[message.body]) }
+        let (inflated, overflow) = size.multipliedReportingOverflow(by: limits.maxInflationRatio)
+        let most = min(limits.maxBodyBytes, overflow ? .max : max(inflated, 1 << 20))
+        let format = try Compression.Format(named: CompressionFormat(name: name)?.headerValue ?? name)
+        return try Compression.decompress(format, message.bytes[message.body], maxBytes: most)
+    }
+}
+
+extension Celery {
+    /// Encodes a task message, and encrypts and signs it if the settings say so.
+    @inline(__always)
+    package func publication(
+        of draft: TaskMessage.Draft,
+        exchange: String = "",
+        routingKey: String,
+        now: Timestamp
+    ) throws -> TaskPublication {
+        guard let envelopes else { return try draft.publication(exchange: exchange, routingKey: routingKey, now: now) }
+        return try envelopes.publication(of: draft, exchange: exchange, routingKey: routingKey, now: now)
+    }
+}
+
+extension TaskPublication {
+    package init(_ message: AMQPMessage) {
+        self.init(
+            exchange: message.exchange,
+            routingKey: message.routingKey,
+            properties: message.properties,
+            body: message.body
+        )
+    }
+}

@@ -1,0 +1,118 @@
+import CeleryProtocol
+import ChardCrypto
+import ChardIO
+import OrderedCollections
+
+/// What the second signature of strict mode covers. `python/chard_worker/signing.py` writes the same format.
+///
+/// The header has three base64 fields, separated by dots: the signer, an AMQP table with these values, and the signature.
+/// The table contains a copy of the headers, so that no two programs have to agree on a canonical encoding.
+package struct SignedHeaders: Sendable {
+    package static let name = "x-chard-signature"
+    /// Keeps this signature from being valid for a body: no serializer's output starts like this.
+    static let context = [0xFF] + Array("chard-headers-1\0".utf8)
+
+    /// Headers that brokers and workers add or change on the way.
+    private static let transitPrefixes = [
+        "x-chard-", "x-death", "x-first-death-", "x-last-death-", "x-opt-", "x-shovelled",
+    ]
+    private static let transitNames: Set<String> = [
+        "x-delivery-count", "x-acquired-count", "x-received-from", "x-routed-by", "timestamp_in_ms", "chard-route",
+        "CC", "BCC",
+    ]
+
+    /// Unique for each published message, also for a worker's copy of a message.
+    package let nonce: String
+    /// When it was signed, and until when it is accepted, in seconds since 1970.
+    package let time: Int
+    package let until: Int
+    let exchange: String
+    let routingKey: String
+    /// Digest of the body as it was sent, `reply_to` and `correlation_id`.
+    private let content: CeleryValue
+    private let headers: CeleryMap
+
+    init(_ properties: BasicProperties, body: [UInt8], exchange: String, routingKey: String, lifetime: Duration) {
+        let eta = properties.headers?["eta"]?.stringValue.flatMap(Timestamp.init(iso:))?.secondsSince1970
+        nonce = TaskID.make()
+        time = Int(WallClock.seconds)
+        until = max(time, Int(eta ?? 0)) + Int(lifetime.components.seconds)
+        (self.exchange, self.routingKey) = (exchange, routingKey)
+        content = Self.content(properties, body)
+        headers = Self.protected(properties.headers ?? [:])
+    }
+
+    /// Reads the header without verifying it.
+    static func parse(_ header: CeleryValue?) -> (values: SignedHeaders, table: [UInt8], signature: MessageSignature)? {
+        let texts = header?.stringValue?.utf8.split(separator: UInt8(ascii: "."), maxSplits: 2) ?? []
+        let fields = texts.compactMap { [UInt8](base64: $0) }
+        guard fields.count == 3, fields[1].count >= 4,
+            let map = try? AMQPTable.decode(fields[1], range: 4..<fields[1].count), let values = SignedHeaders(map)
+        else { return nil }
+        return (
+            values, fields[1], MessageSignature(signer: String(decoding: fields[0], as: UTF8.self), bytes: fields[2])
+        )
+    }
+
+    /// Those of a message that a strict worker has decoded, and so verified.
+    package init?(_ message: TaskMessage) {
+        guard let parsed = Self.parse(message.properties.headers?[Self.name]) else { return nil }
+        self = parsed.values
+    }
+
+    private init?(_ map: CeleryMap) {
+        guard let nonce = map["nonce"]?.stringValue, let time = map["time"]?.intValue,
+            let until = map["until"]?.intValue, time >= 0, until >= time, until < 1 << 40,
+            let exchange = map["exchange"]?.stringValue, let key = map["routing_key"]?.stringValue,
+            let content = map["content"], let headers = map["headers"]?.mapValue
+        else { return nil }
+        (self.nonce, self.time, self.until, self.exchange, routingKey) = (nonce, time, until, exchange, key)
+        (self.content, self.headers) = (content, Self.protected(headers))
+    }
+
+    func table() throws(AMQPFormatError) -> [UInt8] {
+        let map: CeleryMap = [
+            "nonce": .string(nonce), "time": .int(time), "until": .int(until), "exchange": .string(exchange),
+            "routing_key": .string(routingKey), "content": content, "headers": .map(headers),
+        ]
+        var table: [UInt8] = []
+        try AMQPTable.encode(map, into: &table)
+        return table
+    }
+
+    func compare(with properties: BasicProperties, body: [UInt8]) throws(UntrustedMessage) {
+        guard content == Self.content(properties, body) else {
+            throw UntrustedMessage("its body, reply_to or correlation_id was changed after it was signed")
+        }
+        let received = Self.protected(properties.headers ?? [:])
+        guard let name = (Array(headers.keys) + received.keys).first(where: { headers[$0] != received[$0] }) else {
+            return
+        }
+        throw UntrustedMessage("its header \(UntrustedMessage.quoted(name)) was changed after it was signed")
+    }
+
+    /// - Parameter queues: The names of the queue that the message was taken from.
+    package func checkDestination(exchange: String, routingKey: String, queues: [String]) throws(UntrustedMessage) {
+        // Celery's delayed delivery passes a message from one exchange to the next.
+        let isDelayed = [exchange, self.exchange].allSatisfy { $0.hasPrefix("celery_delayed_") }
+        let isRight =
+            self.exchange.isEmpty
+            ? queues.contains(self.routingKey)
+            : routingKey == self.routingKey && (exchange == self.exchange || isDelayed)
+        guard !isRight else { return }
+        let place =
+            self.exchange.isEmpty ? "the queue" : "the exchange \(UntrustedMessage.quoted(self.exchange)) and key"
+        throw UntrustedMessage("it was signed for \(place) \(UntrustedMessage.quoted(self.routingKey))")
+    }
+
+    private static func content(_ properties: BasicProperties, _ body: [UInt8]) -> CeleryValue {
+        [
+            .string(Digest.hex(Digest.sha256(body))), .string(properties.replyTo ?? ""),
+            .string(properties.correlationID ?? ""),
+        ]
+    }
+
+    private static func protected(_ headers: CeleryMap) -> CeleryMap {
+        headers.filter { name, _ in !transitNames.contains(name) && !transitPrefixes.contains { name.hasPrefix($0) } }
+    }
+}

@@ -1,0 +1,54 @@
+import CeleryProtocol
+import ChardAMQP
+import ChardCrypto
+import OrderedCollections
+
+extension SigningSettings {
+    /// Adds or replaces the signature of the headers, if `sign_headers` is on. The caller vouches for the message.
+    package func signHeaders(of message: inout AMQPMessage, lifetime: Duration? = nil) throws {
+        guard signsHeaders, let signer else { return }
+        var properties = try BasicProperties(decoding: message.properties)
+        let table = try SignedHeaders(
+            properties,
+            body: message.body,
+            exchange: message.exchange,
+            routingKey: message.routingKey,
+            lifetime: lifetime ?? maxAge
+        ).table()
+        let signature = try signer.sign(SignedHeaders.context + table, digest)
+        let fields = [Array(signature.signer.utf8), table, signature.bytes].map(\.base64)
+        let text = String(decoding: Array(fields.joined(separator: [UInt8(ascii: ".")])), as: UTF8.self)
+        properties.headers = (properties.headers ?? [:]).merging([SignedHeaders.name: .string(text)]) { $1 }
+        message.properties = try properties.encoded()
+    }
+
+    /// Checks everything except the destination, the age and the nonce.
+    package func verifiedHeaders(of message: RawMessage) throws(UntrustedMessage) -> SignedHeaders {
+        guard let properties = message.decodedProperties, let header = properties.headers?[SignedHeaders.name] else {
+            throw UntrustedMessage(
+                message.looksSigned ? "its headers are not signed, which strict mode requires" : "it is not signed"
+            )
+        }
+        guard let (values, table, signature) = SignedHeaders.parse(header) else {
+            throw UntrustedMessage("its header \(SignedHeaders.name) is malformed")
+        }
+        try verify(signature, of: SignedHeaders.context + table, "headers")
+        try values.compare(with: properties, body: Array(message.bytes[message.body]))
+        return values
+    }
+
+    /// Gives the copy of a message a new nonce and age, so that it is not taken for a replay. A message that does not
+    /// verify, or that came to the wrong queue, stays as it is.
+    ///
+    /// - Parameter route: How the original reached the queue that is the copy's routing key.
+    package func renewHeaders(of copy: inout AMQPMessage, route: (exchange: String, key: String) = ("", "")) throws {
+        guard signsHeaders else { return }
+        do throws(UntrustedMessage) {
+            try verifiedHeaders(of: RawMessage(properties: copy.properties, body: copy.body))
+                .checkDestination(exchange: route.exchange, routingKey: route.key, queues: [copy.routingKey])
+        } catch {
+            return
+        }
+        try signHeaders(of: &copy)
+    }
+}

@@ -1,0 +1,48 @@
+import ChardIO
+import Logging
+import Synchronization
+
+/// Records rejected messages and commands in the audit log. Anyone who can publish can cause them, so their rate is limited.
+package final class RejectionAudit: Sendable {
+    private static let mostPerMinute = 60
+
+    private let celery: Celery
+    private let nodename: String
+    private let state = Mutex((minuteEnd: MonotonicTime(nanoseconds: 0), recorded: 0, skipped: 0))
+
+    init(_ celery: Celery, nodename: String) {
+        self.celery = celery
+        self.nodename = nodename
+    }
+
+    /// Does not wait for Redis.
+    package func record(subject: String, reason: String) {
+        let skipped = state.withLock { state -> Int? in
+            if MonotonicTime.now >= state.minuteEnd {
+                (state.minuteEnd, state.recorded) = (MonotonicTime.now.advanced(by: .seconds(60)), 0)
+            }
+            guard state.recorded < Self.mostPerMinute else {
+                state.skipped += 1
+                return nil
+            }
+            state.recorded += 1
+            return exchange(&state.skipped, with: 0)
+        }
+        guard let skipped else { return }
+        let deed = Deed(
+            who: nodename,
+            action: Deed.rejectionAction,
+            subject: subject,
+            details: skipped == 0 ? "" : "\(skipped) earlier rejections are only in the worker's log",
+            outcome: reason,
+            isError: true
+        )
+        Task { [celery] in
+            do {
+                try await celery.tell(deed, in: .denials)
+            } catch {
+                celery.logger.warning("cannot write a rejected message to the audit log: \(error)")
+            }
+        }
+    }
+}

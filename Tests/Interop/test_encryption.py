@@ -1,0 +1,280 @@
+"""Encryption at rest: a marker goes through every kind of storage, and no server ever receives it.
+
+The tests share one deployment and run in order. Python clients are separate programs, because `encryption.setup`
+applies to a whole process.
+"""
+
+import base64
+import contextlib
+import json
+import subprocess
+import sys
+import textwrap
+import time
+import uuid
+from types import SimpleNamespace
+
+import psycopg
+import pytest
+import yaml
+from conftest import CHARD, Command, Workers, clean_environment
+from gateway_support import KEY, digest, running_gateway
+from support import catalogue
+from support.http_server import Endpoint
+from support.monitor import Monitor
+from support.python_apps import PythonApp
+from support.services import ROOT
+from support.waiting import eventually
+from support.wiretap import Wiretap
+
+pytestmark = pytest.mark.chard
+
+MARKER = f"marker{uuid.uuid4().hex}"
+#: Sent without encryption, to show that the search would find the marker.
+CONTROL = f"control{uuid.uuid4().hex}"
+APP = """
+    import chard_worker
+    from celery.utils.log import get_task_logger
+    from chard_worker import encryption
+
+    app.conf.task_routes = {"examples.*": {"queue": "swift"}}
+    encryption.setup(app, FOLDER + "/keys")
+
+    @app.task(name="echo")
+    def echo(value):
+        return value
+
+    @app.task(name="busy", bind=True, max_retries=1)
+    def busy(self, value):
+        if not self.request.retries:
+            chard_worker.checkpoint(value)
+            self.update_state(state="PROGRESS", meta={"value": value})
+            raise self.retry(exc=ValueError(value), countdown=0)
+        get_task_logger("busy").warning(value)
+        return chard_worker.once("step-" + self.request.id, chard_worker.last_checkpoint)
+
+    @app.task(name="fail")
+    def fail(value):
+        raise ValueError(value)
+"""
+PROCESS = {
+    "process": "keep",
+    "version": "1.0.0",
+    "input": {"card": "string", "large": "any?"},
+    "steps": {
+        "echo": {"task": "echo", "args": ["{{input.card}}"]},
+        "paid": {"wait": {"signal": "paid"}, "after": "echo"},
+    },
+    "output": ["{{echo.result}}", "{{paid.result}}"],
+}
+WAIT = {"Prefer": "wait=50"}
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory, services, management):
+    folder, name = tmp_path_factory.mktemp("encryption"), f"encryption_{uuid.uuid4().hex[:8]}"
+    admin = services.store("postgres1")
+
+    def sql(statement):
+        with psycopg.connect(admin, autocommit=True) as connection:
+            connection.execute(statement)
+
+    with contextlib.ExitStack() as stack:
+        began = time.time()
+        management.make_vhost(name)
+        stack.callback(management.drop_vhost, name)
+        sql(f"CREATE DATABASE {name}")
+        stack.callback(sql, f"DROP DATABASE {name} WITH (FORCE)")
+        urls = f"{services.broker.rstrip('/')}/{name}", services.backend, f"{admin.rpartition('/')[0]}/{name}"
+        taps = [stack.enter_context(contextlib.closing(Wiretap(url))) for url in urls]
+        broker, backend, database = (tap.url for tap in taps)
+        chard = Command(broker, backend, folder)
+        first_key = chard("encryption", "add-key", "--key-file", "keys")[0].strip()
+        common = {"encryption": {"key_file": str(folder / "keys")}, "result_backend": {"key_prefix": f"{name}_"}}
+        top = {**common, "processes": {"url": database, "artifacts_above": "1KiB"}}
+
+        proj = PythonApp(folder, broker, backend, CHARD, clean_environment())
+        stack.callback(proj.close)
+        prefix = {"global_keyprefix": f"{name}_"}
+        proj.write(
+            APP, task_send_sent_event=True, result_extended=True, result_backend_transport_options=prefix,
+            accept_content=["json", "pickle", "msgpack"],
+        )
+        proj.configure(**top, tasks={"echo": {"unique": True}})
+        (folder / "keep.yaml").write_text(yaml.safe_dump(PROCESS, sort_keys=False))
+        chard("process", "publish", "keep.yaml")
+        workers = Workers(folder, broker, backend)
+        stack.callback(workers.end)
+        started = [
+            proj.start("-E", "-c", "2", wait=False),
+            workers("swift", top=common, options=["-E", "--without-mingle"], wait=False),
+        ]
+        monitor = Monitor(CHARD, folder / "monitor", clean_environment(), broker, backend, services.management, top=top)
+        stack.callback(monitor.stop)
+        for worker in started:
+            worker.wait_ready()
+        yield SimpleNamespace(
+            folder=folder, taps=taps, chard=chard, proj=proj, monitor=monitor, top=top, first_key=first_key,
+            broker=broker, backend=backend, swift=started[1], began=began, name=name,
+        )
+
+
+def client(site, source):
+    """Runs Python code with the app and `M`, the marker. Returns the value of `out`."""
+    program = f"from proj import *\nM = {MARKER!r}\nout = None\n{textwrap.dedent(source)}\nprint(json.dumps(out))"
+    environment = {**clean_environment(), "PYTHONPATH": str(ROOT / "python")}
+    done = subprocess.run(
+        [sys.executable, "-c", program], cwd=site.folder, env=environment, capture_output=True, text=True, timeout=200
+    )
+    assert done.returncode == 0, "\n".join([done.stderr, site.proj.workers[0].tail(), site.swift.tail()])
+    return json.loads(done.stdout)
+
+
+def test_python_and_swift_read_each_other(site):
+    site.ids = client(site, """
+        from celery import chord
+        from chard_worker.outbox import recording
+        from chard_worker.processes import Processes
+        from chard_worker.state import State
+
+        swift = lambda *args: app.signature("examples.echo", args)
+        results = {
+            "pickle": echo.apply_async([[M, 1]], serializer="pickle", compression="zlib"),
+            "msgpack": swift(M).apply_async(serializer="msgpack"),
+            "busy": busy.delay(M),
+            "chain": (swift(M) | echo.s() | swift()).delay(),
+            "chord": chord([swift(M), echo.s(M + "!")], swift()).delay(),
+        }
+        values = {name: result.get(60) for name, result in results.items()}
+        assert values == {"pickle": [M, 1], "msgpack": M, "busy": M, "chain": M, "chord": [M, M + "!"]}, values
+        for name, call in ("fail", fail.s(M)), ("swift_fail", app.signature("examples.fail_with", (0, M))):
+            results[name] = call.delay()
+            assert results[name].get(60, propagate=False).args == (M,)
+        results["delayed"] = swift(M).apply_async(countdown=3600)
+        results["dead"] = app.send_task("examples.unknown", [M])
+        results["dead"].get(60, propagate=False)
+        results["held"] = held.delay(M)
+
+        with recording.record() as rows:
+            echo.delay(M)
+        open("outbox.json", "w").write(json.dumps(rows))
+
+        State(app).session(FOLDER[-40:]).create({"card": M, "long": "x" * 5000})
+        order = Processes(app).start("keep", {"card": M, "large": [M] * 100}, id="order")
+        order.signal("paid", M)
+        assert order.result(60) == [M, M]
+        out = {name: result.id for name, result in results.items()}
+    """)
+    rows = (site.folder / "outbox.json").read_text()
+    assert len(json.loads(rows)) == 2 and not has(rows.encode(), MARKER)
+
+
+def test_commands_decrypt(site):
+    site.proj.noted("held")
+    assert MARKER in site.chard("inspect", "active", "-d", site.proj.workers[0].name, "--timeout", "60")[0]
+    site.proj.open(MARKER)
+    assert MARKER in site.chard("session", "read", str(site.folder)[-40:])[0]
+    assert MARKER in site.chard("dead", "show", site.ids["dead"], "-Q", "swift")[0]
+    assert "order" in site.chard("process", "list", "keep", "--where", f"card={MARKER}")[0]
+    site.chard("beat", "set", "nightly", f"{{task: echo, schedule: {{every: 1d}}, args: [{MARKER}]}}")
+    assert MARKER in site.chard("beat", "list", "--json")[0]
+
+
+def test_the_monitor_shows_encrypted_tasks(site):
+    for name, field in ("msgpack", "result"), ("busy", "args"), ("fail", "exception"), ("swift_fail", "exception"):
+        site.monitor.eventually(
+            f"/api/task/info/{site.ids[name]}",
+            lambda answer, field=field: answer.status == 200 and MARKER in (answer.json[field] or ""),
+            60,
+        )
+    assert "chard:1:" not in site.monitor.get(f"/tasks/{site.ids['busy']}").text
+
+
+def test_the_gateway_encrypts_tasks_failures_and_webhooks(site):
+    with contextlib.closing(Endpoint()) as receiver:
+        hooks = {"allow": [f"{receiver.url}/hook"], "secret": "whsec_" + "QUJD" * 11, "networks": ["127.0.0.1"]}
+        clients = {"shop": {"token": digest(KEY), "tasks": ["examples.*"], "webhooks": hooks}}
+        settings = {
+            **site.top, "queues": {"swift": catalogue.queue(["examples.*"])},
+            "gateway": {"clients": clients, "timeout": "30s"},
+        }
+        servers = {"CELERY_BROKER_URL": site.broker, "CELERY_RESULT_BACKEND": site.backend}
+        with running_gateway(site.folder, settings, servers) as gateway:
+            task = {"task": "examples.fail_with", "args": [0, MARKER], "webhook": receiver.on("/hook", (200, ""))}
+            assert MARKER in gateway.call("POST", "/v1/tasks", task, headers=WAIT).text
+            assert MARKER in str(eventually(lambda: receiver.asked("/hook"), 60, what="the webhook"))
+
+
+def has(data, text):
+    """Whether the text is there as it is, in hex, or in base64 at any offset."""
+    word = text.encode()
+    forms = [word, word.hex().encode(), *(base64.b64encode(word[skip:])[:-4] for skip in range(3))]
+    return any(form in data for form in forms)
+
+
+def test_no_server_has_received_or_stored_the_marker(site, services):
+    # Producers and data from before encryption was turned on.
+    plain = site.proj.client.send_task("examples.echo", [CONTROL], queue="swift")
+    assert CONTROL in site.chard("result", plain.id, "--wait=60")[0]
+    site.proj.client.backend.store_result("old", CONTROL, "SUCCESS")
+    assert client(site, 'out = app.AsyncResult("old").get(60)') == CONTROL
+    assert CONTROL in site.chard("result", "old")[0]
+    site.chard("process", "start", "keep", '{"card": "x"}', "--id", CONTROL)
+
+    for tap in site.taps:
+        assert any(has(sent, CONTROL) for sent in tap.sent)
+        for sent in tap.sent:
+            place = sent.find(MARKER.encode())
+            assert not has(sent, MARKER), sent[max(0, place - 300) : place + 100]
+
+    # Redis's files are compressed, and RabbitMQ writes lazily, which is why the traffic is the main proof.
+    folders = ROOT / ".run" / services.command[-1], site.folder / "monitor"
+    files = [path for folder in folders for path in folder.rglob("*") if changed_since(path, site.began)]
+    contents = {path: read(path) for path in files}
+    assert any(CONTROL.encode() in content for content in contents.values())
+    assert [path for path, content in contents.items() if MARKER.encode() in content] == []
+    logs = site.swift.log() + site.proj.workers[0].log()
+    assert [line for line in logs.splitlines() if "succeeded" in line and MARKER in line] == []
+
+
+def changed_since(path, moment):
+    with contextlib.suppress(OSError):
+        return path.is_file() and path.stat().st_mtime >= moment
+    return False
+
+
+def read(path):
+    with contextlib.suppress(FileNotFoundError):
+        return path.read_bytes()
+    return b""
+
+
+def test_a_message_waits_for_its_key(site):
+    newer = site.folder / "newer"
+    key = site.chard("encryption", "add-key", "--key-file", newer)[0].strip()
+    task = site.chard("call", "examples.echo", "--args", '["late"]', "-Q", "swift",
+                      env={"CHARD_ENCRYPTION_KEY_FILE": str(newer)})[0].strip()
+    site.swift.wait_for_log(f"the key {key}, which is not in encryption.key_file", 60)
+    with open(site.folder / "keys", "a") as keys:
+        keys.write(newer.read_text())
+    assert "late" in site.chard("result", task, "--wait=60")[0]
+    site.second_key = key
+
+
+def test_a_key_is_retired_after_its_data_is_encrypted_again(site):
+    assert "is active" in site.chard("encryption", "retire", site.first_key, status=1)[1]
+    site.chard("encryption", "activate", site.second_key)
+    problem = site.chard("encryption", "retire", site.first_key, status=1)[1]
+    assert "in PostgreSQL" in problem and "in Redis" in problem
+
+    def is_retired():
+        # A worker may use the old key for another second.
+        site.chard("encryption", "reencrypt")
+        return "is retired" in site.chard("encryption", "retire", site.first_key, status=None)[0]
+
+    eventually(is_retired, 120, what="a key that nothing needs")
+    assert json.loads(site.chard("encryption", "list", "--json")[0]) == [{"key": site.second_key, "use": "active"}]
+    assert MARKER in site.chard("result", site.ids["chain"])[0]
+    assert MARKER in site.chard("process", "show", "order", "--json")[0]
+    assert MARKER in site.chard("beat", "list", "--json")[0]
+    assert MARKER in site.chard("session", "read", str(site.folder)[-40:])[0]

@@ -1,0 +1,132 @@
+"""The key file and the ciphertext. `Sources/ChardCrypto/Encryption` defines both."""
+
+import base64
+import functools
+import hmac
+import logging
+import os
+import re
+import time
+from typing import Any
+
+from celery.exceptions import ImproperlyConfigured
+
+PREFIX = "chard:1:"
+
+_FORMAT = re.compile(r"(chard:1:([0-9a-f]{8}):)(.*)", re.DOTALL)
+_SALT, _NONCE, _TAG = 16, 12, 16
+#: GCM with random nonces allows 2^32 messages for one subkey. Forked children share a subkey, and count separately.
+_MOST_USES = 1 << 20
+_MOST_BYTES = 64 << 10
+
+logger = logging.getLogger("chard_worker.encryption")
+
+
+class DecryptionError(ValueError):
+    """The data is damaged, or its key is not in the key file."""
+
+
+class KeyRing:
+    """The keys of one file, which is read again every second while it is in use."""
+
+    def __init__(self, path: str) -> None:
+        self._path = path
+        self._keys = _read(path)
+        self._next_read = time.monotonic() + 1
+        self._problem = ""
+        self._salt = os.urandom(_SALT)
+        self._uses = 0
+
+    def encrypt(self, plain: bytes) -> str:
+        id, key = next(iter(self._current().items()))
+        self._uses += 1
+        if self._uses > _MOST_USES:
+            self._salt, self._uses = os.urandom(_SALT), 0
+        header, salt, nonce = f"{PREFIX}{id}:", self._salt, os.urandom(_NONCE)
+        sealed = _cipher(key, salt).encrypt(nonce, plain, header.encode())
+        return header + base64.b64encode(salt + nonce + sealed).decode()
+
+    def key(self, id: str) -> bytes | None:
+        # The sender may have seen a new key in the last second.
+        return self._current().get(id) or self._current(reread=True).get(id)
+
+    def _current(self, reread: bool = False) -> dict[str, bytes]:
+        if reread or time.monotonic() > self._next_read:
+            self._next_read = time.monotonic() + 1
+            try:
+                self._keys, self._problem = _read(self._path), ""
+            except ImproperlyConfigured as error:
+                if self._problem != str(error):
+                    logger.error("%s; the previous encryption keys stay in use", error)
+                self._problem = str(error)
+        return self._keys
+
+
+_ring: KeyRing | None = None
+_writes = False
+
+
+def load(path: str, *, write: bool) -> None:
+    global _ring, _writes
+    try:
+        import cryptography  # noqa: F401
+    except ImportError:
+        raise ImproperlyConfigured("encryption needs a library; run `pip install 'chard-worker[encryption]'`") from None
+    _ring, _writes = KeyRing(path), write
+
+
+def for_writing() -> KeyRing | None:
+    """None if this process does not encrypt."""
+    return _ring if _writes else None
+
+
+def decrypt(text: str) -> bytes:
+    parts = _FORMAT.fullmatch(text)
+    data = _from_base64(parts[3]) if parts else b""
+    if not parts or len(data) < _SALT + _NONCE + _TAG:
+        raise DecryptionError("the encrypted data is damaged")
+    if _ring is None:
+        raise DecryptionError("the data is encrypted; call chard_worker.encryption.setup(app, key_file)")
+    if (key := _ring.key(parts[2])) is None:
+        raise DecryptionError(f"the data is encrypted with the key {parts[2]}, which is not in the key file")
+    from cryptography.exceptions import InvalidTag
+
+    salt, nonce, sealed = data[:_SALT], data[_SALT : _SALT + _NONCE], data[_SALT + _NONCE :]
+    try:
+        return bytes(_cipher(key, salt).decrypt(nonce, sealed, parts[1].encode()))
+    except InvalidTag:
+        raise DecryptionError("the encrypted data is damaged or has been altered") from None
+
+
+@functools.lru_cache(maxsize=1024)
+def _cipher(key: bytes, salt: bytes) -> Any:
+    from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+
+    return AESGCM(hmac.digest(key, b"encrypt" + salt, "sha256"))
+
+
+def _read(path: str) -> dict[str, bytes]:
+    """The keys by ID. The first is the active one."""
+    try:
+        with open(path, "rb") as file:
+            content = file.read(_MOST_BYTES + 1)
+    except OSError as error:
+        raise ImproperlyConfigured(f"cannot read the key file {path}: {error.strerror}") from None
+    if len(content) > _MOST_BYTES:
+        raise ImproperlyConfigured(f"{path} is larger than 64 KiB; check the path")
+    keys = {}
+    for number, line in enumerate(content.decode(errors="replace").splitlines(), 1):
+        if text := line.partition("#")[0].strip():
+            if len(key := _from_base64(text)) != 32:
+                raise ImproperlyConfigured(f"line {number} of {path} is not a key of 32 bytes in base64")
+            keys[hmac.digest(key, b"id", "sha256").hex()[:8]] = key
+    if not keys:
+        raise ImproperlyConfigured(f"{path} contains no key; run `chard encryption add-key`")
+    return keys
+
+
+def _from_base64(text: str) -> bytes:
+    try:
+        return base64.b64decode(text, validate=True)
+    except ValueError:
+        return b""

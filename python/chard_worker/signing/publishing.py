@@ -1,0 +1,98 @@
+"""Signs messages just before kombu publishes them, when their serializer, headers and destination are final.
+
+`Sources/ChardClient/Envelopes/SignedHeaders.swift` describes the signature of the headers.
+"""
+
+import hashlib
+import time
+import uuid
+from base64 import b64encode
+from contextvars import ContextVar
+from datetime import datetime
+from typing import Any, Protocol
+
+from amqp.serialization import dumps
+from kombu import Producer, compression
+from kombu.utils.encoding import ensure_bytes
+
+CONTENT_TYPE = "application/data"
+#: False while a worker answers an unsigned command, whose client may be unable to read a signed reply.
+signs_replies: ContextVar[bool] = ContextVar("chard_signs_replies", default=True)
+
+_HEADER = "x-chard-signature"
+_CONTEXT = b"\xffchard-headers-1\0"
+_COMMAND_LIFETIME = 300
+_plain_publish = Producer._publish
+
+
+class Signer(Protocol):
+    def sign(self, data: bytes) -> tuple[bytes, bytes]: ...
+
+
+def envelope(keys: Signer, body: bytes, content_type: str, encoding: str) -> bytes:
+    signer, signature = keys.sign(body)
+    fields = b64encode(signer), b64encode(signature), content_type.encode(), encoding.encode(), body
+    return b64encode(b"\0\1".join(fields))
+
+
+def install(keys: Signer, max_age: int, event_exchange: str, signs_events: bool) -> None:
+    def publish(
+        producer: Any,
+        body: Any,
+        priority: Any,
+        content_type: str,
+        encoding: str,
+        headers: dict[str, Any],
+        properties: dict[str, Any],
+        routing_key: str,
+        mandatory: Any,
+        immediate: Any,
+        exchange: str,
+        *rest: Any,
+        **options: Any,
+    ) -> Any:
+        is_control, is_event = (exchange or "").endswith(".pidbox"), exchange == event_exchange
+        is_reply = is_control and exchange.startswith("reply.")
+        is_request = not is_reply and not is_event and (is_control or "task" in headers or content_type == CONTENT_TYPE)
+        is_wanted = is_request or (is_reply and signs_replies.get()) or (is_event and signs_events)
+        if is_wanted and content_type != CONTENT_TYPE:
+            body = _wrapped(keys, ensure_bytes(body), content_type, encoding, headers.get("compression"))
+            content_type, encoding = CONTENT_TYPE, "utf-8"
+        if is_request:
+            body, lifetime = ensure_bytes(body), _COMMAND_LIFETIME if is_control else max_age
+            table = _table(body, headers, properties, exchange or "", routing_key or "", lifetime)
+            signer, signature = keys.sign(_CONTEXT + table)
+            headers = {**headers, _HEADER: b".".join(map(b64encode, (signer, table, signature))).decode()}
+        message = body, priority, content_type, encoding, headers, properties
+        return _plain_publish(producer, *message, routing_key, mandatory, immediate, exchange, *rest, **options)
+
+    Producer._publish = publish
+
+
+def _wrapped(keys: Signer, body: bytes, content_type: str, encoding: str, method: str | None) -> bytes:
+    if not method:
+        return envelope(keys, body, content_type, encoding)
+    signed = envelope(keys, compression.decompress(body, method), content_type, encoding)
+    return bytes(compression.compress(signed, method)[0])
+
+
+def _table(
+    body: bytes, headers: dict[str, Any], properties: dict[str, Any], exchange: str, routing_key: str, lifetime: int
+) -> bytes:
+    now, eta, reply_to = int(time.time()), headers.get("eta"), properties.get("reply_to")
+    due = int(datetime.fromisoformat(eta.replace("Z", "+00:00")).timestamp()) if isinstance(eta, str) else now
+    values = {
+        "nonce": str(uuid.uuid4()),
+        "time": now,
+        "until": max(now, due) + lifetime,
+        "exchange": exchange,
+        "routing_key": routing_key,
+        "content": [
+            hashlib.sha256(body).hexdigest(),
+            getattr(reply_to, "name", reply_to) or "",
+            properties.get("correlation_id") or "",
+        ],
+        # A retry carries the signature of the message before it.
+        "headers": {name: value for name, value in headers.items() if name != _HEADER},
+    }
+    return bytes(dumps("F", [values]))

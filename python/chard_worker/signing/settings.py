@@ -1,0 +1,66 @@
+"""The signing settings of a Python app. `Sources/ChardConfig/Signing/SigningSettings.swift` has the same defaults."""
+
+import os
+import re
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+_SECONDS = {"ms": 0.001, "": 1, "s": 1, "m": 60, "h": 3600, "d": 86400}
+
+
+@dataclass(frozen=True)
+class SigningSettings:
+    #: None for a process that only verifies.
+    key: str | None
+    key_password: str | None = field(repr=False)
+    certificate: str | None
+    trusted: str
+    digest: str
+    max_age: int
+    events: bool
+
+    @classmethod
+    def of(
+        cls,
+        app: Any,
+        key: str | None,
+        key_password: str | bytes | None,
+        certificate: str | None,
+        trusted: str | None,
+        digest: str | None,
+        max_age: float | None,
+        events: bool | None,
+    ) -> "SigningSettings":
+        conf = app.conf
+        key = key or variable("key") or conf.security_key
+        certificate = certificate or variable("certificate") or conf.security_certificate
+        trusted = trusted or variable("trusted") or conf.security_cert_store
+        only_verifies = not key and not certificate and variable("mode") == "optional"
+        if not trusted or not (only_verifies or (key and certificate)):
+            raise ValueError("signing needs a key, its certificate and the trusted certificates; set all three")
+        password = key_password or variable("key_password") or conf.security_key_password
+        if events is None:
+            events = conf.event_serializer == "auth" or (variable("events") or "").lower() in ("true", "yes", "on", "1")
+        return cls(
+            key=os.path.abspath(key) if key else None,
+            key_password=password.decode() if isinstance(password, bytes) else password,
+            certificate=os.path.abspath(certificate) if certificate else None,
+            trusted=os.path.abspath(trusted),
+            digest=(digest or variable("digest") or conf.security_digest or "sha256").lower(),
+            max_age=int(_seconds(variable("max_age") or "3d") if max_age is None else max_age),
+            events=events,
+        )
+
+
+def variable(name: str) -> str | None:
+    name = f"CHARD_SIGNING_{name.upper()}"
+    if path := os.environ.get(f"{name}_FILE"):
+        return Path(path).read_text("utf-8-sig").strip()
+    return os.environ.get(name, "").strip() or None
+
+
+def _seconds(text: str) -> float:
+    if not (match := re.fullmatch(r"(\d+(?:\.\d+)?) ?(ms|s|m|h|d|)", text)):
+        raise ValueError(f"CHARD_SIGNING_MAX_AGE must be a duration such as 3d, not {text!r}")
+    return float(match[1]) * _SECONDS[match[2]]
