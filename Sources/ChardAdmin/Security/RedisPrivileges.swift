@@ -1,0 +1,61 @@
+import ChardRedis
+
+/// What a Redis user may do beyond Chard's needs, found without running any of those commands.
+package enum RedisPrivileges {
+    /// A command that is renamed or disabled makes `acl_check_cmd` fail.
+    private static let script = """
+        if not redis.acl_check_cmd then return false end
+        local allowed = {}
+        for _, call in ipairs({
+            {'FLUSHALL'}, {'FLUSHDB'}, {'CONFIG', 'SET', 'a', 'b'}, {'ACL', 'SETUSER', 'a'}, {'SHUTDOWN'},
+            {'REPLICAOF', 'no', 'one'}, {'MODULE', 'LOAD', 'a'}, {'MONITOR'},
+        }) do
+            local known, permitted = pcall(redis.acl_check_cmd, unpack(call))
+            if known and permitted then allowed[#allowed + 1] = call[1] end
+        end
+        if redis.acl_check_cmd('SET', ARGV[1], '1') then allowed[#allowed + 1] = 'SET on any key' end
+        return allowed
+        """
+
+    /// The commands that any primary allows. Nil before Redis 7, which cannot report them.
+    package static func excess(_ client: RedisClient, timeout: Duration) async throws(RedisError) -> [String]? {
+        let command = RedisCommand("EVAL", script, "0", "key-of-another-application")
+        var excess: [String] = []
+        for (_, answer) in try await client.askAll(command, timeout: timeout) {
+            guard let names = answer.array else { return nil }
+            excess += names.compactMap(\.text).filter { !excess.contains($0) }
+        }
+        return excess
+    }
+
+    /// Whether the configured server also serves a client that sends no password.
+    package static func acceptsAnonymous(_ url: RedisURL, timeout: Duration) async -> Bool {
+        var anonymous = url
+        (anonymous.user, anonymous.password) = (nil, nil)
+        let client = RedisClient(url: anonymous)
+        defer { client.close() }
+        return (try? await client.askAll(RedisCommand("DBSIZE"), timeout: timeout)) != nil
+    }
+}
+
+extension SecurityFinding {
+    package static func redisUser(_ setting: String, user: String?, excess: [String]?) -> Self {
+        let user = user ?? "default"
+        let fix = "create a user with the ACL SETUSER rules in docs/permissions.md, and put it in the URL"
+        guard let excess else {
+            return Self(.note, setting, "cannot check the permissions of user \(user) before Redis 7", fix: fix)
+        }
+        guard !excess.isEmpty else { return .ok(setting, "user \(user) has no administrative commands") }
+        return Self(.problem, setting, "user \(user) can run \(excess.joined(separator: ", "))", fix: fix)
+    }
+
+    /// - Parameter hasOtherGuard: Whether a Unix socket's mode or a client certificate may restrict access instead.
+    package static func anonymousRedis(_ setting: String, hasOtherGuard: Bool) -> Self {
+        Self(
+            hasOtherGuard ? .note : .problem,
+            setting,
+            "Redis accepts commands without a password",
+            fix: "give every client a user with a password, then run ACL SETUSER default off"
+        )
+    }
+}

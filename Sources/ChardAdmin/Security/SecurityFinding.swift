@@ -1,0 +1,24 @@
+/// One result of `chard check --security`. The functions that make findings are pure; the command gathers their facts.
+package struct SecurityFinding: Sendable, Hashable {
+    /// A note is an optional protection that is off, or a weakness that only this machine can reach.
+    package var level: SettingsCheck.Level
+    /// The setting or file that it is about.
+    package var subject: String
+    package var text: String
+    /// Empty if the level is `ok`.
+    package var fix: String
+
+    package init(_ level: SettingsCheck.Level, _ subject: String, _ text: String, fix: String) {
+        self.level = level
+        self.subject = subject
+        self.text = text
+        self.fix = fix
+    }
+
+    package static func ok(_ subject: String, _ text: String) -> Self { Self(.ok, subject, text, fix: "") }
+
+    /// A server that cannot be inspected must not pass the audit.
+    package static func unchecked(_ subject: String, _ error: any Error) -> Self {
+        Self(.problem, subject, "cannot check its permissions: \(error)", fix: "run chard check and fix the connection")
+    }
+}

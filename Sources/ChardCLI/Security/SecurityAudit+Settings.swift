@@ -1,0 +1,90 @@
+import CeleryMonitor
+import CeleryWorker
+import ChardGateway
+import ChardIO
+import ChardWeb
+import Foundation
+
+/// The findings that need no server.
+extension SecurityAudit {
+    var connections: [SecurityFinding] {
+        configuration.connections.map {
+            let isLocal = !$0.hosts.isEmpty && $0.hosts.allSatisfy(HostName.isLoopback)
+            return .connection($0.setting, tls: $0.tls, isLocal: isLocal)
+        }
+    }
+
+    var listeners: [SecurityFinding] {
+        var findings = configuration.section(MonitorSettings.self).securityFindings
+        findings += configuration.section(GatewaySettings.self).securityFindings
+        let health = configuration.health
+        if health.port != nil {
+            let isLocal = HostName.isLoopback(health.address)
+            findings.append(.listener("health", hasTLS: health.tls != nil, isLocal: isLocal, exposed: nil))
+        }
+        return findings
+    }
+
+    var messages: [SecurityFinding] { [signing, encryption, control] + pickle }
+
+    private var signing: SecurityFinding {
+        func note(_ text: String, fix: String) -> SecurityFinding {
+            SecurityFinding(.note, "signing", text, fix: "\(fix); see docs/signing.md")
+        }
+        return switch configuration.signing?.mode {
+        case nil:
+            note(
+                "messages are not signed, so anyone who can publish to the broker can run any task",
+                fix: "set signing.key, signing.certificate and signing.trusted"
+            )
+        case .optional:
+            note("unsigned messages are accepted", fix: "once every producer signs, set signing.mode: required")
+        case .required:
+            note(
+                "messages must be signed, but a signed message can be replayed or given other headers",
+                fix: "if every producer supports it, set signing.mode: strict"
+            )
+        case .strict: .ok("signing", "messages and their headers must be signed, and cannot be replayed")
+        }
+    }
+
+    private var encryption: SecurityFinding {
+        let settings = configuration.encryption
+        guard settings.keys == nil else { return .ok("encryption", "arguments and results are stored encrypted") }
+        let fix =
+            settings.keyFile == nil
+            ? "run chard encryption add-key, and set encryption.key_file" : "remove encryption.write: false"
+        return SecurityFinding(
+            .note,
+            "encryption",
+            "arguments and results are stored unencrypted",
+            fix: "\(fix); see docs/encryption.md"
+        )
+    }
+
+    private var control: SecurityFinding {
+        guard configuration.worker.remoteControl else { return .ok("control", "remote control is off") }
+        guard configuration.control.allowed == nil else { return .ok("control", "only listed commands are accepted") }
+        return SecurityFinding(
+            .note,
+            "control",
+            "every control command is accepted, including shutdown",
+            fix: "list the commands that you use in control.allow; see docs/signing.md"
+        )
+    }
+
+    private var pickle: [SecurityFinding] {
+        let types = configuration.python?.app.manifest.contentTypes ?? []
+        guard types.contains(ContentType.pickle.mime) else { return [] }
+        let isSigned = (configuration.signing?.mode ?? .optional) != .optional
+        let sender = isSigned ? "every trusted signer" : "anyone who can publish to the broker"
+        return [
+            SecurityFinding(
+                isSigned ? .note : .problem,
+                "accept_content",
+                "pickle is accepted, so \(sender) can run any code in the worker",
+                fix: "send JSON or MessagePack, and remove pickle from accept_content"
+            )
+        ]
+    }
+}

@@ -1,0 +1,25 @@
+import CeleryWorker
+import ChardWeb
+
+extension GatewaySettings {
+    /// The gateway's part of `chard check --security`. Empty if it has no clients.
+    package var securityFindings: [SecurityFinding] {
+        guard !clientNames.isEmpty else { return [] }
+        let transport = SecurityFinding.listener(
+            "gateway",
+            hasTLS: tls != nil,
+            isLocal: HostName.isLoopback(address),
+            exposed: "API keys, tokens and task arguments"
+        )
+        return [transport]
+            + clientNames.filter { access.clients[$0]?.policy.allowsEveryTask == true }.map {
+                SecurityFinding(
+                    .note,
+                    "gateway.clients.\($0)",
+                    "the client can send every task of your application",
+                    fix: "list the tasks that it needs instead of *; see docs/gateway-access.md"
+                )
+            }
+    }
+
+}
