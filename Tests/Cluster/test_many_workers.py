@@ -23,29 +23,35 @@ def memory(pid):
 
 
 class Costs:
-    """CPU of broker and workers while nothing is done but heartbeats, and what they hold."""
+    """What an idle fleet costs the broker, Redis, the monitor and its own machines."""
 
-    def __init__(self, services, management, processes, seconds=20):
-        broker = int(services.output("eval", "list_to_integer(os:getpid())."))
+    def __init__(self, broker, management, redis, monitor, processes, seconds=20):
+        self.count = count = len(processes)
         pids = [process.pid for process in processes]
-        before = cpu_seconds(broker), sum(map(cpu_seconds, pids))
-        delivered = management.call("GET", "/overview")["message_stats"]["deliver_get"]
-        begun = time.monotonic()
+
+        def totals():
+            stats, info = management.call("GET", "/overview")["message_stats"], redis.info()
+            return {"published": stats["publish"], "delivered": stats["deliver_get"],
+                    "Redis commands": info["total_commands_processed"],
+                    "Redis ms": 1000 * (info["used_cpu_sys"] + info["used_cpu_user"]),
+                    "broker ms": 1000 * cpu_seconds(broker), "monitor ms": 1000 * cpu_seconds(monitor),
+                    "worker ms": 1000 * sum(map(cpu_seconds, pids))}
+
+        time.sleep(10)                                     # RabbitMQ's counters lag, and must not include the startup
+        before, begun = totals(), time.monotonic()
         time.sleep(seconds)                                # a span to measure, not a wait
-        overview = management.call("GET", "/overview")
-        seconds = time.monotonic() - begun
-        self.events = (overview["message_stats"]["deliver_get"] - delivered) / seconds
-        self.broker_cpu = (cpu_seconds(broker) - before[0]) / seconds
-        self.worker_cpu = (sum(map(cpu_seconds, pids)) - before[1]) / seconds / len(pids)
-        self.broker_memory = memory(broker)[0]
-        self.worker_memory = [sum(values) / len(pids) for values in zip(*map(memory, pids))]
-        self.objects = overview["object_totals"]
+        after, seconds = totals(), time.monotonic() - begun
+        self.rates = {name: (after[name] - before[name]) / seconds for name in after}
+        objects = management.call("GET", "/overview")["object_totals"]
+        resident, private = (sum(values) / count for values in zip(*map(memory, pids)))
+        self.sizes = {**{name: objects[name] for name in ("connections", "channels", "queues")},
+                      "Redis connections": redis.info()["connected_clients"], "broker MB": memory(broker)[0],
+                      "monitor MB": memory(monitor)[0], "MB resident per worker": resident, "MB private": private}
 
     def __str__(self):
-        totals = ", ".join(f"{self.objects[name]} {name}" for name in ("connections", "channels", "queues", "consumers"))
-        return (f"{totals}; {self.events:.0f} messages/s delivered; broker {self.broker_cpu:.1%} of a core and "
-                f"{self.broker_memory:.0f} MB; a worker {self.worker_cpu:.2%} of a core, {self.worker_memory[0]:.0f} MB "
-                f"resident, {self.worker_memory[1]:.0f} MB of its own")
+        sizes = ", ".join(f"{value:.0f} {name}" for name, value in self.sizes.items())
+        rates = ", ".join(f"{value:.1f} {name} ({value / self.count:.2f})" for name, value in self.rates.items())
+        return f"{self.count} workers: {sizes}; per second (and per worker): {rates}"
 
 
 def started(worker, queue, count, *options):
@@ -60,11 +66,15 @@ def started(worker, queue, count, *options):
 
 def test_a_hundred_workers(services, worker, queue, make_app, new_monitor, management, redis, tell):
     app, monitor = make_app(queue), new_monitor(env={"FLOWER_UNAUTHENTICATED_API": "true"})
-    before = management.call("GET", "/overview")["object_totals"]
-    begun = time.monotonic()
-    processes = started(worker, queue, WORKERS)
+    broker = int(services.output("eval", "list_to_integer(os:getpid())."))
+    processes = []
+    for count in (WORKERS // 10, WORKERS * 3 // 10, WORKERS):
+        processes += started(worker, queue, count - len(processes))
+        costs = Costs(broker, management, redis, monitor.process.pid, processes)
+        tell(str(costs))
     names = {process.name for process in processes}
-    tell(f"{WORKERS} workers started within {time.monotonic() - begun:.0f} s; before: {before}")
+    # About 7 at any size. If every worker received every heartbeat, it would be half the number of workers.
+    assert costs.rates["delivered"] / WORKERS < 20
 
     begun = time.monotonic()
     answers = app.control.ping(timeout=20, limit=WORKERS)
@@ -80,11 +90,15 @@ def test_a_hundred_workers(services, worker, queue, make_app, new_monitor, manag
     def seen():
         return {name for name, one in monitor.json("/api/workers?status=1").items() if name in names}
     eventually(lambda: seen() == names, 60, 0.5, what="all workers in the monitor")
-    tell(str(Costs(services, management, processes)))
+
+    dead = processes.pop()
+    dead.kill()
+    eventually(lambda: all(f"missed heartbeat from {dead.name}" in one.log() for one in processes[:10]), 180, 1,
+               what="the other workers to notice a dead one")
 
     results = [app.send_task("examples.add", (number, 1)) for number in range(20 * WORKERS)]
     assert [result.get(timeout=120) for result in results] == [number + 1 for number in range(20 * WORKERS)]
     for process in processes:
         process.signal(15)
-    assert [process.wait(120) for process in processes] == [0] * WORKERS
+    assert [process.wait(120) for process in processes] == [0] * len(processes)
     eventually(lambda: not any(app.control.ping(timeout=1) or []), 30, what="nobody left")
