@@ -40,6 +40,13 @@ def test_a_chord_ends_although_its_last_part_is_killed_before_it_sends_the_callb
     assert result.get(timeout=WAIT) == 6
 
 
+def test_a_task_fails_if_result_extended_cannot_store_its_arguments(proj):
+    proj.write(result_extended=True, accept_content=["json", "pickle"]).start("-c", "1")
+    result = proj.send("add", {"a set"}, {"is not JSON"}, serializer="pickle")
+    eventually(lambda: result.state == "FAILURE", WAIT)
+    assert "not JSON serializable" in str(result.result)
+
+
 def test_a_late_retry_state_does_not_overwrite_the_success_of_the_next_attempt(proj):
     proj.write("""
         from celery.backends.redis import RedisBackend

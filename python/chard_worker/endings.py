@@ -12,6 +12,7 @@ from celery.app.trace import Context, task_has_custom
 from celery.exceptions import TimeLimitExceeded
 from celery.utils.log import get_logger
 from celery.worker.request import Request
+from kombu.exceptions import EncodeError
 from kombu.utils.encoding import safe_repr
 
 from . import channel, chords
@@ -67,7 +68,12 @@ class Endings:
         request, error = self._request(message).request, _exception(exception)
         with _running(request):
             backend = request.task.backend
-            backend.mark_as_failure(request.id, error, request=request._context, store_result=request.store_errors)
+            try:
+                backend.mark_as_failure(request.id, error, request=request._context, store_result=request.store_errors)
+            except EncodeError:
+                # `result_extended` stores the arguments, which the result serializer may be unable to write.
+                context = Context(vars(request._context), args=None, kwargs=None)
+                backend.mark_as_failure(request.id, error, request=context, store_result=request.store_errors)
             _run_handlers(request, error, sends_signal=True)
         return End(channel.FAILED, text=safe_repr(error))
 

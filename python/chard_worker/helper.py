@@ -5,6 +5,7 @@ import traceback
 from typing import Any
 
 from celery.utils.log import get_logger
+from kombu.exceptions import ContentDisallowed, EncodeError, SerializerNotInstalled
 from kombu.serialization import prepare_accept_content
 from kombu.utils.encoding import safe_repr
 
@@ -19,6 +20,8 @@ from .message import Message
 logger = get_logger("celery.worker")
 #: An error inside one of these backend methods may pass, and comes before any handler of the app has run.
 _BACKEND_CALLS = {"store_result", "get_task_meta"}
+#: These never pass.
+_PERMANENT_ERRORS = (ContentDisallowed, EncodeError, SerializerNotInstalled)
 
 
 class Helper:
@@ -42,7 +45,8 @@ class Helper:
         try:
             return method(*([Message(fields, order.body)] if fields else []), **arguments) or End(SUCCEEDED)
         except Exception as error:
-            if any(frame.f_code.co_name in _BACKEND_CALLS for frame, _ in traceback.walk_tb(error.__traceback__)):
+            calls = {frame.f_code.co_name for frame, _ in traceback.walk_tb(error.__traceback__)}
+            if calls & _BACKEND_CALLS and not isinstance(error, _PERMANENT_ERRORS):
                 return End(UNSTORED, text=safe_repr(error))
             logger.exception("The app's code raised %r during %s", error, name)
             return End(FAILED, text=safe_repr(error))
