@@ -35,7 +35,8 @@ package struct SpawnRequest: Sendable {
         guard !program.contains("/") else { return program }
         for folder in (environment["PATH"] ?? "/usr/local/bin:/usr/bin:/bin").split(separator: ":") {
             let candidate = "\(folder)/\(program)"
-            if access(candidate, X_OK) == 0 { return candidate }
+            let isFolder = access("\(candidate)/", F_OK) == 0
+            if !isFolder, access(candidate, X_OK) == 0 { return candidate }
         }
         return program
     }

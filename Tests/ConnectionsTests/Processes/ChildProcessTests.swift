@@ -63,6 +63,13 @@ struct ChildProcessTests {
         #expect(result.status == .code(0))
     }
 
+    @Test func aFolderInThePathIsNotAProgram() async throws {
+        let folder = NSTemporaryDirectory() + "chard-path-\(UUID())"
+        try FileManager.default.createDirectory(atPath: folder + "/true", withIntermediateDirectories: true)
+        defer { try? FileManager.default.removeItem(atPath: folder) }
+        #expect(await run(["true"], environment: ["PATH": "\(folder):/usr/bin:/bin"]).status == .code(0))
+    }
+
     @Test func whatACommandFinds() async {
         let script = "pwd; echo $A; echo oops >&2; ls /proc/self/fd | tr '\\n' ' '; exit 3"
         let result = await run(
