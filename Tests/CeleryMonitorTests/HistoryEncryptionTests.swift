@@ -36,6 +36,20 @@ struct HistoryEncryptionTests {
             let groups = try await history.failures(from: 0)
             #expect(groups.map(\.exception) == ["ValueError"] && groups.map(\.count) == [2])
             #expect(groups.first?.exampleText == "ValueError('hushhush')")
+            let entry = AuditEntry(
+                time: Fixture.now,
+                who: "ann",
+                address: "",
+                action: "worker-rate-limit",
+                subject: "w",
+                details: "hushhush",
+                outcome: "hushhush",
+                isError: false
+            )
+            try await history.add(entry)
+            #expect(try await history.audit(before: nil, limit: 1) == [entry])
+            let marks = try await history.annotations(from: 0, to: Fixture.now + 1)
+            #expect(marks.map(\.text) == ["ann: rate limit hushhush"])
             let stored = ["history", "history-wal"].compactMap {
                 FileManager.default.contents(atPath: "\(folder)/\($0)")
             }

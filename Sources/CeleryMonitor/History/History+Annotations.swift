@@ -1,3 +1,4 @@
+import ChardCrypto
 import GRDB
 
 /// What was changed, and may be why a chart looks as it does.
@@ -80,9 +81,9 @@ extension Annotation {
     fileprivate init(_ row: Row) {
         (time, subject) = (row["time"], row["subject"])
         kind = Kind(rawValue: row["kind"]) ?? .worker
-        text = row["text"]
+        text = Ciphertext.revealed(row["text"])
         guard kind == .action else { return }
-        let (who, action, details) = (row["who"] as String, row["action"] as String, row["details"] as String)
+        let (who, action, details) = (row["who"] as String, row["action"] as String, Ciphertext.revealed(row["details"]))
         // A worker's answer to a new limit does not say which.
         if action.hasPrefix("worker-"), !details.isEmpty {
             text = "\(action.dropFirst("worker-".count).replacing("-", with: " ")) \(details)"

@@ -84,26 +84,7 @@ extension History {
 
     /// The newest first.
     func audit(before: Double?, limit: Int) async throws -> [AuditEntry] {
-        let limit = min(max(limit, 1), Self.maxPage)
-        return try await database.read { db in
-            let rows = try Row.fetchAll(
-                db,
-                sql: "SELECT * FROM audit WHERE time < ? ORDER BY time DESC, number DESC LIMIT ?",
-                arguments: [before ?? 1e300, limit]
-            )
-            return rows.map { row in
-                AuditEntry(
-                    time: row["time"],
-                    who: row["who"],
-                    address: row["address"],
-                    action: row["action"],
-                    subject: row["subject"],
-                    details: row["details"],
-                    outcome: row["outcome"],
-                    isError: row["is_error"]
-                )
-            }
-        }
+        try await audit(AuditFilter(before: before), limit: limit)
     }
 }
 
