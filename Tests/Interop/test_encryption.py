@@ -103,14 +103,21 @@ def site(tmp_path_factory, services, management):
         proj.configure(**top, tasks={"echo": {"unique": True}})
         (folder / "keep.yaml").write_text(yaml.safe_dump(PROCESS, sort_keys=False))
         chard("process", "publish", "keep.yaml")
-        workers = Workers(folder, broker, backend)
+        (folder / "swift").mkdir()
+        workers = Workers(folder / "swift", broker, backend)
         stack.callback(workers.end)
         started = [
             proj.start("-E", "-c", "2", wait=False),
             workers("swift", top=common, options=["-E", "--without-mingle"], wait=False),
+            workers(
+                program=[CHARD, "worker"], config=folder / "queues.yaml", wait=False,
+                options=["-Q", "chard.process", "--without-mingle"],
+            ),
         ]
-        monitor = Monitor(CHARD, folder / "monitor", clean_environment(), broker, backend, services.management, top=top)
+        environment = {**clean_environment(), "FLOWER_UNAUTHENTICATED_API": "true"}
+        monitor = Monitor(CHARD, folder / "monitor", environment, broker, backend, services.management, top=top)
         stack.callback(monitor.stop)
+        stack.callback(proj.open, MARKER)
         for worker in started:
             worker.wait_ready()
         yield SimpleNamespace(
@@ -273,6 +280,7 @@ def test_a_key_is_retired_after_its_data_is_encrypted_again(site):
         return "is retired" in site.chard("encryption", "retire", site.first_key, status=None)[0]
 
     eventually(is_retired, 120, what="a key that nothing needs")
+    assert site.first_key in (site.folder / f"keys.retired-{site.first_key}").read_text()
     assert json.loads(site.chard("encryption", "list", "--json")[0]) == [{"key": site.second_key, "use": "active"}]
     assert MARKER in site.chard("result", site.ids["chain"])[0]
     assert MARKER in site.chard("process", "show", "order", "--json")[0]

@@ -40,7 +40,8 @@ struct EncryptionRetire: EncryptionSubcommand {
         abstract: "Remove a key from the key file.",
         discussion: """
             It fails while Redis or the process database has values that need the key. It does not check the broker, the \
-            outbox, the monitor's history or backups.
+            outbox, audit entries, the monitor's history or backups. It therefore moves the key to a file beside the key \
+            file, from which you can put it back.
             """
     )
 
@@ -67,8 +68,12 @@ struct EncryptionRetire: EncryptionSubcommand {
             }
         }
         var keys = try keys(containing: id)
+        var retired = EncryptionKeyFile()
+        for key in keys.keys where key.id == id { retired.add(key) }
+        let copy = "\(try path()).retired-\(id)"
+        try retired.write(to: copy)
         keys.remove(id)
         try keys.write(to: path())
-        print("key \(id) is retired")
+        print("key \(id) is retired; delete \(copy) when no delayed task, dead letter or backup needs it")
     }
 }
