@@ -202,6 +202,7 @@ def test_strict_mode_rejects_replays_and_changes(strict, keys, chard, tmp_path):
         f"""
         app.send_task("examples.append", ({str(lines)!r}, "once"), headers={{"CC": [{spy!r}]}}).get(60)
         app.send_task("examples.add", (1, 2), queue="elsewhere")
+        app.control.broadcast("ping", timeout=None)  # pika would truncate the float that a timeout puts in a header
         print(json.dumps(app.control.ping(destination=[{strict.worker.name!r}], timeout=60)))
     """,
     )
@@ -315,6 +316,25 @@ def test_the_variables_make_any_app_sign(proj, keys, chard):
 def test_an_app_that_would_not_sign_is_not_started(proj, keys):
     done = proj.write().configure(signing=keys.worker.settings()).run("worker")
     assert done.returncode != 0 and "chard_worker.signing.setup(app)" in done.stderr
+
+
+@pytest.mark.slow
+@in_this_python
+def test_an_app_can_read_signed_messages_before_it_signs(proj, keys, chard):
+    """The first step of the rollout in docs/signing.md."""
+    proj.write(TASKS).configure(signing={"mode": "optional", "trusted": keys.worker.settings()["trusted"]})
+    proj.start("-c", "1")
+    task_id = chard("call", "again", "--args", "[7]", broker=proj.broker, env=keys.client.variables())[0].strip()
+    assert proj.client.AsyncResult(task_id).get(60) == 7
+
+
+@pytest.mark.slow
+@in_this_python
+def test_commands_of_a_signing_app_satisfy_strict_mode(proj, keys):
+    files = {name: keys.worker.settings()[name] for name in ("key", "certificate", "trusted")}
+    proj.write(f"from chard_worker import signing\nsigning.setup(app, **{files!r})\n" + TASKS)
+    proj.start("-c", "1", CHARD_SIGNING_MODE="strict")
+    assert proj.client.AsyncResult(proj.run("call", "again", "--args", "[7]").stdout.strip()).get(60) == 7
 
 
 @pytest.mark.slow

@@ -120,7 +120,7 @@ package struct AppSettings: Sendable {
                 line: nil
             )
         }
-        if let wanted = final.signing, signing?.fulfils(wanted) != true {
+        if let wanted = final.signing, !(signing?.fulfils(wanted) ?? (wanted.key == nil)) {
             context.problem(
                 "the app would not sign its own messages this way; call app.setup_security() or "
                     + "chard_worker.signing.setup(app), or use the CHARD_SIGNING_ variables, which apply to both",

@@ -21,6 +21,7 @@ def translate(report: Report) -> dict[str, Any]:
         trusted=settings.trusted,
         digest=settings.digest,
         mode=None if settings.key else "optional",
+        sign_headers=True if settings.key else None,
         max_age=settings.max_age,
         events=settings.events or None,
     )
