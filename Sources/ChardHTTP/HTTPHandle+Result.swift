@@ -17,6 +17,14 @@ extension HTTPHandle {
     }
 }
 
-extension HTTPCall.Failure {
+extension HTTPCall.Failure: CustomStringConvertible {
     static let closed = HTTPCall.Failure.unreachable(CurlTransfer.closed)
+
+    package var description: String {
+        switch self {
+        case .timedOut: "the request timed out"
+        case .tooLarge: "the response is too large"
+        case .unreachable(let reason), .invalid(let reason): reason
+        }
+    }
 }

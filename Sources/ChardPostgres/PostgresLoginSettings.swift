@@ -5,6 +5,7 @@ struct PostgresLoginSettings {
 
     /// - Parameter addresses: What the host's name stands for; empty for a unix socket.
     func list(addresses: [String]) -> [(name: String, value: String)] {
+        PostgresURL.disablePasswordPrompt
         var list = [("port", "\(url.port)"), ("client_encoding", "UTF8")]
         // As a parameter of its own it would win over the same among the settings.
         list.append(("application_name", url.applicationName ?? options.settings["application_name"] ?? "chard"))

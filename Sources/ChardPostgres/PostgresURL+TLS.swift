@@ -1,3 +1,4 @@
+import CChardLibpq
 import ChardIO
 import Glibc
 
@@ -6,6 +7,11 @@ extension PostgresURL {
     static var environmentSSLMode: PostgresSSLMode? {
         if let text = variable("PGSSLMODE") { return PostgresSSLMode(rawValue: text) }
         return variable("PGREQUIRESSL")?.first == "1" ? .require : nil
+    }
+
+    /// Without a hook, libpq lets OpenSSL ask at the terminal for the password of a key if `sslpassword` is not set.
+    static let disablePasswordPrompt: Void = PQsetSSLKeyPassHook_OpenSSL {
+        PQdefaultSSLKeyPassHook_OpenSSL($0, $1, $2)
     }
 
     static func variable(_ name: String) -> String? {

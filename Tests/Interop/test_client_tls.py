@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import subprocess
 import shutil
 import ssl
 from contextlib import ExitStack, closing
@@ -208,6 +209,16 @@ def test_postgres_is_not_spoken_to_in_clear(scene, broker_url, backend_url, vari
         "check", status=1, env={"CHARD_RELAY_URL": url, **variables}
     )
     assert reason in "".join(output) and not scene.listeners["database"].served
+
+
+@pytest.mark.parametrize("scene", [None], indirect=True)
+def test_postgres_does_not_ask_for_the_password_of_a_key(scene, broker_url, backend_url):
+    key = scene.folder / "locked.key"
+    subprocess.run(["openssl", "pkey", "-in", scene.block["key"], "-aes128", "-passout", "pass:word", "-out", key], check=True)
+    scene.block["key"] = str(key)
+    settings = scene.write("locked", relay=scene.database("database"))
+    output = "".join(Command(broker_url, backend_url, scene.folder)("check", "--config", str(settings), status=1))
+    assert "could not load private key" in output and "pass phrase" not in output
 
 
 @pytest.fixture

@@ -1,5 +1,7 @@
+import ChardHTTP
 import ChardIO
 import Foundation
+import Logging
 import Testing
 
 @testable import ChardWeb
@@ -26,6 +28,13 @@ import Testing
     private func hs256(header: String) -> String {
         let signed = Base64URL.encode(Data(header.utf8)) + ".e30"
         return signed + "." + Base64URL.encode(Data(Digest.hmac(Array(signed.utf8), key: Array(Self.secret.utf8))))
+    }
+
+    @Test func aTokenIsNotJudgedWithoutTheIssuersKeys() async {
+        let keys = KeySet(url: "not a URL", client: HTTPClientSettings(), logger: Logger(label: "test"))
+        await #expect(throws: KeySet.Unavailable.self) {
+            try await TokenVerifier(secrets: [], keys: keys).claims(Self.es256)
+        }
     }
 
     @Test func ed448IsVerified() throws {

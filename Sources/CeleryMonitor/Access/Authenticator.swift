@@ -91,7 +91,7 @@ struct Authenticator: Sendable {
             let name = jwt.roles.name(claims)
             let trust = jwt.trust
             if let problem = claims.problem(issuer: trust.issuer, audience: trust.audience, now: WallClock.seconds) {
-                return .refused(name, "invalid token: \(problem)")
+                return .refused(name, "the token is invalid: \(problem)")
             }
             guard let role = jwt.roles.role(claims) else {
                 return .refused(name, "the token grants no role in this monitor")
@@ -100,7 +100,7 @@ struct Authenticator: Sendable {
             let identity = Identity(name: name, role: role, method: .bearer, approves: approves)
             return .known(identity, session: nil, until: claims.number("exp"))
         } catch {
-            return .refused("", "invalid token: \(error)")
+            return .refused("", "the token is invalid: \(error)")
         }
     }
 }

@@ -45,7 +45,7 @@ package struct CertificateStatus: Sendable {
         keyProblem: String?,
         now: Double
     ) -> (Level, String) {
-        guard let period else { return (.unusable, "cannot be read as PEM; check its path and permissions") }
+        guard let period else { return (.unusable, "cannot be read as PEM; check its path, format and permissions") }
         let left = period.end - now
         if left < 0 { return (.expired, "expired \(rounded(-left)) ago; renew it") }
         if let keyProblem { return (.unusable, "cannot be used: \(keyProblem); replace both files") }
@@ -74,8 +74,11 @@ package struct CertificateStatus: Sendable {
             let stamps = [file.path, file.keyPath].map { $0.flatMap { FileStamp($0) } }
             if let known = cache.withLock({ $0[file] }), known.stamps == stamps { return known }
             var contents = Contents(stamps: stamps)
-            guard let text = try? SettingsFile.contents(of: file.path) else { return contents }
-            contents.periods = CertificatePeriod.all(inPEM: Array(text.utf8))
+            // The text around PEM blocks may have any encoding.
+            guard let data = try? FileHandle(forReadingAtPath: file.path)?.read(upToCount: 4 << 20) else {
+                return contents
+            }
+            contents.periods = CertificatePeriod.all(inPEM: Array(data))
             // libpq and the signing keys may have a password, which is not known here.
             if let key = file.keyPath, (try? SettingsFile.contents(of: key))?.contains("ENCRYPTED") != true {
                 do { _ = try TLSContext(certificatePath: file.path, keyPath: key) } catch {

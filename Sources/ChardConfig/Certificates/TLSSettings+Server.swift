@@ -37,14 +37,14 @@ extension SettingsReader {
         var tls = context.tls
         if let former { (tls.certificatePath, tls.keyPath) = former }
         let isEnabled = reader.flag(keys.enabled)
-        let (certificatePath, keyPath) = (reader.text(keys.certificate)?.text, reader.text(key)?.text)
+        let (certificatePath, keyPath) = (reader.keyFilePath(keys.certificate)?.text, reader.keyFilePath(key)?.text)
         if reader.setsAny([keys.certificate, key]) {
             (tls.certificatePath, tls.keyPath) = (certificatePath, keyPath)
             if former != nil { reader.problem("cannot be combined with tls_certificate", keys.certificate) }
             if keyPath == nil, certificatePath != nil { reader.problem("needs key as well", keys.certificate) }
             if keyPath != nil, certificatePath == nil { reader.problem("needs certificate as well", key) }
         }
-        let authority = reader.text(keys.authority)?.text
+        let authority = reader.keyFilePath(keys.authority)?.text
         if reader.has(keys.authority) { tls.authorityPath = authority == "system" ? nil : authority }
         let version = reader.choice(ConfigKeys.TLS.minVersion, of: TLSSettings.Version.self)
         tls.minimumVersion = version ?? tls.minimumVersion

@@ -27,7 +27,7 @@ public struct EncryptionSettings: Sendable {
     init(reading reader: SettingsReader) {
         let names = ConfigKeys.Encryption.self
         let write = reader.flag(names.write)
-        guard let path = reader.text(names.keyFile) else {
+        guard let path = reader.keyFilePath(names.keyFile) else {
             if write == true { reader.problem("needs encryption.key_file", names.write) }
             return
         }

@@ -26,7 +26,7 @@ package struct SigningSettings: Sendable {
     init?(reading reader: SettingsReader) {
         let keys = ConfigKeys.Signing.self
         let (key, certificate, trusted) = (
-            reader.text(keys.key), reader.text(keys.certificate), reader.text(keys.trusted)
+            reader.keyFilePath(keys.key), reader.keyFilePath(keys.certificate), reader.keyFilePath(keys.trusted)
         )
         let password = reader.text(keys.keyPassword)
         digest = reader.choice(keys.digest, of: SignatureDigest.self) ?? .sha256

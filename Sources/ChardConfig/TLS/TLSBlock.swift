@@ -65,7 +65,7 @@ extension TLSSettings {
     }
 
     private static func file(_ reader: SettingsReader, _ key: ConfigKey) -> String? {
-        guard let value = reader.text(key) else { return nil }
+        guard let value = reader.keyFilePath(key) else { return nil }
         guard FileManager.default.isReadableFile(atPath: value.text) else {
             reader.problem("cannot read the file \(value.quoted); check its path and permissions", key, at: value)
             return nil

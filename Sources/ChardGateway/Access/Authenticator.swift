@@ -95,6 +95,8 @@ final class Authenticator: Sendable {
             claims = try await withDeadline(timeout, "fetching the signing keys") { try await verifier.claims(token) }
         } catch let problem as TokenProblem {
             throw invalid(problem.description)
+        } catch let outage as KeySet.Unavailable {
+            throw Problem(.unavailable, outage.description)
         }
         if let reason = claims.problem(issuer: jwt.trust.issuer, audience: jwt.trust.audience, now: now) {
             throw invalid(reason)

@@ -7,7 +7,8 @@ package struct ConsulRight: Sendable, Hashable, Codable, CustomStringConvertible
     /// `service`, `key`, `session`, …
     var resource: String
     /// What of it: a service's name, a key.
-    var segment: String
+    /// Consul's response omits an empty one.
+    var segment: String?
     var access: Access
     private var isAllowed: Bool?
 
@@ -26,7 +27,7 @@ package struct ConsulRight: Sendable, Hashable, Codable, CustomStringConvertible
 
     var isMissing: Bool { isAllowed == false }
 
-    package var description: String { "\(access.rawValue) \(resource) \(segment)" }
+    package var description: String { "\(access.rawValue) \(resource) \(segment ?? "")" }
 }
 
 extension ConsulClient {

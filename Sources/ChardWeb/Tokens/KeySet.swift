@@ -6,6 +6,11 @@ import Logging
 /// The public keys of somebody who signs tokens (JWKS, RFC 7517): fetched when first needed, again when they are an hour
 /// old, and when a token names a key that is not among them, but then at most every half minute.
 package actor KeySet {
+    /// No token can be judged, because the keys have never been fetched.
+    package struct Unavailable: Error, CustomStringConvertible {
+        package let description = "the issuer's signing keys cannot be fetched; the server's log has the reason"
+    }
+
     private static let lifetime = 3600.0
     private static let pause = 30.0
     /// More keys than this are not tried for one token.
@@ -27,10 +32,11 @@ package actor KeySet {
     }
 
     /// The keys of that id; without an id all of them. Old ones while the server does not answer.
-    func keys(_ id: String?) async -> [PublicKey] {
+    func keys(_ id: String?) async throws(Unavailable) -> [PublicKey] {
         let now = WallClock.seconds
         let isMissing = keys.isEmpty || id.map { found($0).isEmpty } ?? false
         if isMissing || now - fetched > Self.lifetime, fetch != nil || now - tried > Self.pause { await refresh(now) }
+        guard fetched > 0 else { throw Unavailable() }
         return id.map(found) ?? keys
     }
 

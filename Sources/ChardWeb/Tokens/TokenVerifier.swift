@@ -44,7 +44,7 @@ package struct TokenVerifier: Sendable {
         guard Self.publicKeyAlgorithms.contains(algorithm), let keys else {
             throw TokenProblem("its signing algorithm \(algorithm.prefix(20)) is not allowed")
         }
-        let candidates = await keys.keys(token.header.kid).filter { $0.algorithms.contains(algorithm) }
+        let candidates = try await keys.keys(token.header.kid).filter { $0.algorithms.contains(algorithm) }
         if let weakness = candidates.first?.weakness, candidates.allSatisfy({ $0.weakness != nil }) {
             throw TokenProblem(weakness)
         }

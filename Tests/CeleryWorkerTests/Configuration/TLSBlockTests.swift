@@ -34,6 +34,16 @@ struct TLSBlockTests {
         #expect(try connections(yaml)[setting] == .some(Self.inherited))
     }
 
+    @Test(
+        arguments: ["CHARD_TLS_KEY", "CHARD_HEALTH_TLS_KEY", "CHARD_SIGNING_KEY", "CHARD_ENCRYPTION_KEY_FILE"],
+        ["-----BEGIN EC PRIVATE KEY-----\nc2VjcmV0", "c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0c2U="]
+    )
+    func aKeyInPlaceOfItsPathIsNotRepeated(variable: String, key: String) {
+        let error = #expect(throws: ConfigurationError.self) { try connections("", [variable: key]) }
+        let text = error.map { "\($0)" } ?? ""
+        #expect(text.contains("not its content") && !text.contains("c2VjcmV0"))
+    }
+
     @Test func theSharedBlockDoesNotTurnTLSOn() throws {
         let found = try connections("broker: {url: 'amqp://h'}\nresult_backend: {url: 'redis://h'}")
         #expect(found.count == 2 && found.values.allSatisfy { $0 == nil })
