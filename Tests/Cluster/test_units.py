@@ -1,5 +1,7 @@
 """The package's services as systemd runs them, in a container that it has booted."""
+import json
 import re
+import urllib.request
 from collections.abc import Callable, Iterator
 
 import django_under_test
@@ -52,6 +54,22 @@ def test_started_means_ready(machine: Machine, queue: str, send: Callable[..., A
     assert send("ai.inference.echo", 1).get(timeout=30) == 1
     machine.run("systemctl enable --now chard-beat chard-monitor && systemctl is-active chard-beat chard-monitor")
     machine.run("systemctl disable --now chard-beat chard-monitor")
+
+
+def test_the_gateway_runs_a_task(machine, queue, send):
+    port = own_port()
+    lines = [f"gateway: {{port: {port}, clients: {{shop: {{tasks: [ai.inference.echo], queues: [{queue}]}}}}}}"]
+    machine.run("\n".join(["cp -p /etc/chard/queues.yaml /tmp; cat >>/etc/chard/queues.yaml <<'END'", *lines, "END"]))
+    try:
+        machine.run("systemctl start chard-gateway")
+        key = machine.run("set -a; . /etc/default/chard; chard gateway keys create shop 2>/dev/null").strip()
+        body = json.dumps({"task": "ai.inference.echo", "args": ["hello"], "queue": queue}).encode()
+        headers = {"Authorization": f"Bearer {key}", "Content-Type": "application/json", "Prefer": "wait=30"}
+        with urllib.request.urlopen(urllib.request.Request(f"http://127.0.0.1:{port}/v1/tasks", body, headers), timeout=60) as answer:
+            assert json.load(answer)["result"] == "hello"
+    finally:
+        machine.run("systemctl stop chard-gateway; cp -p /tmp/queues.yaml /etc/chard")
+    assert machine.shown("chard-gateway", "Result") == "success"
 
 
 def test_the_override_of_the_manual_runs_a_python_app(machine, queue, tmp_path, broker_url, backend_url, make_app):
