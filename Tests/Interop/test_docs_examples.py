@@ -111,8 +111,8 @@ def test_documentation_has_no_warning(module: str, tmp_path: Path) -> None:
 #: What stands in blocks like those of a shell, and is none: Redis' rights, SQL, Consul's rules, configuration, output.
 OTHER_TEXT = re.compile(r"(ACL|CREATE|GRANT|\w+_prefix|quorum_queue\.|minute) ?")
 #: Programs that are not Chard's. What they are given is not looked at, but for files of this repository.
-OTHERS = {"apt", "cd", "curl", "docker", "eval", "git", "install", "rabbitmqctl", "set", "sudoedit", ".", "swift",
-          "helm", "kubectl", "systemctl", "pip", "celery", "python", ".run/venv/bin/python", "kill", "cat"}
+OTHERS = {"apt", "cd", "curl", "docker", "eval", "mkdir", "git", "install", "rabbitmqctl", "set", "sudoedit", ".", "swift",
+          "helm", "kubectl", "redis-cli", "./renew-certificate", "export", "systemctl", "pip", "celery", "python", ".run/venv/bin/python", "kill", "cat"}
 PUNCTUATION = set("();<>|&")
 
 
@@ -217,7 +217,7 @@ def check(program: dict[str, Any], words: list[str]) -> str | None:
         units = [f"{word.partition('@')[0]}{'@' if '@' in word else ''}.service" for word in words if "chard" in word]
         return next((unit for unit in units if not (ROOT / "deploy/package/units" / unit).exists()), None)
     files = [word for word in words if re.match(r"(deploy|scripts|docs|Examples|Tests)/|[\w-]+\.yml$", word)]
-    if missing := [file for file in files if not (ROOT / file).exists()]:
+    if missing := [file for file in files if not (ROOT / file).exists() and "/secrets/" not in file]:
         return f"there is no {missing[0]}"
     if name in files:
         if not os.access(ROOT / name, os.X_OK):

@@ -270,16 +270,16 @@ def test_a_cold_shutdown_ends_the_children(start, bare, queue):
     eventually(lambda: bare.ready(queue) == 1, WAIT, what="the message at the broker")
 
 
-def test_children_that_cannot_start(start, tmp_path):
-    """Here because their settings are gone. The tasks wait, tries get rarer, and nothing is lost."""
-    process, app = start(processes=2)
-    settings = tmp_path / "queues-1.yaml"
-    text = settings.read_text()
-    settings.write_text("nonsense: 1")
+def test_children_that_cannot_start(worker, queue, make_app, tmp_path):
+    """Here because a file of their settings is gone. The tasks wait, tries get rarer, and nothing is lost."""
+    needed, app = tmp_path / "ca.pem", make_app(queue)
+    needed.touch()
+    process = worker(queue, top={**top(processes=2), "tls": {"ca": str(needed)}})
+    needed.unlink()
     results = [app.send_task("examples.add", (n, n)) for n in range(5)]
     process.wait_for_log(re.compile(r"exited with 'exitcode 1' while it was starting; tasks wait until"), count=2)
     assert process.counted(re.compile("while it was starting")) < 10, "it does not try without a pause"
-    settings.write_text(text)
+    needed.touch()
     assert [result.get(timeout=WAIT) for result in results] == [0, 2, 4, 6, 8]
 
 

@@ -106,7 +106,7 @@ def test_the_shipped_and_the_generated_file_are_valid(schema: dict[str, Any], tm
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 def test_the_examples_of_the_manual_are_valid(schema: dict[str, Any], page: Path) -> None:
     for language, text in EXAMPLE.findall(page.read_text("utf-8")):
-        if language == "yaml":
+        if language == "yaml" and not text.startswith("# values.yaml"):   # test_helm_chart.py checks those
             outer = "monitor:\n  alerts:\n" if text.startswith("    ") else ""
             assert not errors(schema, outer + text)
 

@@ -72,7 +72,7 @@ struct BeatSettingsTests {
         arguments: [
             (
                 "{tasks: {}}",
-                "tasks: unknown key; known: entries, timezone, lock, lock_ttl, max_interval, key_prefix, cron_starting_deadline"
+                "tasks: unknown key; known: entries, timezone, lock, lease, lock_ttl, max_interval, key_prefix, cron_starting_deadline"
             ),
             (
                 "{timezone: Europe/Berln}",

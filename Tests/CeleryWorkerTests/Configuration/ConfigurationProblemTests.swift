@@ -14,7 +14,7 @@ struct ConfigurationProblemTests {
                 "queues:\n  inference:\n    concurency: 3",
                 "queues.yaml:3: queues.inference.concurency: unknown key; did you mean \"concurrency\"?"
             ),
-            ("management: {xyz: 1}", "queues.yaml:1: management.xyz: unknown key; known: url, timeout, default_queue_type"),
+            ("management: {xyz: 1}", "queues.yaml:1: management.xyz: unknown key; known: url, timeout, default_queue_type, tls"),
             ("broker: 5", "queues.yaml:1: broker: must be a map of settings"),
             ("- a", "queues.yaml:1: must be a map of settings"),
             ("queues: {a: [1]}", "queues.yaml:1: queues.a: must be a map of settings"),
