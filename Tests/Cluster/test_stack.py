@@ -181,7 +181,8 @@ def test_each_identity_has_only_its_permissions(stack, client):
     assert "postgres://" not in stack.run("gateway", "cat", "/chard/queues.yaml")
     assert stack.sql("select string_agg(rolname, ' ') from pg_roles where rolsuper or rolcreaterole or rolbypassrls") == "chard"
     assert stack.sql("select has_table_privilege('monitor', 'agent_data', 'select'), has_schema_privilege('worker', 'chard', 'create')") == "f|f"
-    assert "permission denied" in denied("consul", "consul", "kv", "put", "-token", stack.secret("consul_worker"), "service/postgres/x", "1")
+    as_worker = ("env", "-u", "CONSUL_HTTP_TOKEN_FILE", f"CONSUL_HTTP_TOKEN={stack.secret('consul_worker')}")
+    assert "permission denied" in denied("consul", *as_worker, "consul", "kv", "put", "service/postgres/x", "1")
     # The owner of the tables is allowed to do what workers are not.
     with admin_container(stack):
         assert stack.run("admin", "chard", "shards", "status")
