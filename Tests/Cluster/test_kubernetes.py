@@ -266,6 +266,21 @@ def test_a_changed_config_map_is_applied_only_if_it_is_valid(chard, client):
         assert restarts(other) == before and ready(other) == {pod}
 
 
+def test_a_switch_to_autoscaling_keeps_the_replicas(chard):
+    with chard.sibling("scaled") as other:
+
+        def replicas_after(changes):
+            other.upgrade({"workers": {"idle": changes}})
+            return other.get("deployment", "scaled-chard-worker-idle")["spec"]["replicas"]
+
+        assert replicas_after({"queues": ["idle"], "replicas": 2}) == 2
+        assert replicas_after({"replicas": None, "scaledExternally": True}) == 2
+        assert replicas_after({}) == 2
+        other.kubectl("scale", "deployment/scaled-chard-worker-idle", "--replicas=3")
+        assert replicas_after({}) == 3
+        assert "replicas: 3" not in other.helm("get", "manifest", "scaled").stdout
+
+
 def test_tls_signing_and_encryption(chard, client, tmp_path):
     key, certificate = tmp_path / "tls.key", tmp_path / "tls.crt"
     request = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "90", "-subj", "/CN=safe-chard"]

@@ -18,8 +18,8 @@ from support.services import ROOT
 
 pytestmark = pytest.mark.chard
 CHART = ROOT / "deploy" / "helm" / "chard"
-HELM = shutil.which("helm", path=ROOT / ".run/kube/tools/bin") or shutil.which("helm")
-needs_helm = pytest.mark.skipif(not HELM, reason="Helm is not installed: run scripts/install kube")
+HELM = shutil.which("helm", path=f"{ROOT}/.run/helm/bin:{ROOT}/.run/kube/tools/bin") or shutil.which("helm")
+needs_helm = pytest.mark.skipif(not HELM, reason="Helm is not installed: run scripts/install helm")
 SCHEMA = jsonschema.Draft7Validator(json.loads((CHART / "values.schema.json").read_text()))
 EXAMPLES = re.findall(r"^```yaml\n(# values.yaml\n.*?)^```", (ROOT / "docs/kubernetes.md").read_text(), re.M | re.S)
 
@@ -196,14 +196,29 @@ def test_a_certificate_switches_probes_and_scraping_to_https():
 
 
 @needs_helm
-def test_settings_as_text_keep_their_order():
-    text = "queues:\n  z: {routes: [a.*]}\n  a: {routes: ['*']}\nmonitor:\n  max_age: 1d\n\nworker: {grace_period: 7}"
+@pytest.mark.parametrize("newline", ["\n", "\r\n"])
+def test_settings_as_text_keep_their_order(newline):
+    text = "queues:\n  z: {routes: [a.*]}\n  a: {routes: ['*']}\nmonitor:\n\n  max_age: 1d\nworker: {grace_period: 7}"
+    text = f"{text}\n...\n".replace("\n", newline)
     values = json.dumps({"settingsText": text, "monitor": {"enabled": True}})
     worker, monitor = (yaml.safe_load(settings(name, values)) for name in ("worker-default", "monitor"))
     assert list(worker["queues"]) == list(monitor["queues"]) == ["z", "a"]
     assert list(worker) == ["queues", "worker"]
     assert set(monitor["monitor"]) == {"max_age", "access"}
     assert pod("worker-default", values)["spec"]["terminationGracePeriodSeconds"] == 27
+
+
+@needs_helm
+@pytest.mark.parametrize("release", ["1st", "shop.v2"])
+def test_service_names_are_dns_labels(release):
+    names = [name for kind, name in render("trial: {enabled: true}", release) if kind == "Service"]
+    assert names and all(re.fullmatch("[a-z][a-z0-9-]*", name) for name in names)
+
+
+@needs_helm
+def test_the_test_pod_can_pull_its_workers_image():
+    objects = render("workers: {a: {image: {repository: private/a}, imagePullSecrets: [{name: login}]}}")
+    assert objects["Pod", "chard-test-a"]["spec"]["imagePullSecrets"] == [{"name": "login"}]
 
 
 @needs_helm
@@ -221,6 +236,7 @@ def test_long_names_fit():
         ("workers: {a: {queues: [a], autoscale: {max: 3}, replicas: 2}}", "remove `replicas`"),
         ("{existingConfigMap: mine, settings: {queues: {a: {}}}}", "exclude each other"),
         ("settings: {health: {port: 9000}}", "sets health.port itself"),
+        ("settingsText: '{queues: {a: {}}}'", "JSON style"),
         ("autoscaler: {enabled: true}", "nothing to scale"),
         ("tls: {requireClientCertificate: true}", "needs HTTPS"),
     ],

@@ -1,6 +1,8 @@
 {{/* The prefix of every object's name. It leaves room for a component's name within 63 characters. */}}
 {{- define "chard.name" -}}
-{{- $name := ternary .Release.Name (printf "%s-chard" .Release.Name) (contains "chard" .Release.Name) -}}
+{{- $name := ternary .Release.Name (printf "%s-chard" .Release.Name) (contains "chard" .Release.Name) | replace "." "-" -}}
+{{- /* A Service's name must start with a letter. */ -}}
+{{- if regexMatch "^[0-9]" $name }}{{ $name = printf "chard-%s" .Release.Name | replace "." "-" }}{{ end -}}
 {{- if gt (len $name) 24 -}}
 {{- printf "%s-%s" (trunc 17 $name | trimSuffix "-") (sha256sum $name | trunc 6) -}}
 {{- else -}}

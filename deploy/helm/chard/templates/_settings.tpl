@@ -57,7 +57,8 @@ Other pods do not get the sections of the monitor and the autoscaler, so they do
 {{- end -}}
 {{- with $root.Values.settingsText -}}
 {{- /* toYaml sorts keys, so only the sections that the chart changes are written again. */ -}}
-{{- $text := printf "%s\n" . -}}
+{{- $text := regexReplaceAll "(?m)^[.]{3} *$" (printf "%s\n" . | replace "\r\n" "\n" | trimPrefix "\ufeff") "" -}}
+{{- if regexMatch "^(\\s|---|#.*\n)*[{]" $text }}{{ fail "settingsText is in JSON style: write one section per line, or use settings" }}{{ end -}}
 {{- range list "monitor" "autoscale" "shards" }}{{ $text = regexReplaceAll (printf "(?m)^%s:.*\n(([ #].*)?\n)*" .) $text "" }}{{ end -}}
 {{- $text }}{{ with pick $settings "monitor" "autoscale" "shards" }}{{ toYaml . }}{{ end -}}
 {{- else -}}

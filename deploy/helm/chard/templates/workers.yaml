@@ -22,6 +22,12 @@ automountServiceAccountToken: false
 {{- $pod := dict "root" $ "role" "worker" "component" $component "options" $options "args" $args "grace" (add $grace 20) "env" (dict "CHARD_WORKER_GRACE_PERIOD" $grace) }}
 {{- if $track.isCanary }}{{ $_ := set $pod "replicas" (dig "replicas" 1 $worker.canary) }}
 {{- else if not $isScaled }}{{ $_ := set $pod "replicas" (dig "replicas" 2 $worker) }}
+{{- else }}
+{{- /* Dropping a count that Helm still owns would reset it to 1, and stop busy workers. The first scaling takes it over. */}}
+{{- $live := lookup "apps/v1" "Deployment" $.Release.Namespace (printf "%s-%s" (include "chard.name" $) $component) }}
+{{- range dig "metadata" "managedFields" list $live }}
+{{- if and (eq .operation "Apply") (hasKey (dig "fieldsV1" "f:spec" dict .) "f:replicas") }}{{ $_ := set $pod "replicas" $live.spec.replicas }}{{ end }}
+{{- end }}
 {{- end }}
 {{- include "chard.deployment" $pod }}
 {{- end }}

@@ -1,5 +1,5 @@
 {{- range $name, $worker := include "chard.workers" . | fromYaml }}
-{{- $options := include "chard.options" (list $ (pick $worker "image" "app" "secrets" "env" "envFrom") $.Values.test) | fromYaml }}
+{{- $options := include "chard.options" (list $ (pick $worker "image" "imagePullSecrets" "app" "secrets" "env" "envFrom" "volumes" "volumeMounts" "serviceAccountName") $.Values.test) | fromYaml }}
 {{- $args := list "call" $options.task (printf "--wait=%d" (int $options.timeout)) }}
 {{- with $worker.queues | default ((include "chard.given" $ | fromYaml).queues | default dict | keys | sortAlpha) }}
 {{- $args = append $args (printf "--queue=%s" (first .)) }}
