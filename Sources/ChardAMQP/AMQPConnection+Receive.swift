@@ -8,7 +8,7 @@ extension AMQPConnection {
         static let bytes = 4 << 20
     }
 
-    /// Takes in what one read of the socket brings, services heartbeats, and returns at once.
+    /// Takes in what has arrived, services heartbeats, and returns at once.
     ///
     /// Heartbeats are sent and missed only inside librabbitmq's calls: call this at least every quarter of the
     /// interval.
@@ -21,7 +21,8 @@ extension AMQPConnection {
             if status == AMQP_STATUS_TIMEOUT.rawValue { break }
             try check(status: status, "reading from the broker")
             try take(frame)
-        } while hasInput && !receiver.holds(Turn.deliveries, bytes: Turn.bytes)
+            // With TLS, one read brings one record, which holds only a few messages.
+        } while (hasInput || url.tls) && !receiver.holds(Turn.deliveries, bytes: Turn.bytes)
         // Everything needed was copied.
         buffers.release(state)
         return receiver.take()

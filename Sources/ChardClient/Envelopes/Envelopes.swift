@@ -44,8 +44,9 @@ package final class Envelopes: Sendable {
             try signing?.signHeaders(of: &message)
             return message
         }
-        message.body = try Self.uncompressedBody(of: raw, DecodingLimits(maxInflationRatio: .max))
-        return try seal(message, compression: raw.compression)
+        let compression = raw.compression
+        message.body = try Self.uncompressedBody(of: raw, compression, DecodingLimits(maxInflationRatio: .max))
+        return try seal(message, compression: compression)
     }
 
     private func seal(_ plain: AMQPMessage, compression: String?) throws -> AMQPMessage {
@@ -110,9 +111,10 @@ package final class Envelopes: Sendable {
     ) throws(MessageError) -> RawMessage {
         let isRequired = !acceptsUnsigned && (signing?.mode ?? .optional) != .optional
         var parts = MessageParts(properties: message.content, body: [])
+        let compression = message.compression
         do {
             let isSigned = parts.properties.contentType == AuthEnvelope.contentType
-            if isSigned || !isRequired { parts.body = try Self.uncompressedBody(of: message, limits) }
+            if isSigned || !isRequired { parts.body = try Self.uncompressedBody(of: message, compression, limits) }
             try signing?.unwrap(&parts, isRequired: isRequired)
         } catch {
             let isUntrusted = isRequired || error is UntrustedMessage
@@ -128,17 +130,21 @@ package final class Envelopes: Sendable {
             )
         }
         let opened = message.replacingContent(with: parts)
-        guard opened.compression != nil, var properties = opened.decodedProperties else { return opened }
+        guard compression != nil, var properties = opened.decodedProperties else { return opened }
         properties.headers?["compression"] = nil
         return (try? properties.encoded()).map { RawMessage(properties: $0, body: parts.body) } ?? opened
     }
 
-    private static func uncompressedBody(of message: RawMessage, _ limits: DecodingLimits) throws -> [UInt8] {
+    private static func uncompressedBody(
+        of message: RawMessage,
+        _ compression: String?,
+        _ limits: DecodingLimits
+    ) throws -> [UInt8] {
         let size = message.body.count
         guard size <= limits.maxBodyBytes else {
             throw CeleryError.unencodable("its body has \(size) bytes, the limit is \(limits.maxBodyBytes)")
         }
-        guard let name = message.compression else { return Array(message.bytes[message.body]) }
+        guard let name = compression else { return Array(message.bytes[message.body]) }
         let (inflated, overflow) = size.multipliedReportingOverflow(by: limits.maxInflationRatio)
         let most = min(limits.maxBodyBytes, overflow ? .max : max(inflated, 1 << 20))
         let format = try Compression.Format(named: CompressionFormat(name: name)?.headerValue ?? name)

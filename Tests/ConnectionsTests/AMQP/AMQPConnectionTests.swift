@@ -1,3 +1,4 @@
+import Glibc
 import Testing
 
 @testable import ChardAMQP
@@ -94,6 +95,24 @@ struct AMQPTLSTests {
         let url = try BrokerUnderTest.tlsURL
         #expect(code(url) { _ in } == nil)
         #expect(code(url) { ($0.certificatePath, $0.keyPath) = (nil, nil) } == nil)
+    }
+
+    /// A worker pauses after each batch, so one record per batch would limit it to about 3,000 tasks per second.
+    @Test func oneBatchTakesAllRecordsThatHaveArrived() async throws {
+        var options = AMQPOptions()
+        options.tls = BrokerUnderTest.tls
+        let (connection, queue) = (try AMQPConnection(BrokerUnderTest.tlsURL, options: options), BrokerUnderTest.name())
+        defer { connection.close() }
+        try connection.openChannel(1)
+        _ = try connection.declareQueue(queue, durable: false, exclusive: true, channel: 1)
+        try connection.consume(queue, consumerTag: "test", channel: 1)
+        let message = AMQPMessage.to(queue, String(repeating: "x", count: 1500))
+        try await BrokerUnderTest.publisher { try await $0.publish(Array(repeating: message, count: 20), timeout: .seconds(60)) }
+        var arrived = [UInt8](repeating: 0, count: 30_000)
+        for _ in 0..<6000 where recv(connection.descriptor, &arrived, 30_000, Int32(MSG_PEEK | MSG_DONTWAIT)) < 30_000 {
+            try await Task.sleep(for: .milliseconds(10))
+        }
+        #expect(try connection.receive().batch?.deliveries.count ?? 0 > 15)
     }
 
     @Test func anotherAuthorityIsNotTrusted() throws {
