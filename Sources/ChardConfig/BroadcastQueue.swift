@@ -24,7 +24,9 @@ extension QueueSettings {
     package func isCalled(_ name: String) -> Bool { self.name == name || broadcast == name }
 
     /// Whether a queue of that name is a worker's own.
-    package static func isOfOneWorker(_ name: String) -> Bool { name.hasPrefix(prefix) || name.hasPrefix(startupExchange + ".") }
+    package static func isOfOneWorker(_ name: String) -> Bool {
+        name.hasPrefix(prefix) || name.hasPrefix(startupExchange + ".")
+    }
 
     /// kombu lets the broker delete the queue with its last consumer. This one also survives a lost connection, with what came
     /// meanwhile, and is gone soon after its worker all the same.

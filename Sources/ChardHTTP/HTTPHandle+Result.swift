@@ -12,7 +12,8 @@ extension HTTPHandle {
         case CURLE_OPERATION_TIMEDOUT: .timedOut
         case CURLE_BAD_CONTENT_ENCODING: .unreachable("the response cannot be decompressed")
         case CURLE_UNSUPPORTED_PROTOCOL, CURLE_WEIRD_SERVER_REPLY: .unreachable("the response is not HTTP")
-        default: .unreachable(curl.reason(code, host: url.server.host) + (proxy.map { ", through the proxy \($0)" } ?? ""))
+        default:
+            .unreachable(curl.reason(code, host: url.server.host) + (proxy.map { ", through the proxy \($0)" } ?? ""))
         }
     }
 }

@@ -20,7 +20,9 @@ extension RedisURL {
             (settings.certificatePath, settings.keyPath) = (nil, nil)
         }
         // `ssl_cert_reqs=required` turns both checks back on.
-        if !defaults.verifiesPeer, query.contains(where: { $0.name == "ssl_cert_reqs" }) { settings.verifiesHostname = true }
+        if !defaults.verifiesPeer, query.contains(where: { $0.name == "ssl_cert_reqs" }) {
+            settings.verifiesHostname = true
+        }
         var isWanted = text.lowercased().hasPrefix("rediss")
         var given: [String] = []
         var others: [(name: String, value: String)] = []
@@ -34,7 +36,10 @@ extension RedisURL {
             case "ssl_check_hostname": settings.verifiesHostname = isTrue(value)
             case "ssl_min_version": settings.minimumVersion = try version(value, of: text)
             case _ where name.lowercased().hasPrefix("ssl") || name.lowercased().hasPrefix("tls"):
-                throw ConnectionURLError(url: text, reason: "\(name) is not supported; use the settings of the tls block")
+                throw ConnectionURLError(
+                    url: text,
+                    reason: "\(name) is not supported; use the settings of the tls block"
+                )
             default: others.append((name, value))
             }
             if name.hasPrefix("ssl_") { given.append(name) }

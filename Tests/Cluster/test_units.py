@@ -65,7 +65,8 @@ def test_the_gateway_runs_a_task(machine, queue, send):
         key = machine.run("set -a; . /etc/default/chard; chard gateway keys create shop 2>/dev/null").strip()
         body = json.dumps({"task": "ai.inference.echo", "args": ["hello"], "queue": queue}).encode()
         headers = {"Authorization": f"Bearer {key}", "Content-Type": "application/json", "Prefer": "wait=30"}
-        with urllib.request.urlopen(urllib.request.Request(f"http://127.0.0.1:{port}/v1/tasks", body, headers), timeout=60) as answer:
+        request = urllib.request.Request(f"http://127.0.0.1:{port}/v1/tasks", body, headers)
+        with urllib.request.urlopen(request, timeout=60) as answer:
             assert json.load(answer)["result"] == "hello"
     finally:
         machine.run("systemctl stop chard-gateway; cp -p /tmp/queues.yaml /etc/chard")

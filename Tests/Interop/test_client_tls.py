@@ -3,9 +3,9 @@
 import json
 import os
 import re
-import subprocess
 import shutil
 import ssl
+import subprocess
 from contextlib import ExitStack, closing
 from urllib.parse import urlsplit
 
@@ -214,7 +214,8 @@ def test_postgres_is_not_spoken_to_in_clear(scene, broker_url, backend_url, vari
 @pytest.mark.parametrize("scene", [None], indirect=True)
 def test_postgres_does_not_ask_for_the_password_of_a_key(scene, broker_url, backend_url):
     key = scene.folder / "locked.key"
-    subprocess.run(["openssl", "pkey", "-in", scene.block["key"], "-aes128", "-passout", "pass:word", "-out", key], check=True)
+    lock = ["openssl", "pkey", "-in", scene.block["key"], "-aes128", "-passout", "pass:word", "-out", key]
+    subprocess.run(lock, check=True)
     scene.block["key"] = str(key)
     settings = scene.write("locked", relay=scene.database("database"))
     output = "".join(Command(broker_url, backend_url, scene.folder)("check", "--config", str(settings), status=1))

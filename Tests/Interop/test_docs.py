@@ -12,7 +12,8 @@ from conftest import CHARD, clean_environment
 from support.services import ROOT
 
 MANUAL = sorted((ROOT / "docs").glob("*.md"))
-PAGES = [*(ROOT / name for name in ("README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "deploy/README.md")), *MANUAL]
+OTHER_PAGES = ("README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "deploy/README.md")
+PAGES = [*(ROOT / name for name in OTHER_PAGES), *MANUAL]
 EXAMPLE = re.compile(r"^```(\w+)\n(.*?)^```", re.M | re.S)
 
 

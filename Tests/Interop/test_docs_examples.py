@@ -111,8 +111,9 @@ def test_documentation_has_no_warning(module: str, tmp_path: Path) -> None:
 #: What stands in blocks like those of a shell, and is none: Redis' rights, SQL, Consul's rules, configuration, output.
 OTHER_TEXT = re.compile(r"(ACL|CREATE|GRANT|\w+_prefix|quorum_queue\.|minute) ?")
 #: Programs that are not Chard's. What they are given is not looked at, but for files of this repository.
-OTHERS = {"apt", "cd", "curl", "docker", "eval", "mkdir", "git", "install", "rabbitmqctl", "set", "sudoedit", ".", "swift",
-          "helm", "kubectl", "redis-cli", "./renew-certificate", "export", "systemctl", "pip", "celery", "python", ".run/venv/bin/python", "kill", "cat"}
+OTHERS = {"apt", "cd", "curl", "docker", "eval", "git", "install", "rabbitmqctl", "set", "sudoedit", ".", "swift",
+          "systemctl", "pip", "celery", "python", ".run/venv/bin/python", "kill", "cat", "mkdir", "export", "helm",
+          "kubectl", "redis-cli", "./renew-certificate"}
 PUNCTUATION = set("();<>|&")
 
 

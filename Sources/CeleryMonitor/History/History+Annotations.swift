@@ -83,7 +83,9 @@ extension Annotation {
         kind = Kind(rawValue: row["kind"]) ?? .worker
         text = Ciphertext.revealed(row["text"])
         guard kind == .action else { return }
-        let (who, action, details) = (row["who"] as String, row["action"] as String, Ciphertext.revealed(row["details"]))
+        let (who, action, details) = (
+            row["who"] as String, row["action"] as String, Ciphertext.revealed(row["details"])
+        )
         // A worker's answer to a new limit does not say which.
         if action.hasPrefix("worker-"), !details.isEmpty {
             text = "\(action.dropFirst("worker-".count).replacing("-", with: " ")) \(details)"

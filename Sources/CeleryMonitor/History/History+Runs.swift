@@ -66,7 +66,12 @@ extension History {
                 arguments: [workflow, WorkflowOutline.maxTasks]
             )
             while let row = try moments.next() {
-                let moment = TaskMoment(type: row[1], time: row[2], worker: row[3], text: (row[4] as String?).map(Ciphertext.revealed))
+                let moment = TaskMoment(
+                    type: row[1],
+                    time: row[2],
+                    worker: row[3],
+                    text: (row[4] as String?).map(Ciphertext.revealed)
+                )
                 outline.earlier[row[0], default: []].append(moment)
             }
             return outline

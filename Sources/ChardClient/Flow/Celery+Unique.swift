@@ -92,6 +92,8 @@ extension Celery {
             case .values(let args, let kwargs) = draft.arguments
         else { return nil }
         let arguments = FlowArguments(args: args, kwargs: kwargs, parameters: task?.parameterNames ?? [])
-        return rule.claimKey(draft.task, arguments).map { (configuration.encryption.keys?.hiding(claim: $0) ?? $0, rule) }
+        return rule.claimKey(draft.task, arguments).map {
+            (configuration.encryption.keys?.hiding(claim: $0) ?? $0, rule)
+        }
     }
 }

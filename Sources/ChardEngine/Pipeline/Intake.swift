@@ -59,7 +59,9 @@ package final class Intake: WorkerPart {
             message = if let decoded = entry.message { decoded } else { try site.decode(delivery) }
         } catch {
             if error.envelopeFault == .cipher(isTemporary: true),
-                await KeyWait(site: site, repeater: parts.departures.refusals.deadLetters.repeater).untilKeyArrives(for: delivery)
+                await KeyWait(site: site, repeater: parts.departures.refusals.deadLetters.repeater).untilKeyArrives(
+                    for: delivery
+                )
             {
                 return await handle(entry, lane: index, in: task)
             }

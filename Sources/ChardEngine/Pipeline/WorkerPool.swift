@@ -50,7 +50,9 @@ package final class WorkerPool: WorkerPart {
             maxRunners: min(slots + 4, 1024),
             hasThreads: hasThreads
         )
-        processes = ProcessPool(configuration.worker, source: configuration.source, logger: site.logger) { events.passOn($0, $1) }
+        processes = ProcessPool(configuration.worker, source: configuration.source, logger: site.logger) {
+            events.passOn($0, $1)
+        }
         python = PythonPool(configuration, size: initialSize ?? slots, logger: site.logger)
         disablesPrefetch = python?.app.manifest.disablesPrefetch ?? false
     }
@@ -93,7 +95,8 @@ package final class WorkerPool: WorkerPart {
 
     package var hasProcessTasks: Bool {
         celery.registry.all.contains { task in
-            task.python == nil && (configuration.catalogue.settings(forTask: task.name)?.pool ?? task.options.pool) == .processes
+            task.python == nil
+                && (configuration.catalogue.settings(forTask: task.name)?.pool ?? task.options.pool) == .processes
         }
     }
 
@@ -104,7 +107,8 @@ package final class WorkerPool: WorkerPart {
 
     /// As the settings say, before pool control.
     package var configuredSize: Int {
-        configuration.worker.concurrency ?? lanes.all.reduce(0) { $0 + ($1.queue.isForStartup ? 0 : $1.queue.concurrency) }
+        configuration.worker.concurrency
+            ?? lanes.all.reduce(0) { $0 + ($1.queue.isForStartup ? 0 : $1.queue.concurrency) }
     }
 
     /// Sets how many tasks may run at once in all, at least one. What runs goes on. A queue keeps its own limit where that is the

@@ -121,7 +121,8 @@ final class TaskBackend: Sendable {
         var lastReport: TaskView?
         while !view.hasEnded {
             guard let event = await events.next() else { throw CancellationError() }
-            let published: TaskView? = if case .message(let bytes) = event { try Self.view(of: record, bytes) } else { nil }
+            let published: TaskView? =
+                if case .message(let bytes) = event { try Self.view(of: record, bytes) } else { nil }
             if let published, published.hasEnded || !everyState {
                 if let lastReport { try await receive(lastReport) }
                 view = published
@@ -151,7 +152,11 @@ final class TaskBackend: Sendable {
         do {
             return try ResultMeta(stored: bytes)
         } catch DecryptionError.missingKey(let key) {
-            throw Problem(.unavailable, "the gateway lacks the encryption key \(key) of a result", retryAfter: .seconds(5))
+            throw Problem(
+                .unavailable,
+                "the gateway lacks the encryption key \(key) of a result",
+                retryAfter: .seconds(5)
+            )
         } catch {
             return meta(bytes, of: id)
         }

@@ -114,7 +114,9 @@ final class TaskLedger: Sendable {
         var arguments: [any RedisArgument] = [prefix]
         for place in places {
             let end = Self.end(of: views[place])
-            arguments += [views[place].record.id, site.celery.configuration.encryption.keys?.encrypt(end) ?? end] as [any RedisArgument]
+            arguments +=
+                [views[place].record.id, site.celery.configuration.encryption.keys?.encrypt(end) ?? end]
+                as [any RedisArgument]
         }
         let reply = try await site.redis.evaluate(TaskScripts.settle, keys: [prefix + "tasks"], arguments: arguments)
         var views = views

@@ -55,7 +55,10 @@ struct WebhookWatch: Sendable {
             for (subject, resource) in ended {
                 group.addTask {
                     let body = Self.body(subject, resource)
-                    try await queue.enqueue(subject, body: gateway.site.celery.configuration.encryption.keys?.encrypt(body) ?? body)
+                    try await queue.enqueue(
+                        subject,
+                        body: gateway.site.celery.configuration.encryption.keys?.encrypt(body) ?? body
+                    )
                 }
             }
         }

@@ -33,7 +33,9 @@ extension ProcessEngine {
                 // PostgreSQL itself can't look into JSON with a \u0000 in it.
                 let input = try StoredJSON.parse(try row.bytes(3))["input"]?.mapValue ?? [:]
                 let (name, project) = (try row.text(1), try row.nullableText(5))
-                let keys = ArrayText.text(InputKeys.of(input, of: name, in: project, keys: celery.configuration.encryption.keys))
+                let keys = ArrayText.text(
+                    InputKeys.of(input, of: name, in: project, keys: celery.configuration.encryption.keys)
+                )
                 return (id: try row.text(0), started: try row.int(2), keys: keys)
             }
             var changes = InputChanges()

@@ -76,7 +76,9 @@ struct ProcessChanges {
         let (isNew, json) = (process.isNew, StoredJSON.bytes(.array(events.map(\.json))))
         let snapshot = process.advance(by: json.count, at: now)
         let hasNewInput = events.contains { $0.kind == .started || $0.kind == .corrected }
-        let keys = hasNewInput ? ArrayText.text(InputKeys.of(input(), of: process.name, in: process.project, keys: encryption)) : nil
+        let keys =
+            hasNewInput
+            ? ArrayText.text(InputKeys.of(input(), of: process.name, in: process.project, keys: encryption)) : nil
         if isNew {
             new.append(process, snapshot: snapshot, polling, encryption)
             new.appendConstants(process, keys ?? "{}")

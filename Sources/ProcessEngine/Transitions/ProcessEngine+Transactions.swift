@@ -44,7 +44,12 @@ extension ProcessEngine {
     private func transact(_ requests: [ProcessRequest]) async throws {
         try await prepare()
         let driver = try await driver.id()
-        var batch = ProcessBatch(requests, states, definitions, ArtifactDesk(artifacts, keys: celery.configuration.encryption.keys))
+        var batch = ProcessBatch(
+            requests,
+            states,
+            definitions,
+            ArtifactDesk(artifacts, keys: celery.configuration.encryption.keys)
+        )
         let (outcome, messages) = try await pool.withConnection { connection in
             try await batch.read(connection)
             return try await commit(try await self.outcome(of: batch, connection), batch.desk, driver, connection)

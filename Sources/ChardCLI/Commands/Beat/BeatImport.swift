@@ -78,7 +78,8 @@ struct BeatImportRedBeat: AsyncParsableCommand {
 
     func run() async throws {
         let configuration = try options.settings.load().quiet
-        guard let url = try url.map({ try RedisURL($0, tls: configuration.tls) }) ?? configuration.resultBackend.url else {
+        guard let url = try url.map({ try RedisURL($0, tls: configuration.tls) }) ?? configuration.resultBackend.url
+        else {
             throw BeatError.noRedis
         }
         let client = RedisClient(url: url)
