@@ -177,6 +177,13 @@ class Stack:
     def redis(self, *words):
         return self.run("redis", "redis-admin", *words)
 
+    def copies(self):
+        """Durable queue -> the nodes that keep it and are in step."""
+        columns = ("name", "durable", "exclusive", "online")
+        listed = self.run("rabbitmq1", "rabbitmqctl", "-q", "list_queues", *columns, "--formatter", "json")
+        return {queue["name"]: queue["online"] or [] for queue in json.loads(listed or "[]")
+                if queue["durable"] and not queue["exclusive"]}
+
     def primary(self):
         """The service that runs PostgreSQL's primary, or None."""
         return next((name for name in DATABASES if self.sql("select pg_is_in_recovery()", name) == "f"), None)

@@ -54,13 +54,6 @@ def workers(stack, status="passing"):
             if any(check["CheckID"].startswith("service:") and check["Status"] == status for check in entry["Checks"])}
 
 
-def copies(stack):
-    """Durable queue -> the nodes that keep it and are in step."""
-    columns = ("name", "durable", "exclusive", "online")
-    listed = stack.run("rabbitmq1", "rabbitmqctl", "-q", "list_queues", *columns, "--formatter", "json")
-    return {queue["name"]: queue["online"] or [] for queue in json.loads(listed or "[]") if queue["durable"] and not queue["exclusive"]}
-
-
 @pytest.mark.short
 def test_everything_comes_up(stack, client, tell):
     tell(f"all services have their tasks {stack.converge(600):.0f} s after the deploy")
@@ -92,9 +85,9 @@ def test_the_clusters_are_whole(stack, client):
     client.send_task("nobody.takes.it", queue="celery")
     def behind():
         """The first queues were declared before all nodes were there."""
-        return {name: nodes for name, nodes in copies(stack).items() if len(nodes) < 3} or "none"
+        return {name: nodes for name, nodes in stack.copies().items() if len(nodes) < 3} or "none"
     eventually(lambda: behind() == "none", 120, 1, what="three copies of every queue")
-    assert {"inference", "inference.dead", "celery"} <= copies(stack).keys()
+    assert {"inference", "inference.dead", "celery"} <= stack.copies().keys()
 
 
 def call_gateway(stack, text):
@@ -169,6 +162,8 @@ def test_each_identity_has_only_its_permissions(stack, client):
         done = stack.command(service, *words)
         return (done.stdout + done.stderr).lower()
 
+    # A training task has a lease and checkpoints.
+    client.send_task("ai.training.countdown", [2, 0.1], queue="training", routing_key="ai.training").get(timeout=120)
     # So far, no service has lacked a permission in Redis.
     for container in stack.containers("redis"):
         assert stack.docker("exec", container, "redis-admin", "acl", "log") == ""
@@ -258,7 +253,7 @@ def test_a_broker_that_lost_its_disk(stack, client, tell):
     for command in recipe:
         assert stack.run("rabbitmq1", *command.split()) is not None, command
 
-    eventually(lambda: len(copies(stack).get("inference", [])) == 3, 120, 1, what="three copies of the queue")
+    eventually(lambda: len(stack.copies().get("inference", [])) == 3, 120, 1, what="three copies of the queue")
     tell(f"whole again after {time.monotonic() - begun:.0f} s")
     assert client.send_task("ai.inference.echo", [2]).get(timeout=60) == 2
 

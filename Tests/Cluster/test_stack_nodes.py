@@ -43,6 +43,10 @@ def test_the_loss_of_a_node(nodes, tmp_path, tell):
     stack.deploy()
     tell(f"on three nodes all services have their tasks after {stack.converge(900):.0f} s")
     eventually(lambda: redis_is_spread(stack), 60, 1, what="Redis on three machines, each with a primary and another's replica")
+    # A queue that was declared before all brokers had started, or a database that is still being copied, cannot lose a node.
+    eventually(lambda: {len(online) for online in stack.copies().values()} == {3}, 300, 5, what="three copies of every queue")
+    eventually(lambda: stack.sql("select count(*) from pg_stat_replication where state = 'streaming'", "postgres1") == "2",
+               300, 1, what="two replicas of PostgreSQL")
     # Without time limits a connection to a machine that is gone hangs for a quarter of an hour.
     client = stack.client(read_timeout=5, write_timeout=5)
     assert client.send_task("data.processing.checksum", kwargs={"text": "hello"}).get(timeout=120)["size"] == 5
