@@ -6,7 +6,7 @@ import OrderedCollections
 ///
 /// The plain text is a JSON body as it is, or `\0<content type>\0<content encoding>\0<body>`. The printed arguments in the
 /// headers are encrypted separately and stay so, because workers only pass them on to monitors.
-struct MessageCipher: BodyCipher {
+struct MessageCipher: Sendable {
     /// Nil if messages are only decrypted.
     let keys: KeyRing?
 
@@ -17,6 +17,7 @@ struct MessageCipher: BodyCipher {
         keys = settings.keys
     }
 
+    /// Leaves an encrypted message as it is.
     func encrypt(_ message: inout MessageParts) {
         guard let keys, message.properties.contentType != Ciphertext.contentType else { return }
         for name in ["argsrepr", "kwargsrepr"] {
@@ -54,6 +55,7 @@ struct MessageCipher: BodyCipher {
         return publication
     }
 
+    /// Restores the body, content type and content encoding. Leaves an unencrypted message as it is.
     func decrypt(_ message: inout MessageParts) throws {
         guard message.properties.contentType == Ciphertext.contentType else { return }
         do {
@@ -74,7 +76,7 @@ struct MessageCipher: BodyCipher {
 }
 
 /// A message's key is not in the key file yet.
-package struct MissingKey: TemporaryCipherError, ErrorWithRemedy, CustomStringConvertible {
+package struct MissingKey: Error, ErrorWithRemedy, CustomStringConvertible {
     package let description: String
 
     package init(description: String) { self.description = description }

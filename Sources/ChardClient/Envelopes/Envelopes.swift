@@ -124,7 +124,7 @@ package final class Envelopes: Sendable {
             try cipher?.decrypt(&parts)
         } catch {
             throw MessageError(
-                .cipher(isTemporary: error is any TemporaryCipherError),
+                .cipher(isTemporary: error is MissingKey),
                 "\(error)",
                 message.decodedProperties
             )

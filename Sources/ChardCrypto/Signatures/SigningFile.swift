@@ -1,3 +1,4 @@
+import ChardIO
 import Foundation
 
 /// A key or certificate file, as it was when this value was made. Two values differ if the file has changed.
@@ -5,16 +6,12 @@ struct SigningFile: Sendable, Hashable {
     private static let mostBytes = 1 << 20
 
     let path: String
-    private let version: [Int]
+    private let version: FileStamp
 
     /// Nil unless the path leads to a regular file.
     init?(_ path: String) {
-        var status = stat()
-        guard stat(path, &status) == 0, status.st_mode & S_IFMT == S_IFREG else { return nil }
-        self.path = path
-        version = [
-            Int(truncatingIfNeeded: status.st_ino), status.st_size, status.st_ctim.tv_sec, status.st_ctim.tv_nsec,
-        ]
+        guard let version = FileStamp(path) else { return nil }
+        (self.path, self.version) = (path, version)
     }
 
     /// A file, the files of a folder, or those that match a pattern. Hidden files are skipped, as in Celery.
