@@ -135,7 +135,8 @@ def test_a_machine_with_more_to_do_than_it_can(place, told, make_app):
     processors = len(os.sched_getaffinity(0))
     worker = place.worker("q", options=["-E"], concurrency=2 * processors)
     app = make_app("q", broker=place.url)
-    burning = [app.send_task("examples.burn", (60,)) for _ in range(2 * processors)]
+    for _ in range(2 * processors):
+        app.send_task("examples.burn", (60,))
     monitor = place.start(settings(told, worker_cpu={"for": "200ms", "threshold": 5}))
     name = worker.command[worker.command.index("-n") + 1]
     # A worker that is so busy may not answer in time at first, and is asked again after half a minute only.
@@ -143,8 +144,7 @@ def test_a_machine_with_more_to_do_than_it_can(place, told, make_app):
     alert = eventually(lambda: told.fired("worker-cpu", name), 45, what="the alert")[0]
     load = os.getloadavg()[0] / processors * 100
     assert percent(alert) > 5 and abs(percent(alert) - load) < 15 + load * 0.2
-    for task in burning:
-        app.control.revoke(task.id, terminate=True)
+    worker.kill()                                         # a shutdown would wait for the tasks
 
 
 def test_a_machine_that_runs_out_of_memory(place, told):
