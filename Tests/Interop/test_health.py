@@ -121,7 +121,7 @@ def test_fleet_asks_chard_and_python_workers(health, worker, new_queue, bare, vh
     assert blocker.get(timeout=WAIT) == 8
 
 
-@pytest.mark.paced
+@pytest.mark.heavy
 def test_fleet_misses_who_hangs_who_dies_and_who_never_came(health, worker, new_queue, vhost):
     asking, ask = health(options=["-l", "debug"])
     hanging = worker(new_queue(), broker=vhost)

@@ -48,8 +48,8 @@ def send(app, file, count):
         app.send_task("examples.append", (str(file), str(number)), ignore_result=True)
 
 
-@pytest.mark.paced
-@pytest.mark.parametrize("rate, share", [("10/s", 0.05), ("100/s", 0.08)])
+@pytest.mark.parametrize("rate, share", [pytest.param("10/s", 0.05, marks=pytest.mark.slow),
+                                         pytest.param("100/s", 0.08, marks=pytest.mark.heavy)])
 def test_the_rate_is_met_and_others_do_not_wait(worker, queue, bare, make_app, tmp_path, tell, rate, share):
     """A backlog far beyond the prefetch window is spread out, and other tasks of the queue pass it by."""
     per_second = int(rate.split("/")[0])
@@ -83,7 +83,7 @@ def test_the_rate_is_met_and_others_do_not_wait(worker, queue, bare, make_app, t
     assert latencies[int(len(latencies) * 0.9)] < SECONDS / 4, "behind the backlog they would wait for longer than SECONDS"
 
 
-@pytest.mark.paced
+@pytest.mark.heavy
 def test_starts_are_spread_evenly(worker, queue, make_app, tmp_path):
     """A bucket of capacity 1: no bursts."""
     worker(config=config(tmp_path / "rate.yaml", queue, rate="5/s"))
