@@ -85,15 +85,14 @@ struct BrokerRights {
         case .consume(let queue):
             try connection.consume(queue, consumerTag: "check", arguments: ["x-priority": impossible], channel: channel)
         case .publish(let exchange):
-            // Nobody is bound by that key but those who hear events; to them it is a list of none.
+            // The broker rejects the expiration before it routes the message. A delay queue would keep it forever.
             var properties = BasicProperties()
-            properties.contentType = "application/json"
-            properties.contentEncoding = "utf-8"
+            properties.expiration = "chard check"
             let message = AMQPMessage(
                 exchange: exchange,
                 routingKey: "chard check",
                 properties: (try? properties.encoded()) ?? [0, 0],
-                body: Array("[]".utf8)
+                body: []
             )
             try connection.selectConfirms(channel: channel)
             _ = try connection.publish([message], after: 0, timeout: .seconds(2), channel: channel)

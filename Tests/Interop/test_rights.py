@@ -15,7 +15,9 @@ from redis import Redis
 from support import catalogue
 from support.broker import Bare
 from support.management import Management
+from support.monitor import Monitor
 from support.process import WorkerProcess
+from support.waiting import eventually
 
 WAIT = 60
 DOCS = (Path(__file__).parents[2] / "docs/permissions.md").read_text()
@@ -76,6 +78,19 @@ def test_check_names_what_is_missing_at_rabbitmq(queue: str, bare: Bare, chard: 
     assert not [one for one in management.call("GET", "/exchanges/%2F") if one["name"].startswith(queue)]
 
 
+def test_check_publishes_nothing(queue: str, vhost: str, chard: Command, tmp_path: Path) -> None:
+    """A delay queue keeps a message that it cannot pass on, and Celery's receiver stops at an invalid event."""
+    bare = Bare(vhost)
+    bare.declare("chard check")                           # the routing key of the probes
+    for exchange in ("chard.delay.level.0", "celeryev", "reply.celery.pidbox"):
+        bare.channel.exchange_declare(exchange, "fanout")
+        bare.channel.queue_bind("chard check", exchange)
+    config = catalogue.write(tmp_path / "queues.yaml", {queue: catalogue.queue()})
+    assert not findings(chard, config, "broker rights", broker=vhost)
+    assert bare.ready("chard check") == 0
+    bare.close()
+
+
 def test_redis(worker: Start, queue: str, make_app: Callable[..., Celery], chard: Command, redis: Redis,
                backend_url: str, tmp_path: Path) -> None:
     rules = re.search(r"ACL SETUSER app (.*)", DOCS)[1].split()
@@ -95,14 +110,14 @@ def test_redis(worker: Start, queue: str, make_app: Callable[..., Celery], chard
 
 
 def test_postgresql(worker: Start, new_queue: Callable[[str], str], make_app: Callable[..., Celery], chard: Command,
-                    services: object, tmp_path: Path) -> None:
+                    new_monitor: Callable[..., Monitor], services: object, tmp_path: Path) -> None:
     admin, name = services.store("postgres1"), f"app{uuid.uuid4().hex[:8]}"
     psql = sorted(Path("/usr/lib/postgresql").glob("*/bin/psql"))[-1]
 
-    def sql(statement: str, check: bool = True) -> None:
-        subprocess.run([psql, "-X", "-q", "-d", admin, "-c", statement], capture_output=True, check=check, timeout=30)
+    def sql(statement: str, check: bool = True, url: str = admin) -> None:
+        subprocess.run([psql, "-X", "-q", "-d", url, "-c", statement], capture_output=True, check=check, timeout=30)
 
-    for statement in re.findall(r"^    ((?:CREATE|GRANT) .*;)$", DOCS, re.M):
+    for statement in re.findall(r"^    ((?:CREATE|GRANT) .*(?<!monitor);)$", DOCS, re.M):
         # The server's other databases may have the role already.
         sql(re.sub(r"\bapp\b", name, statement).replace("DATABASE chard", f"DATABASE {name}"),
             check="ROLE chard_tenant" not in statement)
@@ -116,16 +131,14 @@ def test_postgresql(worker: Start, new_queue: Callable[[str], str], make_app: Ca
         rows = [{"agent_id": str(uuid.uuid4()), "data": {"x": 1}}]
         sent = make_app(queue).send_task("data.processing.ingest", kwargs={"tenant_id": 7, "rows": rows})
         assert sent.get(timeout=WAIT) == {"tenant_id": 7, "inserted": 1}
+        sql(f"CREATE ROLE {name}_monitor LOGIN PASSWORD 'secret'")
+        for grant in re.findall(r"^    (GRANT .* TO) monitor;$", DOCS, re.M):
+            sql(f"{grant} {name}_monitor", url=url)
+        top["shards"]["servers"]["a"]["url"] = url.replace(f"//{name}:", f"//{name}_monitor:")
+        monitor = new_monitor({"access": {"unauthenticated_api": True}}, top=top)
+        assert [server["problem"] for server in monitor.json("/api/v1/shards")["servers"]] == [None]
+        eventually(lambda: ("postgres:shard:a", "ok") in
+                   [(one["id"], one["state"]) for one in monitor.json("/api/v1/overview")["dependencies"]], WAIT)
     finally:
         sql(f"DROP DATABASE {name} WITH (FORCE)", check=False)
-        sql(f"DROP ROLE {name}", check=False)
-
-
-def test_who_hears_events_hears_nothing_of_the_trial(chard: Command, queue: str, bare: Bare, tmp_path: Path) -> None:
-    """Celery's receiver ends at an event that is none."""
-    bare.channel.exchange_declare("celeryev", "topic", durable=True)
-    heard = bare.channel.queue_declare("", exclusive=True).method.queue
-    bare.channel.queue_bind(heard, "celeryev", "chard check")
-    findings(chard, catalogue.write(tmp_path / "queues.yaml", {queue: catalogue.queue()}), "broker rights")
-    properties, body = bare.take(heard)
-    assert (properties.content_type, json.loads(body)) == ("application/json", [])
+        sql(f"DROP ROLE IF EXISTS {name}, {name}_monitor", check=False)

@@ -17,7 +17,7 @@ enum CheckGateway {
             return .init(.problem, "gateway", "it stores tasks and limits in Redis; set result_backend.url")
         }
         guard let replicas = try? await GatewayReplicas.all(celery) else {
-            return .init(.note, "gateway", "cannot list its replicas without Redis")
+            return .init(.note, "gateway", "cannot list its replicas: Redis is unavailable or denies this user access")
         }
         if let replica = replicas.first(where: { $0.problem != nil }) {
             return .init(.problem, "gateway", "\(replica.name) is failing: \(replica.problem ?? "")")

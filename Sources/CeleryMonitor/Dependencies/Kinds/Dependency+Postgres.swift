@@ -9,7 +9,7 @@ extension Dependency {
         /// A `LIKE` pattern for tables of the schema `chard`.
         var tables: String
         var privileges: [String]
-        /// A role that the user must be a member of.
+        /// A role that the schema's owner must be a member of. Another user may be the monitor's own, and not need it.
         var role: String
         /// Whether a read-only server is a problem.
         var writes: Bool
@@ -97,7 +97,9 @@ extension Dependency {
               END)
               FROM pg_namespace n JOIN pg_class c ON c.relnamespace = n.oid, unnest(string_to_array($2, ',')) p
               WHERE n.nspname = 'chard' AND c.relkind = 'r' AND c.relname LIKE $1::text),
-            (SELECT rolname::text FROM pg_roles WHERE rolname = $3::text AND NOT pg_has_role(oid, 'MEMBER'))
+            (SELECT r.rolname::text FROM pg_roles r, pg_namespace n
+              WHERE r.rolname = $3::text AND NOT pg_has_role(r.oid, 'MEMBER')
+                AND n.nspname = 'chard' AND pg_has_role(n.nspowner, 'USAGE'))
           )
         """
 }
