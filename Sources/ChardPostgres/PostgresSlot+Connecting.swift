@@ -5,6 +5,9 @@ internal import Logging
 extension PostgresSlot {
     private var connectTimeout: Duration { url.connectTimeout ?? options.connectTimeout }
 
+    /// Whether commits waited for a replica when this connection was opened.
+    var isSynchronous: Bool { (try? setup?.rows.first?.first?.bool(0)) ?? false }
+
     /// Starts to open a connection.
     func connect(now: MonotonicTime) {
         let limit = now.advanced(by: connectTimeout)
@@ -51,7 +54,7 @@ extension PostgresSlot {
             phase = .ready(link)
             hasChanged = true
             dispatcher.connected()
-            watchClient(link, now: now)
+            setUp(link, now: now)
             logger.debug("connected to PostgreSQL at \(url.endpoint), server process \(link.serverProcess)")
         case PGRES_POLLING_OK, PGRES_POLLING_FAILED:
             failConnecting(link, now: now)
@@ -62,10 +65,12 @@ extension PostgresSlot {
 
     /// Lets the server stop a statement within seconds when this process is gone or has given up the connection; else
     /// it would run on to its end and keep its locks. PostgreSQL knows that since version 14.
-    private func watchClient(_ link: PostgresLink, now: MonotonicTime) {
+    private func setUp(_ link: PostgresLink, now: MonotonicTime) {
         let setting = "client_connection_check_interval"
-        guard link.serverVersion >= 140_000, options.settings[setting] == nil else { return }
-        let exchange = PostgresScriptExchange("SET \(setting) = '2s'", endpoint: url.endpoint)
+        var script = "SELECT current_setting('synchronous_standby_names') <> ''"
+        if link.serverVersion >= 140_000, options.settings[setting] == nil { script += "; SET \(setting) = '2s'" }
+        let exchange = PostgresScriptExchange(script, endpoint: url.endpoint)
+        setup = exchange
         active = PostgresActiveCall(exchange, waiter: nil, timeout: options.connectTimeout, now: now)
         advance(link, now: now)
     }

@@ -36,7 +36,9 @@ extension PostgresSlot {
     private func askToCancel(_ link: PostgresLink, now: MonotonicTime) {
         guard let limit = active?.ending?.limit else { return }
         active?.ending?.retryAt = now.advanced(by: Self.cancelPause)
-        guard canceller?.0.isDone ?? true, let cancel = link.makeCancel() else { return }
+        // Cancelling the wait for a synchronous replica makes a commit succeed, and visible, with only one copy. Closing
+        // the connection at the limit stops any other statement, and leaves such a commit waiting.
+        guard !isSynchronous, canceller?.0.isDone ?? true, let cancel = link.makeCancel() else { return }
         canceller = (PostgresCanceller(cancel, waker: waker), limit)
     }
 
@@ -44,6 +46,9 @@ extension PostgresSlot {
         active = nil
         var error = ending.error
         error.mayHaveHappened = true
+        if isSynchronous, error.kind == .timeout {
+            error.message += " (a commit may be waiting for a synchronous replica)"
+        }
         logger.warning("\(error); closing the connection")
         call.waiter?.finish(.failure(error))
         drop()

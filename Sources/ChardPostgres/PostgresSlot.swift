@@ -34,6 +34,8 @@ final class PostgresSlot: ReactorSource {
     /// Calls of the turn that wait for the one before.
     var pending = Deque<PostgresCall>()
     var active: PostgresActiveCall?
+    /// The first call on the current connection.
+    var setup: PostgresScriptExchange?
     /// A request to cancel that the server has not taken yet, and until when it has time.
     var canceller: (PostgresCanceller, limit: MonotonicTime)?
     /// Whether the dispatcher must hear that something changed.

@@ -10,11 +10,13 @@ from typing import Any
 
 import pytest
 from celery import Celery
+from celery.result import AsyncResult
 from conftest import CHARD
 from support import catalogue
 from support.pooler import Pooler
 from support.process import WorkerProcess
 from support.services import Services
+from support.waiting import eventually, stays
 
 pytestmark = pytest.mark.chard
 WAIT = 60
@@ -80,6 +82,41 @@ def test_a_pooler_that_drops_settings_drops_no_guard(worker: Start, queue: str, 
         assert [sql(f"{postgres}/{name}", count) for name in names] == ["0", "2"]
     finally:
         pooler.close()
+
+
+def test_a_write_without_its_synchronous_replica(worker: Start, queue: str, make_app: MakeApp, chard: Command,
+                                                 postgres: str, database: Callable[..., str], tmp_path: Path) -> None:
+    """Cancelling such a commit would make it succeed with one copy."""
+    url = f"{postgres}/{database()}"
+    shards = {"servers": {"a": {"url": url, "tenants": "0..9999"}}}
+    queues = {queue: catalogue.queue(["data.processing.*"])}
+    chard("shards", "migrate", "--config", str(catalogue.write(tmp_path / "migrate.yaml", queues, shards=shards)))
+    app, count = make_app(queue), "SELECT count(*) FROM agent_data"
+    waiting = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND datname = current_database()"
+
+    def ingest(number: int) -> AsyncResult:
+        return app.send_task("data.processing.ingest", [1, [row(number)]])
+
+    def require(replica: str) -> None:
+        sql(url, f"ALTER SYSTEM SET synchronous_standby_names = '{replica}'")
+        sql(url, "SELECT pg_reload_conf()")
+        eventually(lambda: sql(url, "SHOW synchronous_standby_names") == replica, WAIT)
+
+    first = worker(queues, program=[CHARD, "worker"], top={"shards": shards})
+    ingest(1).get(timeout=WAIT)                           # creates the partition
+    first.stop()
+    try:
+        require("absent")
+        worker(queues, program=[CHARD, "worker"], top={"shards": shards})
+        result = ingest(2)
+        eventually(lambda: sql(url, waiting) == "1", WAIT, what="a commit that waits")
+        app.control.revoke(result.id, terminate=True)
+        eventually(result.ready, WAIT)
+        stays(lambda: sql(url, waiting) == "1" and sql(url, count) == "1", 3, what="the commit waits, unseen")
+        assert not result.successful()
+    finally:
+        require("")
+    eventually(lambda: sql(url, count) == "2", WAIT, what="the commit's end")
 
 
 def test_a_user_that_may_create_no_role(worker: Start, queue: str, make_app: MakeApp, chard: Command, postgres: str,

@@ -5,7 +5,7 @@ final class PostgresScriptExchange: PostgresExchange {
     private let sql: String
     private let endpoint: String
     private var isSent = false
-    private var rows: [PostgresRows] = []
+    private(set) var rows: [PostgresRows] = []
     private var failure: PostgresError?
 
     init(_ sql: String, endpoint: String) {
