@@ -5,6 +5,8 @@ struct ReplicaMemory: Sendable {
 
     /// When each was last heard of, by its address; seconds since 1970.
     private var heard: [String: Double] = [:]
+    /// Addresses whose place a new one has taken, as when a container restarts. They read as no lag, which ends their alerts.
+    private var replaced: Set<String> = []
 
     /// - Parameter info: What `INFO replication` answers: `slave0:ip=10.0.0.7,port=6379,state=online,offset=1,lag=0`.
     mutating func update(_ info: String, now: Double) -> [AlertInputs.RedisReplica] {
@@ -18,10 +20,17 @@ struct ReplicaMemory: Sendable {
                 replicas.append(.init(address: "this Redis", lag: seconds))
             }
         }
+        let newcomers = present.keys.count { heard[$0] == nil || replaced.contains($0) }
+        let missing = heard.keys.filter { present[$0] == nil && !replaced.contains($0) }
         for (address, lag) in present { heard[address] = now - lag }
         heard = heard.filter { now - $0.value < Self.memory }
+        replaced = replaced.union(missing.sorted().prefix(newcomers)).filter { heard[$0] != nil && present[$0] == nil }
         for (address, time) in heard.sorted(by: { $0.key < $1.key }).prefix(1000) {
-            replicas.append(.init(address: address, lag: max(0, now - time), isGone: present[address] == nil))
+            replicas.append(
+                replaced.contains(address)
+                    ? .init(address: address, lag: 0)
+                    : .init(address: address, lag: max(0, now - time), isGone: present[address] == nil)
+            )
         }
         return replicas
     }

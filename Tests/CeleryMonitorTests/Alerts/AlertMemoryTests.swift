@@ -18,6 +18,20 @@ import Testing
         #expect(forgotten.isEmpty)
     }
 
+    @Test func aNewAddressTakesThePlaceOfOneMissingReplica() {
+        var memory = ReplicaMemory()
+        func gone(with hosts: String..., at time: Double) -> [String] {
+            let info = hosts.map { "slave0:ip=\($0),port=1,lag=0\r\n" }.joined()
+            return memory.update(info, now: time).filter { $0.lag > 0 }.map(\.address)
+        }
+        #expect(gone(with: "a", "b", at: 0) == [])
+        #expect(gone(at: 20) == ["a:1", "b:1"])
+        #expect(gone(with: "c", at: 40) == ["b:1"])
+        #expect(gone(with: "c", at: 60) == ["b:1"])
+        #expect(gone(with: "a", "c", at: 80) == [])
+        #expect(gone(with: "c", at: 100) == ["a:1"])
+    }
+
     @Test(arguments: [
         "slave0", "slave0:", "slave0:ip=1", "slave0:ip=1,port=2,lag=nan", "slave0:=,=", "slave:a:b",
         "master_link_down_since_seconds:", "master_link_down_since_seconds:nan", "master_link_down_since_seconds:x",
