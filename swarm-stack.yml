@@ -17,7 +17,7 @@ x-chard: &chard
   init: true
   read_only: true
   networks: [net]
-  configs: [{source: queues, target: /chard/queues.yaml}]
+  configs: [{source: queues, target: /chard/queues.yaml, uid: "10001", gid: "0", mode: 0440}]
   volumes: [{type: tmpfs, target: /tmp}]
   logging: &logging {driver: json-file, options: {max-size: 50m, max-file: "5"}}
 
@@ -147,8 +147,8 @@ services:
     hostname: "{{.Node.ID}}-{{.Task.Slot}}.redis.internal"       # the certificate lists *.redis.internal
     networks: [net]
     entrypoint: [sh, /node.sh]
-    configs: [{source: redis_start, target: /node.sh}, {source: redis, target: /etc/redis.conf}, &redis-admin {source: redis_cli, target: /usr/local/bin/redis-admin, mode: 0555}]
-    secrets: [ca.crt, &redis-certificate {source: redis.pem, target: tls.pem, uid: "999", mode: 0400}, redis_node, redis_haproxy, redis_password,
+    configs: [{source: redis_start, target: /node.sh}, &redis-settings {source: redis, target: /etc/redis.conf}, &redis-admin {source: redis_cli, target: /usr/local/bin/redis-admin, mode: 0555}]
+    secrets: &redis-secrets [ca.crt, {source: redis.pem, target: tls.pem, uid: "999", mode: 0400}, redis_node, redis_haproxy, redis_password,
               redis_worker, redis_beat, redis_gateway, redis_monitor, redis_autoscaler, redis_admin]
     volumes: ["redis:/data"]
     healthcheck: {test: [CMD-SHELL, "redis-admin ping | grep -q -e PONG -e LOADING -e MASTERDOWN -e BUSY"], interval: 5s, timeout: 5s, retries: 5}
@@ -203,8 +203,8 @@ services:
     image: *redis-image
     networks: [net]
     entrypoint: [sh, /cluster.sh]
-    configs: [{source: redis_cluster, target: /cluster.sh}, *redis-admin]
-    secrets: [ca.crt, *redis-certificate, redis_node]
+    configs: [{source: redis_cluster, target: /cluster.sh}, *redis-settings, *redis-admin]
+    secrets: *redis-secrets
     deploy: &job {mode: replicated-job, restart_policy: {condition: on-failure, delay: 3s, max_attempts: 200}}
   consul-tokens:
     image: *consul-image
@@ -409,21 +409,21 @@ secrets:
 # Configs with a template driver contain placeholders for secrets.
 configs:
   queues: {file: deploy/queues.yaml, name: "${STACK:-chard}-queues-6dda220e", template_driver: golang}
-  haproxy: {file: deploy/haproxy.cfg, name: "${STACK:-chard}-haproxy-b28525d7", template_driver: golang}
+  haproxy: {file: deploy/haproxy.cfg, name: "${STACK:-chard}-haproxy-7f095b39", template_driver: golang}
   rabbitmq: {file: deploy/rabbitmq/rabbitmq.conf, name: "${STACK:-chard}-rabbitmq-801e4059", template_driver: golang}
   rabbitmq_start: {file: deploy/rabbitmq/start.sh, name: "${STACK:-chard}-rabbitmq-start-0dd8643a"}
   rabbitmq_advanced: {file: deploy/rabbitmq/advanced.config, name: "${STACK:-chard}-rabbitmq-advanced-64a64578"}
   rabbitmq_plugins: {file: deploy/rabbitmq/enabled_plugins, name: "${STACK:-chard}-rabbitmq-plugins-6193792c"}
   rabbitmq_tls: {file: deploy/rabbitmq/inter-node-tls.config, name: "${STACK:-chard}-rabbitmq-tls-29b9c99a"}
   rabbitmq_users: {file: deploy/rabbitmq/users.json.tmpl, name: "${STACK:-chard}-rabbitmq-users-cd9cc968", template_driver: golang}
-  redis: {file: deploy/redis/redis.conf, name: "${STACK:-chard}-redis-04c28553", template_driver: golang}
+  redis: {file: deploy/redis/redis.conf, name: "${STACK:-chard}-redis-2ae25da8", template_driver: golang}
   redis_start: {file: deploy/redis/node.sh, name: "${STACK:-chard}-redis-start-e7211464"}
-  redis_cluster: {file: deploy/redis/cluster.sh, name: "${STACK:-chard}-redis-cluster-ef051a52"}
-  redis_cli: {file: deploy/redis/admin.sh, name: "${STACK:-chard}-redis-cli-e94dd3ef"}
+  redis_cluster: {file: deploy/redis/cluster.sh, name: "${STACK:-chard}-redis-cluster-7fb9965a"}
+  redis_cli: {file: deploy/redis/admin.sh, name: "${STACK:-chard}-redis-cli-0fb2d885"}
   consul: {file: deploy/consul/server.hcl, name: "${STACK:-chard}-consul-c597f748", template_driver: golang}
   consul_tokens: {file: deploy/consul/tokens.sh, name: "${STACK:-chard}-consul-tokens-0dbf3ad5"}
   patroni: {file: deploy/postgres/patroni.yml, name: "${STACK:-chard}-patroni-0d475923", template_driver: golang}
-  postgres_roles: {file: deploy/postgres/roles.sh, name: "${STACK:-chard}-postgres-roles-e44d1c76"}
+  postgres_roles: {file: deploy/postgres/roles.sh, name: "${STACK:-chard}-postgres-roles-6fa47020"}
   prometheus: {file: deploy/prometheus.yml, name: "${STACK:-chard}-prometheus-cda0aecf", template_driver: golang}
   prometheus_web: {file: deploy/prometheus-web.yml, name: "${STACK:-chard}-prometheus-web-e965999b"}
   grafana_sources: {file: deploy/grafana/sources.yaml, name: "${STACK:-chard}-grafana-sources-3529e814"}

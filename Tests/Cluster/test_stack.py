@@ -102,6 +102,7 @@ def call_gateway(stack, text):
 def test_the_gateway_runs_a_task(stack):
     assert call_gateway(stack, "hello") == "hello"
     eventually(lambda: stack.page("CONSUL", "/v1/health/service/chard-gateway?passing"), 60, 1, what="a gateway in Consul")
+    assert [bool(stack.page("GATEWAY", path)) for path in ("/openapi.json", "/metrics", "/health")] == [True, False, False]
 
 
 @pytest.mark.short
@@ -119,6 +120,18 @@ def test_pages_and_metrics(stack):
     assert board["title"] == "Chard" and board["panels"] > 10
     eventually(lambda: stack.page("JAEGER", "/")["posts"], 60, 1, what="traces")
     assert "HAProxy" in stack.page("STATS", "/") and "RabbitMQ" in stack.page("MANAGEMENT", "/")
+
+
+@pytest.mark.short
+def test_chard_finds_no_problem_in_its_own_stack(stack):
+    def failing():
+        dependencies = stack.page("MONITOR", "/api/v1/overview")["dependencies"]
+        return [one for one in dependencies if one["state"] != "ok"] or "none"
+    eventually(lambda: failing() == "none", 90, 1, what="healthy dependencies")
+    assert [server["problem"] for server in stack.page("MONITOR", "/api/v1/shards")["servers"]] == [None] * 3
+    for service in ("worker-processing", "beat", "gateway", "monitor", "autoscaler"):
+        done = stack.command(service, "chard", "check", "--security")
+        assert done.returncode == 0, f"{service}: {done.stdout}"
 
 
 @pytest.mark.short
@@ -239,6 +252,27 @@ def test_settings_that_change(stack, client):
 
 
 @pytest.mark.faults
+def test_the_passwords_of_the_workers_change(stack, new_client, tell):
+    """The recipe of deploy/README.md. Swarm must not roll the workers back to passwords that no longer work."""
+    old, before = stack.secret("redis_worker"), set(stack.containers("redis"))
+    for server in ("redis", "rabbitmq", "postgres", "consul"):
+        (stack.secrets / f"{server}_worker").unlink()
+    stack.prepare().check_returncode()
+    begun = time.monotonic()
+    stack.deploy()
+    eventually(lambda: not before & set(stack.containers("redis")), 600, 2, what="six new Redis nodes")
+    stack.converge(300)
+    for queue in ("inference", "health", "processing", "training"):
+        stack.wait_for_update(f"worker-{queue}", "completed")
+    row = {"agent_id": str(uuid.uuid4()), "data": {}}
+    client = new_client()
+    sent = eventually(lambda: accepted(client, "data.processing.ingest", [8, [row]]), 60, 1, what="a task that is accepted")
+    assert eventually(lambda: ready(client, sent.id), 120, 1, what="its result") == {"tenant_id": 8, "inserted": 1}
+    assert "WRONGPASS" in stack.redis("auth", "worker", old)
+    tell(f"all passwords changed in {time.monotonic() - begun:.0f} s")
+
+
+@pytest.mark.faults
 def test_a_broker_that_lost_its_disk(stack, client, tell):
     """The recipe of deploy/README.md, as it is written there."""
     lost = stack.containers("rabbitmq2")
@@ -317,6 +351,14 @@ def test_all_containers_are_killed_at_once(stack, new_client, tell):
     assert json.loads(stack.run("rabbitmq1", "rabbitmqctl", "-q", "list_vhosts", "default_queue_type", "--formatter", "json")) == [
         {"default_queue_type": "quorum"}]                          # importing the users did not reset it
     tell(f"works again {time.monotonic() - begun:.0f} s after every container was killed")
+
+
+def accepted(client, name, args):
+    """Sends a task; None while there is no Redis."""
+    try:
+        return client.send_task(name, args)
+    except redis.exceptions.RedisError:
+        return None
 
 
 def ready(client, task_id):

@@ -3,7 +3,7 @@ case $2 in master | primary) ;; *) exit 0 ;; esac
 # Commits cannot wait for a replica here, because replicas need a role first. A failed statement could log a password.
 export PGUSER=chard PGDATABASE=postgres PGOPTIONS='-c synchronous_commit=local -c log_min_error_statement=panic -c client_min_messages=warning'
 until [ "$(psql -Atc 'SELECT pg_is_in_recovery()')" = f ]; do sleep 1; done
-exec psql -q -v ON_ERROR_STOP=1 <<'SQL'
+psql -q -v ON_ERROR_STOP=1 <<'SQL' || exit
 SELECT format('CREATE ROLE %I NOINHERIT', name)
 FROM unnest(ARRAY['replicator', 'admin', 'worker', 'monitor', 'chard_tenant']) name WHERE to_regrole(name) IS NULL \gexec
 ALTER ROLE replicator LOGIN REPLICATION;
@@ -38,3 +38,8 @@ SELECT EXISTS (SELECT FROM pg_namespace WHERE nspname = 'chard' AND nspowner = '
   COMMIT;
 \endif
 SQL
+
+# The monitor shows the shard's layout, but cannot read tenant rows. The `tables` job creates chard.moves last of these.
+until [ "$(psql -d chard -Atc "SELECT to_regclass('chard.moves') IS NOT NULL")" = t ]; do sleep 2; done
+exec psql -q -d chard -c 'GRANT USAGE ON SCHEMA chard TO monitor;
+  GRANT SELECT ON chard.migrations, chard.partitions, chard.server, chard.tenant_ranges, chard.moves TO monitor'

@@ -2,7 +2,13 @@
 # themselves, and the others become replicas (node.sh). Fails, and is tried again, while something is missing; each step can
 # be done twice, and changes nothing when there is a cluster.
 set -eu
-for address in $(getent ahostsv4 tasks.redis | awk '{ print $1 }' | sort -u); do
+addresses=$(getent ahostsv4 tasks.redis | awk '{ print $1 }' | sort -u)
+# A deployment takes minutes to restart all nodes, but starts new clients at once. So running nodes accept a changed password
+# now, in addition to the old one.
+for address in $addresses; do
+  awk '$1 == "user" && $4 ~ /^>/ { print "acl setuser", $2, $4 }' /etc/redis.conf | redis-admin -h "$address" >/dev/null || true
+done
+for address in $addresses; do
   case $(redis-admin -h "$address" cluster info) in *slots_assigned:16384*) echo "there is a cluster already"; exit 0 ;; esac
 done
 # Lines of machine, name and address.
