@@ -415,7 +415,7 @@ configs:
   rabbitmq_advanced: {file: deploy/rabbitmq/advanced.config, name: "${STACK:-chard}-rabbitmq-advanced-64a64578"}
   rabbitmq_plugins: {file: deploy/rabbitmq/enabled_plugins, name: "${STACK:-chard}-rabbitmq-plugins-6193792c"}
   rabbitmq_tls: {file: deploy/rabbitmq/inter-node-tls.config, name: "${STACK:-chard}-rabbitmq-tls-29b9c99a"}
-  rabbitmq_users: {file: deploy/rabbitmq/users.json.tmpl, name: "${STACK:-chard}-rabbitmq-users-cd9cc968", template_driver: golang}
+  rabbitmq_users: {file: deploy/rabbitmq/users.json.tmpl, name: "${STACK:-chard}-rabbitmq-users-8bfa26e5", template_driver: golang}
   redis: {file: deploy/redis/redis.conf, name: "${STACK:-chard}-redis-2ae25da8", template_driver: golang}
   redis_start: {file: deploy/redis/node.sh, name: "${STACK:-chard}-redis-start-e7211464"}
   redis_cluster: {file: deploy/redis/cluster.sh, name: "${STACK:-chard}-redis-cluster-7fb9965a"}

@@ -184,6 +184,8 @@ def test_each_identity_has_only_its_permissions(stack, client):
         connection.channel().exchange_declare("celery.pidbox", "fanout", auto_delete=False)
     with pytest.raises(redis.exceptions.NoPermissionError):
         client.backend.client.get("{chard}_chard:gateway:keys")
+    # Beat asks the workers whether a run that blocks its schedule is still running.
+    assert "pong" in denied("beat", "chard", "inspect", "ping", "--timeout", "10")
     assert "noperm" in denied("beat", "env", "CHARD_GATEWAY_PORT=8081", "chard", "gateway", "keys", "list")
     assert stack.run("beat", "ls", "/run/secrets").split() == ["ca.crt", "consul_beat", "rabbitmq_beat", "redis_beat", "tls.pem"]
     assert "postgres://" not in stack.run("gateway", "cat", "/chard/queues.yaml")

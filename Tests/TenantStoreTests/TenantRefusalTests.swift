@@ -18,6 +18,13 @@ import Testing
         #expect(range.description == "1..9")
     }
 
+    @Test func aRejectedPasswordIsTriedAgain() {
+        guard case .away("wrong password", false) = refusal("28P01", "wrong password") else {
+            Issue.record("not read as away")
+            return
+        }
+    }
+
     @Test func aPlainViolationOfUniquenessIsNoMissingPartition() {
         #expect(refusal("23505", "duplicate key").error as? TenantError == .rejected(reason: "duplicate key"))
         guard case .noPartition = refusal("23514", "no partition of relation \"agent_data\" found for row") else {

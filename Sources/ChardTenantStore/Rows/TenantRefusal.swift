@@ -53,6 +53,8 @@ enum TenantRefusal {
         // The role, the schema, a function or a table is missing, or not granted.
         case "22023" where error.message.contains("chard_tenant"), "42704", "3F000", "42883", "42P01", "42501":
             return .final(TenantError.notMigrated(server: server, reason: error.message))
+        // While a password is being changed, the server and its clients disagree for a moment.
+        case "28P01": return .away(reason: error.message, mayHaveHappened: false)
         case let state? where ["22", "23", "54"].contains(state.prefix(2)):
             return .final(TenantError.rejected(reason: error.message))
         default:
