@@ -416,7 +416,7 @@ configs:
   rabbitmq_plugins: {file: deploy/rabbitmq/enabled_plugins, name: "${STACK:-chard}-rabbitmq-plugins-6193792c"}
   rabbitmq_tls: {file: deploy/rabbitmq/inter-node-tls.config, name: "${STACK:-chard}-rabbitmq-tls-29b9c99a"}
   rabbitmq_users: {file: deploy/rabbitmq/users.json.tmpl, name: "${STACK:-chard}-rabbitmq-users-8bfa26e5", template_driver: golang}
-  redis: {file: deploy/redis/redis.conf, name: "${STACK:-chard}-redis-2ae25da8", template_driver: golang}
+  redis: {file: deploy/redis/redis.conf, name: "${STACK:-chard}-redis-217d514c", template_driver: golang}
   redis_start: {file: deploy/redis/node.sh, name: "${STACK:-chard}-redis-start-e7211464"}
   redis_cluster: {file: deploy/redis/cluster.sh, name: "${STACK:-chard}-redis-cluster-7fb9965a"}
   redis_cli: {file: deploy/redis/admin.sh, name: "${STACK:-chard}-redis-cli-0fb2d885"}
