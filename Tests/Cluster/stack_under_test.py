@@ -134,7 +134,10 @@ class Stack:
         while behind != {}:
             assert time.monotonic() < begun + seconds, f"not there after {seconds} s: {behind}\n{self.troubles(behind)}"
             time.sleep(1)
-            behind = self.missing()
+            try:
+                behind = self.missing()
+            except Failure as failure:                      # the managers do not answer while they elect a leader
+                behind = {"the Swarm": str(failure)}
         return time.monotonic() - begun
 
     def troubles(self, names):
