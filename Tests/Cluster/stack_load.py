@@ -5,6 +5,7 @@ import uuid
 
 from amqp.exceptions import AMQPError
 from kombu.exceptions import OperationalError
+from redis import RedisError
 from support.waiting import eventually
 
 
@@ -13,7 +14,7 @@ class Load:
 
     def __init__(self, client, stack, tenant, rate=20):
         self.client, self.stack, self.tenant, self.rate = client, stack, tenant, rate
-        self.results, self.failures, self.ended = [], 0, threading.Event()
+        self.results, self.failures, self.ended = [], [], threading.Event()
         self.thread = threading.Thread(target=self.send, daemon=True)
 
     @property
@@ -32,8 +33,8 @@ class Load:
         while True:
             try:
                 return self.client.send_task("data.processing.ingest", arguments, task_id=name)
-            except (OSError, OperationalError, AMQPError):
-                self.failures += 1
+            except (OSError, OperationalError, AMQPError, RedisError) as error:
+                self.failures.append(repr(error))
                 time.sleep(0.2)
 
     def __enter__(self):

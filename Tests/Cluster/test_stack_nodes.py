@@ -49,6 +49,7 @@ def test_the_loss_of_a_node(nodes, tmp_path, tell):
                300, 1, what="two replicas of PostgreSQL")
     # Without time limits a connection to a machine that is gone hangs for a quarter of an hour.
     client = stack.client(read_timeout=5, write_timeout=5)
+    client.conf.redis_socket_connect_timeout = client.conf.redis_socket_timeout = 5
     assert client.send_task("data.processing.checksum", kwargs={"text": "hello"}).get(timeout=120)["size"] == 5
     with Load(client, stack, tenant=1) as load:
         begun = time.monotonic()
@@ -57,7 +58,10 @@ def test_the_loss_of_a_node(nodes, tmp_path, tell):
         # Only what has its data on the lost node waits for it.
         eventually(lambda: stack.unsettled() <= {"rabbitmq3", "postgres3", "ollama", "prometheus"}, 300, 1, what="tasks that have moved")
         sent = load.sent
-        eventually(lambda: load.sent > sent + 100, 120, 1, what="messages that are accepted without the node")
+        try:
+            eventually(lambda: load.sent > sent + 100, 120, 1, what="messages that are accepted without the node")
+        except AssertionError as error:
+            raise AssertionError(f"{error}; {load.sent - sent} were accepted, and the last errors are {load.failures[-3:]}") from None
         tell(f"{time.monotonic() - begun:.0f} s after a node was lost all that may move has moved")
     load.check()
     nodes.heal(3)
