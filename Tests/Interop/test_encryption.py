@@ -128,7 +128,8 @@ def site(tmp_path_factory, services, management):
 
 def client(site, source):
     """Runs Python code with the app and `M`, the marker. Returns the value of `out`."""
-    program = f"from proj import *\nM = {MARKER!r}\nout = None\n{textwrap.dedent(source)}\nprint(json.dumps(out))"
+    names = f"M, NAME, out = {MARKER!r}, {site.name!r}, None"
+    program = f"from proj import *\n{names}\n{textwrap.dedent(source)}\nprint(json.dumps(out))"
     environment = {**clean_environment(), "PYTHONPATH": str(ROOT / "python")}
     done = subprocess.run(
         [sys.executable, "-c", program], cwd=site.folder, env=environment, capture_output=True, text=True, timeout=200
@@ -166,7 +167,7 @@ def test_python_and_swift_read_each_other(site):
             echo.delay(M)
         open("outbox.json", "w").write(json.dumps(rows))
 
-        State(app).session(FOLDER[-40:]).create({"card": M, "long": "x" * 5000})
+        State(app).session(NAME).create({"card": M, "long": "x" * 5000})
         order = Processes(app).start("keep", {"card": M, "large": [M] * 100}, id="order")
         order.signal("paid", M)
         assert order.result(60) == [M, M]
@@ -180,7 +181,7 @@ def test_commands_decrypt(site):
     site.proj.noted("held")
     assert MARKER in site.chard("inspect", "active", "-d", site.proj.workers[0].name, "--timeout", "60")[0]
     site.proj.open(MARKER)
-    assert MARKER in site.chard("session", "read", str(site.folder)[-40:])[0]
+    assert MARKER in site.chard("session", "read", site.name)[0]
     assert MARKER in site.chard("dead", "show", site.ids["dead"], "-Q", "swift")[0]
     assert "order" in site.chard("process", "list", "keep", "--where", f"card={MARKER}")[0]
     site.chard("beat", "set", "nightly", f"{{task: echo, schedule: {{every: 1d}}, args: [{MARKER}]}}")
@@ -285,4 +286,4 @@ def test_a_key_is_retired_after_its_data_is_encrypted_again(site):
     assert MARKER in site.chard("result", site.ids["chain"])[0]
     assert MARKER in site.chard("process", "show", "order", "--json")[0]
     assert MARKER in site.chard("beat", "list", "--json")[0]
-    assert MARKER in site.chard("session", "read", str(site.folder)[-40:])[0]
+    assert MARKER in site.chard("session", "read", site.name)[0]
