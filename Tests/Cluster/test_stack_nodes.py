@@ -63,7 +63,11 @@ def test_the_loss_of_a_node(nodes, tmp_path, tell):
         except AssertionError as error:
             raise AssertionError(f"{error}; {load.sent - sent} were accepted, and the last errors are {load.failures[-3:]}") from None
         tell(f"{time.monotonic() - begun:.0f} s after a node was lost all that may move has moved")
+    # The client's subscription to results may lead through the lost node, and Celery does not notice that it is silent.
+    reader = stack.client()
+    load.results = [reader.AsyncResult(result.id) for result in load.results]
     load.check()
     nodes.heal(3)
     tell(f"{stack.converge(600):.0f} s after it came back the stack is whole")
     close(client)
+    close(reader)
