@@ -21,11 +21,11 @@ struct MemoryDocuments: DocumentStorage {
         try store(name, data, if: .absent, ttl)
     }
 
-    func createMany(count: Int, ttl: Lifetime, _ source: @escaping Source) throws(StateError) -> [String] {
+    func createMany(_ names: [String], ttl: Lifetime, _ source: @escaping Source) throws(StateError) -> [String] {
         var existing: [String] = []
-        for index in 0..<count {
+        for (index, name) in names.enumerated() {
             var data: [UInt8] = []
-            let name = try source(index, &data)
+            try source(index, &data)
             if case .refused = try apply(name, .write(data), if: .absent, ttl) { existing.append(name) }
         }
         return existing

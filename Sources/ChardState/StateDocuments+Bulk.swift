@@ -7,15 +7,41 @@ extension StateDocuments {
     ///
     /// - Returns: The names that existed already. If a name is given twice, the first is created.
     /// - Throws: The first error. Some documents may have been created then.
-    package func createMany(count: Int, ttl: Lifetime, _ source: @escaping Source) async throws(StateError) -> [String]
-    {
-        guard count > 0 else { return [] }
-        let batch = Batch(self, version: try await serverTime(), ttl: milliseconds(ttl))
-        return try await inParts(count) { part throws(StateError) in try await create(part, of: batch, from: source) }
+    package func createMany(
+        _ names: [String],
+        ttl: Lifetime,
+        _ source: @escaping Source
+    ) async throws(StateError) -> [String] {
+        guard !names.isEmpty else { return [] }
+        // Parts reach the server in any order, so a repeated name must not be sent: it could overtake the first.
+        let (firsts, repeats) = Self.separateRepeats(in: names)
+        let batch = Batch(self, names: names, version: try await serverTime(), ttl: milliseconds(ttl))
+        let existing = try await inParts(firsts.count) { part throws(StateError) in
+            try await create(firsts[part], of: batch, from: source)
+        }
+        return (existing + repeats).sorted().map { names[$0] }
     }
 
-    /// The bytes that all commands of one call share.
+    /// - Returns: The index of each name's first occurrence, and all other indices.
+    private static func separateRepeats(in names: [String]) -> (firsts: [Int], repeats: [Int]) {
+        var seen = Set<ExactName>(minimumCapacity: names.count)
+        var (firsts, repeats) = ([Int](), [Int]())
+        for (index, name) in names.enumerated() {
+            if seen.insert(ExactName(text: name)).inserted { firsts.append(index) } else { repeats.append(index) }
+        }
+        return (firsts, repeats)
+    }
+
+    /// Compares bytes, as Redis does. `String` takes two Unicode normalizations of a name for one name.
+    private struct ExactName: Hashable {
+        let text: String
+
+        static func == (one: Self, other: Self) -> Bool { one.text.utf8.elementsEqual(other.text.utf8) }
+    }
+
+    /// What all commands of one call share.
     private struct Batch {
+        let names: [String]
         let version: Int
         let writer = StateEnvelope.newWriter()
         let start: [UInt8]
@@ -24,7 +50,8 @@ extension StateDocuments {
         let plainHeader: [UInt8]
         let end: [UInt8]
 
-        init(_ documents: StateDocuments, version: Int, ttl: String) {
+        init(_ documents: StateDocuments, names: [String], version: Int, ttl: String) {
+            self.names = names
             self.version = version
             let options = ttl == "0" ? ["NX"] : ["NX", "PX", ttl]
             start = RESPWriter.begun(3 + options.count, "SET")
@@ -35,35 +62,40 @@ extension StateDocuments {
         }
     }
 
-    private func create(_ part: Range<Int>, of batch: Batch, from source: Source) async throws(StateError) -> [String] {
-        let (names, commands) = try encode(part, of: batch, from: source)
+    /// - Returns: The indices of the names that existed already.
+    private func create(
+        _ part: ArraySlice<Int>,
+        of batch: Batch,
+        from source: Source
+    ) async throws(StateError) -> [Int] {
+        let commands = try encode(part, of: batch, from: source)
         var isResent = false
         var replies: [RedisValue]
         do throws(StateError) {
-            replies = try await send(commands, count: names.count)
+            replies = try await send(commands, count: part.count)
         } catch  where error.isUncertain && !Task.isCancelled {
             isResent = true
-            replies = try await send(commands, count: names.count)
+            replies = try await send(commands, count: part.count)
         }
         var announcement = Array(String(batch.version).utf8)
-        var refused: [String] = []
+        var refused: [Int] = []
         var failure: StateError?
-        func announce(_ name: String) {
+        func announce(_ index: Int) {
             announcement.append(UInt8(ascii: "\n"))
-            announcement.append(contentsOf: name.utf8)
+            announcement.append(contentsOf: batch.names[index].utf8)
         }
-        for (name, reply) in zip(names, replies) {
+        for (index, reply) in zip(part, replies) {
             switch reply {
-            case .null: refused.append(name)
+            case .null: refused.append(index)
             case .error(let line):
-                if failure == nil { failure = .from(RedisServerError(line: line), key: try key(name)) }
-            default: announce(name)
+                if failure == nil { failure = .from(RedisServerError(line: line), key: try key(batch.names[index])) }
+            default: announce(index)
             }
         }
-        var existing: [String] = []
-        for (name, header) in zip(refused, try await headers(refused)) {
+        var existing: [Int] = []
+        for (index, header) in zip(refused, try await headers(refused.map { batch.names[$0] })) {
             // The attempt whose reply was lost may have created it.
-            if isResent, header?.writer == batch.writer { announce(name) } else { existing.append(name) }
+            if isResent, header?.writer == batch.writer { announce(index) } else { existing.append(index) }
         }
         if announcement.contains(UInt8(ascii: "\n")) {
             _ = try await sendTwice(RedisCommand("PUBLISH", bulkChannel, announcement))
@@ -72,19 +104,13 @@ extension StateDocuments {
         return existing
     }
 
-    private func encode(
-        _ part: Range<Int>,
-        of batch: Batch,
-        from source: Source
-    ) throws(StateError) -> (names: [String], commands: [UInt8]) {
-        var names: [String] = []
-        names.reserveCapacity(part.count)
+    private func encode(_ part: ArraySlice<Int>, of batch: Batch, from source: Source) throws(StateError) -> [UInt8] {
         var (commands, key, data) = ([UInt8](), [UInt8](), [UInt8]())
         for index in part {
             data.removeAll(keepingCapacity: true)
-            let name = try source(index, &data)
+            try source(index, &data)
+            let name = batch.names[index]
             try kind.check(name)
-            names.append(name)
             key.removeAll(keepingCapacity: true)
             key.append(contentsOf: name.utf8)
             key.append(contentsOf: batch.keySuffix)
@@ -97,9 +123,9 @@ extension StateDocuments {
                 RESPWriter.append(prefix: Array(String(batch.version).utf8), content.span, into: &commands)
             }
             commands.append(contentsOf: batch.end)
-            if index == part.lowerBound { commands.reserveCapacity(min(commands.count, 1_024) * (part.count + 32)) }
+            if index == part.first { commands.reserveCapacity(min(commands.count, 1_024) * (part.count + 32)) }
         }
-        return (names, commands)
+        return commands
     }
 
     /// - Throws: `wrongData` if a key holds something other than a document.

@@ -11,16 +11,16 @@ package protocol StateStorage: Sendable {
 
 /// Versioned documents of one kind.
 package protocol DocumentStorage: Sendable {
-    /// Appends the data of the document with that index, and returns its name. It is called from several threads.
-    typealias Source = @Sendable (_ index: Int, _ data: inout [UInt8]) throws(StateError) -> String
+    /// Appends the data of the document with that index. It is called from several threads.
+    typealias Source = @Sendable (_ index: Int, _ data: inout [UInt8]) throws(StateError) -> Void
 
     /// - Throws: `badName`.
     func key(_ name: String) throws(StateError) -> String
 
     /// - Throws: `exists`.
     func create(_ name: String, _ data: [UInt8], ttl: Lifetime) async throws(StateError) -> StateDocument
-    /// - Returns: The names that existed already.
-    func createMany(count: Int, ttl: Lifetime, _ source: @escaping Source) async throws(StateError) -> [String]
+    /// - Returns: The names that existed already, in the order of `names`. If a name is given twice, the first is created.
+    func createMany(_ names: [String], ttl: Lifetime, _ source: @escaping Source) async throws(StateError) -> [String]
     /// Creates or replaces.
     func put(_ name: String, _ data: [UInt8], ttl: Lifetime) async throws(StateError) -> StateDocument
     func read(_ name: String) async throws(StateError) -> StateDocument?

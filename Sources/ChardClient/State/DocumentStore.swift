@@ -24,7 +24,8 @@ public struct DocumentStore: Sendable {
 
     /// Stores many new values in few round trips. This is much faster than creating them one by one.
     ///
-    /// - Returns: The IDs that were in use already. Their values are not changed.
+    /// - Returns: The IDs that were in use already. Their values are not changed. If an ID is given twice, its first
+    ///   value is stored.
     /// - Throws: The first error. Some values may have been created then.
     @discardableResult
     public func create<Value: Encodable & Sendable>(
@@ -32,10 +33,8 @@ public struct DocumentStore: Sendable {
         ttl: Expiry = .default
     ) async throws -> [String] {
         try await using { storage in
-            try await storage.createMany(count: many.count, ttl: try ttl.lifetime) { index, data throws(StateError) in
-                let (id, value) = many[index]
-                try storage.append(value, of: id, to: &data)
-                return id
+            try await storage.createMany(many.map(\.id), ttl: try ttl.lifetime) { index, data throws(StateError) in
+                try storage.append(many[index].value, of: many[index].id, to: &data)
             }
         }
     }

@@ -161,6 +161,26 @@ struct SessionsTests {
         }
     }
 
+    @Test func theFirstValueOfARepeatedNameIsStored() async throws {
+        try await StateUnderTest.store { store async throws in
+            let prefix = StateUnderTest.name()
+            // Alone in the second part, the repeat would be ready to send long before the first part.
+            let names = (0..<StateDocuments.part).map { "\(prefix)-\($0)" }
+            let many = names.map { (name: $0, data: [UInt8].text("first")) } + [(names[5], .text("second"))]
+            #expect(try await store.sessions.createMany(many) == [names[5]])
+            #expect(try await store.sessions.read(names[5])?.data.text == "first")
+        }
+    }
+
+    @Test func namesThatDifferInTheirNormalizationAreNotRepeats() async throws {
+        try await StateUnderTest.store { store async throws in
+            let prefix = StateUnderTest.name()
+            let names = ["\(prefix)-\u{E9}", "\(prefix)-e\u{301}"]
+            #expect(try await store.sessions.createMany([(names[0], .text("0")), (names[1], .text("1"))]).isEmpty)
+            #expect(try await store.sessions.readMany(names).map(\.data.text) == ["0", "1"])
+        }
+    }
+
     @Test func aServerThatForgotTheScriptsIsGivenThem() async throws {
         try await StateUnderTest.store { store async throws in
             try await StateUnderTest.client { client async throws in

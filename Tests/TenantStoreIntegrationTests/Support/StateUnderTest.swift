@@ -58,10 +58,7 @@ extension StateWatch {
 extension DocumentStorage {
     @discardableResult
     func createMany(_ documents: [(name: String, data: [UInt8])]) async throws(StateError) -> [String] {
-        try await createMany(count: documents.count, ttl: .standard) { index, data in
-            data += documents[index].data
-            return documents[index].name
-        }
+        try await createMany(documents.map(\.name), ttl: .standard) { index, data in data += documents[index].data }
     }
 }
 
