@@ -83,9 +83,25 @@ def test_tables_fit_a_small_screen_of_a_desk(house, filled, browser):
 
 
 def test_what_changes_moves_nothing(house, filled, beat, browser):
+    # The worker's first report adds a row to the list of consumers.
+    house.monitor.eventually(f"/queues/{QUEUE}", lambda answer: "the workers report the same" in answer.text)
     for path in ("/queues", f"/queues/{QUEUE}"):
         moved = moves(browser, house.url + path, lambda: [house.send("add", n, n) for n in range(5)], updates=1)
         assert not moved, f"{path}: {moved}"
+
+
+@pytest.mark.parametrize("width", [1280, 1440, 1920])
+def test_a_queues_figures_can_grow_without_moving_the_page(house, filled, browser, width):
+    browser.look(width=width)
+    browser.open(f"{house.url}/queues/{QUEUE}")
+    short, long = browser.evaluate("""() => [
+        'classic · 0 consumers · 0 ready',
+        'quorum · 120 consumers · 1,250,000 ready · 7,680 unacknowledged · in 12,500/s · out 12,500/s · oldest 59 min',
+    ].map(text => {
+        document.querySelector('.lead').lastChild.nodeValue = text;
+        return ['.head .tools', '.by-state'].map(part => document.querySelector(part).getBoundingClientRect().toJSON());
+    })""")
+    assert short == long
 
 
 def test_queues_are_reached_by_the_keyboard(house, filled, browser):
