@@ -409,7 +409,7 @@ secrets:
 # Configs with a template driver contain placeholders for secrets.
 configs:
   queues: {file: deploy/queues.yaml, name: "${STACK:-chard}-queues-6dda220e", template_driver: golang}
-  haproxy: {file: deploy/haproxy.cfg, name: "${STACK:-chard}-haproxy-7f095b39", template_driver: golang}
+  haproxy: {file: deploy/haproxy.cfg, name: "${STACK:-chard}-haproxy-e7edc7d0", template_driver: golang}
   rabbitmq: {file: deploy/rabbitmq/rabbitmq.conf, name: "${STACK:-chard}-rabbitmq-801e4059", template_driver: golang}
   rabbitmq_start: {file: deploy/rabbitmq/start.sh, name: "${STACK:-chard}-rabbitmq-start-0dd8643a"}
   rabbitmq_advanced: {file: deploy/rabbitmq/advanced.config, name: "${STACK:-chard}-rabbitmq-advanced-64a64578"}

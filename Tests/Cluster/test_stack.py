@@ -5,6 +5,8 @@ import re
 import secrets
 import socket
 import time
+import urllib.error
+import urllib.request
 import uuid
 
 import pytest
@@ -103,6 +105,9 @@ def test_the_gateway_runs_a_task(stack):
     assert call_gateway(stack, "hello") == "hello"
     eventually(lambda: stack.page("CONSUL", "/v1/health/service/chard-gateway?passing"), 60, 1, what="a gateway in Consul")
     assert [bool(stack.page("GATEWAY", path)) for path in ("/openapi.json", "/metrics", "/health")] == [True, False, False]
+    with pytest.raises(urllib.error.HTTPError) as refused:
+        urllib.request.urlopen(f"https://{stack.host}:{stack.ports['GATEWAY']}/tasks", timeout=30, context=stack.tls)
+    assert (refused.value.headers["Content-Type"], json.load(refused.value)["code"]) == ("application/problem+json", "not-found")
 
 
 @pytest.mark.short
