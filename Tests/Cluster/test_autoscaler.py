@@ -172,7 +172,8 @@ def test_a_dry_run_changes_nothing_and_a_full_swarm_is_not_asked_for_more(site, 
     site = site()
     site.create(1, "--replicas-max-per-node", "2", "--label", "kept=1")
     before, app = settings_of(site), make_app(queue)
-    results = [app.send_task("ai.training.countdown", (1, 1)) for _ in range(150)]
+    # Only a demand that lasts ten seconds counts, and this one must still exceed `max` when two replicas run.
+    results = [app.send_task("ai.training.countdown", (1, 1)) for _ in range(300)]
     dry = autoscaler(site, "--dry-run")
     found = eventually(lambda: listener.all("autoscaler-decision"), 60, what="a decision")[0]
     assert found["dry_run"] and not found["applied"] and found["from"] == 1 < found["to"] and found["error"] is None
@@ -212,7 +213,8 @@ def test_a_leader_that_was_frozen_changes_nothing(site, autoscaler, listener, ma
     first.signal(signal.SIGSTOP)
     second.wait_for_log("autoscaler: Leading", 60)
     app = make_app(queue)
-    results = [app.send_task("ai.training.countdown", (1, 0.5)) for _ in range(60)]
+    # Ten seconds later, more must be left than one replica completes within `drain`.
+    results = [app.send_task("ai.training.countdown", (1, 0.5)) for _ in range(200)]
     first.signal(signal.SIGCONT)
     first.wait_for_log("Lost the leader lock")
     eventually(lambda: site.replicas > 1, 60, 0.2, what="a larger service")

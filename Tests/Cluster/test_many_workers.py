@@ -91,7 +91,7 @@ def test_a_hundred_workers(services, worker, queue, make_app, new_monitor, manag
         return {name for name, one in monitor.json("/api/workers?status=1").items() if name in names}
     eventually(lambda: seen() == names, 60, 0.5, what="all workers in the monitor")
 
-    dead = processes.pop()
+    dead = processes.pop(0)                                # a worker that only samples heartbeats may not know the newest yet
     dead.kill()
     eventually(lambda: all(f"missed heartbeat from {dead.name}" in one.log() for one in processes[:10]), 180, 1,
                what="the other workers to notice a dead one")

@@ -51,9 +51,14 @@ def new_load(cluster, tmp_path, request):
     loads = Loads(cluster, tmp_path)
     request.node.workers = loads.workers.all
     yield loads
-    cluster.heal()
-    loads.workers.end()
-    loads.redis.close()
+    try:
+        cluster.heal()
+    except AssertionError:
+        cluster.rebuild()
+        raise
+    finally:
+        loads.workers.end()
+        loads.redis.close()
 
 
 @contextlib.contextmanager

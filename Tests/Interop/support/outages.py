@@ -337,10 +337,10 @@ def check(system: System, browser: Browser, name: str, headline_seconds: float, 
     with outage.fault(system):
         began = time.monotonic()
         # Both before and after the monitor has noticed.
-        assert not slow_pages(monitor, pages, page_seconds)
+        assert not (slow := slow_pages(monitor, pages, page_seconds)), slow
         wait_for_headline(browser, outage.headline, headline_seconds + outage.threshold - (time.monotonic() - began))
         noticed = time.monotonic() - began
-        assert not slow_pages(monitor, pages, page_seconds)
+        assert not (slow := slow_pages(monitor, pages, page_seconds)), slow
         assert outage.headline in monitor.json("/api/v1/overview")["status"]["headline"]
         if outage.dependency:
             dependency, state = outage.dependency.split()

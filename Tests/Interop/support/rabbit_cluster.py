@@ -18,9 +18,17 @@ PATIENCE = 40
 
 class RabbitCluster:
     def __init__(self, services):
-        services("up", "cluster")
         self.services = services
-        self.members = {name: Instance(services.command[-1]).open().services[name] for name in NODES}
+        self.start()
+
+    def start(self):
+        self.services("up", "cluster")
+        self.members = {name: Instance(self.services.command[-1]).open().services[name] for name in NODES}
+
+    def rebuild(self):
+        """Replaces a cluster that does not recover, which would fail every later test too."""
+        self.services("wipe")
+        self.start()
 
     def url(self, first=0, **query):
         """The URLs of all nodes, as Celery and Chard take them."""
@@ -82,8 +90,19 @@ class RabbitCluster:
             if apart is None and time.monotonic() - since > PATIENCE and (apart := self.apart()):
                 self.services("restart", apart)
             return self.is_whole(*queues)
-        eventually(is_whole, timeout, 0.2, what="three nodes with a copy of each queue")
+        try:
+            eventually(is_whole, timeout, 0.2, what="three nodes with a copy of each queue")
+        except AssertionError as error:
+            raise AssertionError(f"{error}; restarted: {apart}; {[(name, self.view(name)) for name in NODES]}") from None
         return apart
+
+    def view(self, name):
+        """What one node reports about all nodes: whether they run, and their partitions."""
+        try:
+            nodes = self.management(set(NODES) - {name}).call("GET", "/nodes")
+        except (urllib.error.URLError, OSError) as error:
+            return str(error)
+        return {node["name"]: (node["running"], node.get("partitions")) for node in nodes}
 
     def apart(self):
         """The node that runs and that both others take for cut off, although nothing is between them any more."""
