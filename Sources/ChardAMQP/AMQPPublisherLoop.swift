@@ -42,6 +42,10 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
             }
         }
 
+        var isCall: Bool {
+            if case .perform = self { true } else { false }
+        }
+
         func fail(_ error: AMQPError) {
             switch self {
             case .publish(let publish): publish.done(error)
@@ -101,12 +105,13 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
     var interest: ReactorInterest? { session.interest }
 
     func turn(now: MonotonicTime, ready: ReactorEvents) -> MonotonicTime {
-        waiting.append(
-            contentsOf: inbox.requests.withLock { queue in
-                defer { queue.removeAll() }
-                return queue
-            }
-        )
+        let requests = inbox.requests.withLock { queue in
+            defer { queue.removeAll() }
+            return queue
+        }
+        waiting.append(contentsOf: requests)
+        // The broker may be back while the backoff still runs. Publishes keep it, since a whole fleet sends them.
+        if session.connection == nil, requests.contains(where: \.isCall) { session.hurry() }
         var deadline = MonotonicTime.distantFuture
         // The connection is made on demand: a process that never publishes holds none.
         if session.connection != nil || !waiting.isEmpty || !inFlight.isEmpty {

@@ -32,6 +32,7 @@ package final class AMQPSession: ReactorSource {
     private var nextURL: Int
     private var failures = 0
     private var nextAttempt = MonotonicTime(nanoseconds: 0)
+    private var lastFailure = MonotonicTime(nanoseconds: 0)
     private var nextHeartbeatCheck = MonotonicTime(nanoseconds: 0)
     private var isPaused = false
 
@@ -85,6 +86,11 @@ package final class AMQPSession: ReactorSource {
         delegate?.sessionDidLose(error)
     }
 
+    /// Shortens the current wait to half a second after the last failure, because a caller needs an answer now.
+    func hurry() {
+        nextAttempt = min(nextAttempt, lastFailure.advanced(by: .milliseconds(500)))
+    }
+
     private func read(_ connection: AMQPConnection) throws(AMQPError) {
         let input = try connection.receive()
         if let batch = input.batch { try delegate?.session(connection, received: batch) }
@@ -114,7 +120,8 @@ package final class AMQPSession: ReactorSource {
             // One line when it begins and then now and then; a restart of a broker is no reason for thousands.
             if failures.nonzeroBitCount == 1 { logger.error("\(error); retrying (attempt \(failures))") }
             delegate?.sessionCannotConnect(error)
-            nextAttempt = MonotonicTime.now.advanced(byNanoseconds: backOff())
+            lastFailure = .now
+            nextAttempt = lastFailure.advanced(byNanoseconds: backOff())
             return isPaused ? .distantFuture : nextAttempt
         }
         return now

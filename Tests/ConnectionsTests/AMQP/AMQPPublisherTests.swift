@@ -200,6 +200,23 @@ struct AMQPPublisherTests {
         }
     }
 
+    /// With the full backoff, the eighth attempt comes after at least 19 s.
+    @Test func callsShortenTheBackoffToHalfASecond() async throws {
+        var url = try BrokerUnderTest.url
+        url.host = "127.0.0.1"
+        url.port = 1
+        let log = LogLines()
+        let began = ContinuousClock.now
+        try await BrokerUnderTest.publisher([url], logger: log.logger) { publisher in
+            let calls = Task {
+                while !Task.isCancelled { try? await publisher.perform(timeout: .milliseconds(100)) { _, _ in } }
+            }
+            defer { calls.cancel() }
+            #expect(await log.wait(for: "(attempt 8)", within: .seconds(18)))
+        }
+        #expect(ContinuousClock.now - began > .seconds(3))
+    }
+
     @Test func aStoppedPublisherRefuses() async throws {
         let publisher = AMQPPublisher(urls: [try BrokerUnderTest.url], options: AMQPOptions(), logger: .silent)
         publisher.stop()
