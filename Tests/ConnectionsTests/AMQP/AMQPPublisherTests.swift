@@ -1,3 +1,5 @@
+import ChardIO
+import Synchronization
 import Testing
 
 @testable import ChardAMQP
@@ -200,21 +202,30 @@ struct AMQPPublisherTests {
         }
     }
 
-    /// With the full backoff, the eighth attempt comes after at least 19 s.
-    @Test func callsShortenTheBackoffToHalfASecond() async throws {
+    @Test func callsShortenTheBackoffAndPublishesDoNot() throws {
         var url = try BrokerUnderTest.url
         url.host = "127.0.0.1"
         url.port = 1
-        let log = LogLines()
-        let began = ContinuousClock.now
-        try await BrokerUnderTest.publisher([url], logger: log.logger) { publisher in
-            let calls = Task {
-                while !Task.isCancelled { try? await publisher.perform(timeout: .milliseconds(100)) { _, _ in } }
-            }
-            defer { calls.cancel() }
-            #expect(await log.wait(for: "(attempt 8)", within: .seconds(18)))
+        let session = AMQPSession(urls: [url], options: AMQPOptions(), logger: .silent)
+        let inbox = AMQPPublisher.SharedInbox()
+        let loop = AMQPPublisherLoop(session, inbox: inbox, marked: { $0 }, logger: .silent)
+        // No attempt is due at this time, so a turn only returns the time of the next one.
+        let early = MonotonicTime(nanoseconds: 0)
+        func nextAttempt(after request: AMQPPublisherLoop.Request) -> MonotonicTime {
+            inbox.requests.withLock { $0.append(request) }
+            _ = loop.turn(now: early, ready: [])
+            return session.turn(now: early, ready: [])
         }
-        #expect(ContinuousClock.now - began > .seconds(3))
+        let began = MonotonicTime.now
+        for _ in 0..<8 { _ = session.turn(now: .distantFuture, ready: []) }
+        let failed = MonotonicTime.now
+
+        let publish = AMQPPublisherLoop.Publish(message: .to(queue), deadline: .distantFuture) { _ in }
+        #expect(nextAttempt(after: .publish(publish)) >= began.advanced(by: .seconds(7)))
+        let call = AMQPPublisherLoop.Call(deadline: .distantFuture, make: { _, _ in {} }, fail: { _ in })
+        let hurried = nextAttempt(after: .perform(call))
+        #expect(hurried >= began.advanced(by: .milliseconds(500)))
+        #expect(hurried <= failed.advanced(by: .milliseconds(500)))
     }
 
     @Test func aStoppedPublisherRefuses() async throws {

@@ -66,7 +66,7 @@ struct RedisReplicationTests {
             let first = try await ContinuousClock().measure { try await increase() }
             #expect(first >= RedisConnectionOptions.replicaPatience)
             let time = try await ContinuousClock().measure { for _ in 0..<40 { try await increase() } }
-            #expect(try await servers.waits() - before <= 1 + Int(time / .seconds(10)))
+            #expect(try await servers.waits() - before <= 1 + Int((first + time) / .seconds(10)))
         }
     }
 }
