@@ -277,6 +277,7 @@ let package = Package(
             path: "Benchmarks/store-bench"
         ),
         .target(name: "ChardTestPorts", path: "Tests/Ports"),
+        .target(name: "ChardTestPrograms", dependencies: ["ChardChildProcesses"], path: "Tests/Programs"),
         .testTarget(name: "ChardTestingTests", dependencies: ["ChardTesting", "CeleryWorker"]),
         .testTarget(name: "SimulationTests", dependencies: ["ChardAMQP", "ChardEngine", "ChardIO", "ChardMemory", "ChardRedis"]),
         .testTarget(name: "CeleryProtocolTests", dependencies: ["CeleryProtocol"], resources: [.copy("Fixtures")]),
@@ -285,7 +286,7 @@ let package = Package(
             dependencies: [
                 "CChardRabbitMQ", "ChardAIClients", "ChardAMQP", "ChardChildProcesses", "ChardCompression",
                 "ChardDocker", "ChardHTTP", "ChardIO", "ChardMail", "ChardNIOTLS", "ChardPostgres", "ChardRedis",
-                "ChardTestPorts",
+                "ChardTestPorts", "ChardTestPrograms",
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOEmbedded", package: "swift-nio"),
                 .product(name: "NIOHTTP1", package: "swift-nio"),
@@ -311,7 +312,7 @@ let package = Package(
             name: "TenantStoreIntegrationTests",
             dependencies: [
                 "ChardAIClients", "ChardPostgres", "ChardRedis", "ChardSharding", "ChardState", "ChardTenantStore",
-                "ChardTestPorts",
+                "ChardTestPorts", "ChardTestPrograms",
                 .product(name: "Logging", package: "swift-log"),
             ]
         ),
@@ -332,7 +333,7 @@ let package = Package(
         .testTarget(
             name: "ConnectionsIntegrationTests",
             dependencies: [
-                "ChardIO", "ChardPostgres", "ChardTestPorts",
+                "ChardIO", "ChardPostgres", "ChardTestPorts", "ChardTestPrograms",
                 .product(name: "Logging", package: "swift-log"),
             ]
         ),
@@ -343,7 +344,10 @@ let package = Package(
                 .product(name: "Logging", package: "swift-log"),
             ]
         ),
-        .testTarget(name: "SecurityTests", dependencies: ["ChardCrypto", "ChardMemory", "ChardTesting", "ChardWeb"]),
+        .testTarget(
+            name: "SecurityTests",
+            dependencies: ["ChardCrypto", "ChardMemory", "ChardTestPrograms", "ChardTesting", "ChardWeb"]
+        ),
         .testTarget(name: "GatewayTests", dependencies: ["ChardGateway", "ChardMemory", "ChardWeb"]),
         .testTarget(
             name: "CeleryMonitorTests",

@@ -1,6 +1,7 @@
 import CeleryProtocol
 import ChardAMQP
 import ChardCrypto
+import ChardTestPrograms
 import Foundation
 import OrderedCollections
 import Testing
@@ -36,12 +37,8 @@ private final class SigningFolder {
 
     /// A key and its certificate in one text.
     private static func pair(_ kind: String) throws -> Data {
-        let (process, pipe) = (Process(), Pipe())
-        process.executableURL = URL(fileURLWithPath: "/usr/bin/openssl")
-        process.arguments = ["req", "-x509", "-newkey", kind, "-nodes", "-subj", "/CN=test", "-keyout", "/dev/stdout"]
-        (process.standardOutput, process.standardError) = (pipe, FileHandle.nullDevice)
-        try process.run()
-        return pipe.fileHandleForReading.readDataToEndOfFile()
+        let arguments = ["req", "-x509", "-newkey", kind, "-nodes", "-subj", "/CN=test", "-keyout", "/dev/stdout"]
+        return Data(try TestProcess("/usr/bin/openssl", arguments).wait().output.utf8)
     }
 }
 

@@ -1,4 +1,5 @@
 import ChardTestPorts
+import ChardTestPrograms
 import Foundation
 import Glibc
 import Testing
@@ -22,7 +23,7 @@ final class PostgresTestServer: @unchecked Sendable {
 
     private let folder: URL
     private let port: Int
-    private var process: Process?
+    private var process: TestProcess?
 
     var url: PostgresURL { PostgresURL(host: "127.0.0.1", port: port, user: "postgres", database: "postgres") }
     var certificate: String { folder.appendingPathComponent("data/server.crt").path }
@@ -86,12 +87,11 @@ final class PostgresTestServer: @unchecked Sendable {
 
     /// Starts it, and waits until it takes connections.
     func start() async throws {
-        let process = try make("postgres", ["-D", data])
-        try process.run()
+        let process = try launch("postgres", ["-D", data])
         self.process = process
         let end = MonotonicTime.now.advanced(by: .seconds(30))
-        while try finish(make("pg_isready", ["-q", "-h", folder.path, "-p", "\(port)"])) != 0 {
-            try #require(MonotonicTime.now < end && process.isRunning, "the server did not start: \(log)")
+        while try await launch("pg_isready", ["-q", "-h", folder.path, "-p", "\(port)"]).outcome().status != 0 {
+            try #require(MonotonicTime.now < end && process.isRunning, "the server did not start: \(process.errors)")
             try await Task.sleep(for: .milliseconds(20))
         }
     }
@@ -100,7 +100,7 @@ final class PostgresTestServer: @unchecked Sendable {
     func kill() {
         guard let process else { return }
         let children = signal(SIGKILL)
-        process.waitUntilExit()
+        process.end()
         self.process = nil
         // Until the last of them is gone, it may still take a query, and a new server finds their shared memory in use.
         let end = MonotonicTime.now.advanced(by: .seconds(10))
@@ -114,15 +114,13 @@ final class PostgresTestServer: @unchecked Sendable {
     /// Ends it as an administrator does; sessions are told so.
     func stop() {
         guard let process else { return }
-        Glibc.kill(process.processIdentifier, SIGINT)
-        process.waitUntilExit()
+        process.end(by: SIGINT)
         self.process = nil
     }
 
     /// Returns the server's children.
     @discardableResult private func signal(_ number: Int32) -> [Int32] {
-        guard let process else { return [] }
-        let server = process.processIdentifier
+        guard let server = process?.pid else { return [] }
         // The parent first, lest it makes new ones.
         let rest = children(of: server)
         Glibc.kill(server, number)
@@ -150,45 +148,27 @@ final class PostgresTestServer: @unchecked Sendable {
         try? FileManager.default.removeItem(at: folder)
     }
 
-    private var log: String {
-        (try? String(contentsOf: folder.appendingPathComponent("log"), encoding: .utf8)) ?? ""
-    }
-
     private func asServer(_ tool: String, _ arguments: String...) throws {
-        try #require(try finish(make(tool, arguments)) == 0, "\(tool) failed: \(log)")
+        let outcome = try launch(tool, arguments).wait()
+        try #require(outcome.status == 0, "\(tool) failed: \(outcome.errors)")
     }
 
     private func run(_ tool: String, _ arguments: String...) throws { try run(tool, arguments) }
 
     private func run(_ tool: String, _ arguments: [String]) throws {
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: tool)
-        process.arguments = arguments
-        process.standardError = FileHandle.nullDevice
-        try #require(try finish(process) == 0, "\(tool) \(arguments) failed")
+        let outcome = try TestProcess(tool, arguments).wait()
+        try #require(outcome.status == 0, "\(tool) \(arguments) failed: \(outcome.errors)")
     }
 
-    private func make(_ tool: String, _ arguments: [String]) throws -> Process {
+    private func launch(_ tool: String, _ arguments: [String]) throws -> TestProcess {
         let path = try #require(Self.binaries) + "/" + tool
-        let process = Process()
         let isRoot = getuid() == 0
-        process.executableURL = URL(fileURLWithPath: isRoot ? "/usr/bin/setpriv" : path)
         let user = ["--reuid=postgres", "--regid=postgres", "--init-groups", path]
-        process.arguments = (isRoot ? user : []) + arguments
-        process.environment = ["LC_ALL": "C.UTF-8", "PATH": "/usr/bin:/bin"]
-        process.currentDirectoryURL = folder
-        let log = folder.appendingPathComponent("log")
-        if !FileManager.default.fileExists(atPath: log.path) { try Data().write(to: log) }
-        let output = try FileHandle(forWritingTo: log)
-        try output.seekToEnd()
-        process.standardOutput = output
-        process.standardError = output
-        return process
-    }
-
-    private func finish(_ process: Process) throws -> Int32 {
-        try process.run()
-        process.waitUntilExit()
-        return process.terminationStatus
+        return TestProcess(
+            isRoot ? "/usr/bin/setpriv" : path,
+            (isRoot ? user : []) + arguments,
+            environment: ["LC_ALL": "C.UTF-8", "PATH": "/usr/bin:/bin"],
+            directory: folder.path
+        )
     }
 }

@@ -1,3 +1,4 @@
+import ChardTestPrograms
 import Foundation
 import Logging
 import Synchronization
@@ -68,18 +69,8 @@ enum BrokerUnderTest {
     }
 
     private static func control(_ arguments: [String]) async throws -> String {
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: "/bin/sh")
         let prefix = try #require(variable("CHARD_TEST_SERVICES"))
-        process.arguments = ["-c", "\(prefix) \"$@\" 2>&1", "sh"] + arguments
-        let output = Pipe()
-        process.standardOutput = output
-        process.standardInput = FileHandle.nullDevice
-        let (ended, continuation) = AsyncStream<Void>.makeStream()
-        process.terminationHandler = { _ in continuation.finish() }
-        try process.run()
-        for await _ in ended {}
-        return String(decoding: try output.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self)
+        return try await TestProcess("/bin/sh", ["-c", "\(prefix) \"$@\" 2>&1", "sh"] + arguments).outcome().output
     }
 }
 

@@ -1,5 +1,5 @@
+import ChardTestPrograms
 import Foundation
-import Glibc
 import Testing
 
 @testable import ChardRedis
@@ -37,21 +37,9 @@ enum RedisFakeServer {
         step: Int = 1 << 20,
         _ body: (RedisURL) async throws -> Result
     ) async throws -> Result {
-        let process = Process()
-        let output = Pipe()
-        let input = Pipe()
-        process.executableURL = URL(fileURLWithPath: "/usr/bin/python3")
-        process.arguments = ["-c", program, "\(step)"]
-        process.standardInput = input
-        process.standardOutput = output
-        try process.run()
-        defer {
-            kill(process.processIdentifier, SIGKILL)
-            process.waitUntilExit()
-        }
-        try input.fileHandleForWriting.write(contentsOf: answer)
-        try input.fileHandleForWriting.close()
-        let line = String(decoding: output.fileHandleForReading.availableData, as: UTF8.self)
+        let process = TestProcess("/usr/bin/python3", ["-c", program, "\(step)"], input: answer)
+        defer { process.end() }
+        let line = try process.firstLine()
         let port = try #require(Int(line.filter(\.isNumber)))
         return try await body(RedisURL(endpoint: .tcp(host: "127.0.0.1", port: port)))
     }

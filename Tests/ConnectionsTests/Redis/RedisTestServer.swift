@@ -1,4 +1,5 @@
 import ChardTestPorts
+import ChardTestPrograms
 import Foundation
 import Glibc
 import Testing
@@ -16,7 +17,7 @@ final class RedisTestServer: @unchecked Sendable {
     let folder: URL
     let port: Int
     private let extraArguments: [String]
-    private var process: Process?
+    private var process: TestProcess?
 
     var socketPath: String { folder.appendingPathComponent("s").path }
     var url: RedisURL { RedisURL(endpoint: .tcp(host: "127.0.0.1", port: port)) }
@@ -43,32 +44,23 @@ final class RedisTestServer: @unchecked Sendable {
     func start() throws {
         // Given a certificate, it speaks nothing but TLS.
         let speaksTLS = extraArguments.contains("--tls-cert-file")
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: try #require(Self.executable))
-        process.arguments =
+        let all =
             [
                 "--port", speaksTLS ? "0" : "\(port)", "--tls-port", speaksTLS ? "\(port)" : "0", "--bind", "127.0.0.1",
                 "--unixsocket", socketPath, "--dir", folder.path,
                 "--save", "", "--appendonly", "no", "--logfile", folder.appendingPathComponent("log").path,
             ] + extraArguments
-        try process.run()
-        self.process = process
+        process = TestProcess(try #require(Self.executable), all)
     }
 
     func kill() {
-        guard let process else { return }
-        Glibc.kill(process.processIdentifier, SIGKILL)
-        process.waitUntilExit()
-        self.process = nil
+        process?.end()
+        process = nil
     }
 
     /// The process hangs; its sockets stay open.
-    func freeze() { signal(SIGSTOP) }
-    func thaw() { signal(SIGCONT) }
-
-    private func signal(_ number: Int32) {
-        if let process { Glibc.kill(process.processIdentifier, number) }
-    }
+    func freeze() { process?.signal(SIGSTOP) }
+    func thaw() { process?.signal(SIGCONT) }
 
     private func end() {
         thaw()

@@ -1,3 +1,4 @@
+import ChardTestPrograms
 import Foundation
 import Testing
 
@@ -43,13 +44,8 @@ final class TestCertificates {
     func client() throws -> TLSContext { try TLSContext(TLSSettings(authorityPath: authority.certificate)) }
 
     func openssl(_ arguments: [String], key: String? = nil) throws {
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: "/usr/bin/openssl")
         let curve = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-keyout"]
-        process.arguments = arguments + (key.map { curve + [$0] } ?? [])
-        process.standardError = FileHandle.nullDevice
-        try process.run()
-        process.waitUntilExit()
-        try #require(process.terminationStatus == 0, "openssl \(arguments.first ?? "") failed")
+        let outcome = try TestProcess("/usr/bin/openssl", arguments + (key.map { curve + [$0] } ?? [])).wait()
+        try #require(outcome.status == 0, "openssl \(arguments.first ?? "") failed: \(outcome.errors)")
     }
 }

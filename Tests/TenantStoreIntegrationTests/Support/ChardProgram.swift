@@ -1,5 +1,6 @@
 import ChardSharding
 import ChardTenantStore
+import ChardTestPrograms
 import Foundation
 
 /// The `chard` executable of this build, with a queues.yaml for a test's shards.
@@ -25,22 +26,14 @@ struct ChardProgram: Sendable {
     /// - Returns: Its exit status; that of a killed one is 9.
     @discardableResult
     func run(_ arguments: [String], killedAfter limit: Duration? = nil) async throws -> Int32 {
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: Self.path)
-        process.arguments = arguments + ["--config", settings]
-        process.standardOutput = FileHandle.nullDevice
-        let (ends, end) = AsyncStream.makeStream(of: Void.self)
-        process.terminationHandler = { _ in end.finish() }
-        try process.run()
-        let pid = process.processIdentifier
+        let process = TestProcess(Self.path, arguments + ["--config", settings])
         let killer = limit.map { limit in
             Task {
                 try await Task.sleep(for: limit)
-                kill(pid, SIGKILL)
+                process.signal(SIGKILL)
             }
         }
-        for await _ in ends {}
-        killer?.cancel()
-        return process.terminationStatus
+        defer { killer?.cancel() }
+        return try await process.outcome().status
     }
 }

@@ -1,5 +1,6 @@
 import ChardPostgres
 import ChardTestPorts
+import ChardTestPrograms
 import Foundation
 
 /// A PostgreSQL server of one test's own, to be killed: the others' must stay up.
@@ -47,25 +48,13 @@ struct PrivatePostgres: Sendable {
     /// Not as root, which PostgreSQL refuses.
     private func asServer(_ command: String) async throws {
         let drop = "setpriv --reuid=postgres --regid=postgres --init-groups"
-        // Foundation learns of a child's end by a socket, which the server must not hold open.
-        let close = "for fd in /proc/self/fd/*; do n=${fd##*/}; [ $n -le 2 ] || eval \"exec $n>&-\"; done; "
-        let run = close + "cd /; export LC_ALL=C.UTF-8; if [ $(id -u) = 0 ]; then drop='\(drop)'; fi; "
+        let run = "cd /; export LC_ALL=C.UTF-8; if [ $(id -u) = 0 ]; then drop='\(drop)'; fi; "
         _ = try await Self.shell(run + "$drop \(Self.binaries ?? "")/\(command) </dev/null >/dev/null 2>&1")
     }
 
     private static func shell(_ command: String) async throws -> [String] {
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: "/bin/bash")
-        process.arguments = ["-c", command]
-        let output = Pipe()
-        process.standardOutput = output
-        let (ends, end) = AsyncStream.makeStream(of: Void.self)
-        process.terminationHandler = { _ in end.finish() }
-        try process.run()
-        for await _ in ends {}
-        guard process.terminationStatus == 0 else { throw LedgerError(text: "failed: \(command)") }
-        return String(decoding: output.fileHandleForReading.availableData, as: UTF8.self).split(separator: "\n").map(
-            String.init
-        )
+        let outcome = try await TestProcess("/bin/bash", ["-c", command]).outcome()
+        guard outcome.status == 0 else { throw LedgerError(text: "failed: \(command): \(outcome.errors)") }
+        return outcome.output.split(separator: "\n").map(String.init)
     }
 }

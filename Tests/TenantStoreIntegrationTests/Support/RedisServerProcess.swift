@@ -1,7 +1,7 @@
 import ChardRedis
 import ChardTestPorts
+import ChardTestPrograms
 import Foundation
-import Glibc
 import Testing
 
 /// A `redis-server` of a test's own on loopback, which can be killed and started again on the same port, without what it
@@ -17,7 +17,7 @@ final class RedisServerProcess: @unchecked Sendable {
     let folder: URL
     let port: Int
     private let arguments: [String]
-    private var process: Process?
+    private var process: TestProcess?
 
     var url: RedisURL { RedisURL(endpoint: .tcp(host: "127.0.0.1", port: port)) }
 
@@ -40,22 +40,17 @@ final class RedisServerProcess: @unchecked Sendable {
     }
 
     func start() throws {
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: try #require(Self.executable))
-        process.arguments =
+        let all =
             [
                 "--port", "\(port)", "--bind", "127.0.0.1", "--dir", folder.path, "--save", "", "--appendonly", "no",
                 "--logfile", folder.appendingPathComponent("log").path,
             ] + arguments
-        try process.run()
-        self.process = process
+        process = TestProcess(try #require(Self.executable), all)
     }
 
     func kill() {
-        guard let process else { return }
-        Glibc.kill(process.processIdentifier, SIGKILL)
-        process.waitUntilExit()
-        self.process = nil
+        process?.end()
+        process = nil
     }
 
     private func end() {

@@ -1,5 +1,6 @@
 import ChardAIClients
 import ChardRedis
+import ChardTestPrograms
 import Foundation
 import Logging
 import Testing
@@ -55,15 +56,8 @@ enum VectorServers {
     /// `kill chroma2`, `start chroma2`, `freeze`, `thaw`: returns when it is done.
     static func control(_ verb: String, _ server: Server) async throws {
         let words = try #require(environment["CHARD_TEST_SERVICES"]).split(separator: " ").map(String.init)
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: words[0])
-        process.arguments = words.dropFirst() + [verb, server.rawValue]
-        process.standardError = FileHandle.nullDevice
-        try await withCheckedThrowingContinuation { (done: CheckedContinuation<Void, any Error>) in
-            process.terminationHandler = { _ in done.resume() }
-            do { try process.run() } catch { done.resume(throwing: error) }
-        }
-        try #require(process.terminationStatus == 0, "\(verb) \(server) failed")
+        let outcome = try await TestProcess(words[0], words.dropFirst() + [verb, server.rawValue]).outcome()
+        try #require(outcome.status == 0, "\(verb) \(server) failed: \(outcome.errors)")
     }
 }
 
