@@ -81,6 +81,29 @@ def test_a_build_that_fails_early_is_named_last_and_leaves_no_servers(tmp_path: 
     assert told.splitlines()[-2:] == ["failed: swift-build: One.swift:1:1: error: no such module", "0 passed, 1 failed"]
 
 
+def test_swift_tests_that_crash_end_the_step_although_their_server_lives_on(tmp_path: Path) -> None:
+    stand_ins = {
+        "scripts/swift": "",
+        "scripts/install": "",
+        "scripts/services": "mkdir -p .run/test; touch .run/test/ENV; echo 12 >.run/test/servers",
+        ".build/debug/chardPackageTests.xctest": "sleep 300 & echo $! >server; echo 'Program crashed'; exit 139",
+    }
+    for name, text in stand_ins.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(f"#!/bin/sh\n{text}\n")
+        (tmp_path / name).chmod(0o755)
+    (tmp_path / "Package.swift").touch()
+    for name in ("lib.sh", "test", "count_tests.py"):
+        shutil.copy(ROOT / "scripts" / name, tmp_path / "scripts")
+    try:
+        ended = subprocess.run(["scripts/test", "swift"], cwd=tmp_path, text=True, capture_output=True, timeout=60,
+                               env={"PATH": f"{tmp_path}/scripts:{os.environ['PATH']}", "HOME": str(tmp_path)})
+    finally:
+        os.kill(int((tmp_path / "server").read_text()), signal.SIGKILL)
+    assert "Program crashed" in ended.stdout
+    assert ended.stdout.splitlines()[-2:] == ["failed: swift: ended with status 139", "0 passed, 1 failed"]
+
+
 def test_swift_tests_that_waited_for_their_turn_are_not_the_slowest(tmp_path: Path) -> None:
     for step, least in (("swift", 80), ("interop", 1)):
         cases = "".join(f'<testcase classname="{step}" name="t{n}" time="{least + n}"/>' for n in range(12))
