@@ -5,6 +5,7 @@ import re
 import time
 import uuid
 
+import pika
 import pytest
 import redis as redis_client
 
@@ -143,7 +144,12 @@ def test_a_worker_leaves_a_node_that_is_cut_off(cluster, new_load):
     eventually(lambda: cluster.is_whole(queue), 60, 0.2, what="three copies of the queue")
     with parted(cluster, node):
         bare = Bare(next(member for name, member in cluster.members.items() if name != node).describe())
-        sent = bare.send_task(queue, "examples.add", (3, 4))
-        bare.close()
+
+        def send():
+            # RabbitMQ 3.10 can keep rejecting a channel that was opened during the cut, so each try has a new one.
+            with contextlib.suppress(pika.exceptions.NackError), contextlib.closing(bare):
+                return bare.send_task(queue, "examples.add", (3, 4))
+
+        sent = eventually(send, 60, 0.5, what="the queue to accept a task")
         eventually(lambda: new_load.redis.exists(key(sent)), 120, 0.2, what="the task, run through another node")
     process.stop()
