@@ -13,6 +13,13 @@ package enum SecretFiles {
         hashes.withLock { $0[path] = Digest.sha256(Array(text.utf8)) }
     }
 
+    /// Watches the file that `variable_FILE` names, for a value that another process reads, such as a Python app.
+    static func watch(_ variable: String, in environment: [String: String]) {
+        guard let path = environment[variable + ConfigKeys.fileSuffix], let text = try? SettingsFile.contents(of: path)
+        else { return }
+        read(path, text)
+    }
+
     /// For settings that are only checked: the process still uses the secrets that it read before.
     static func withoutRecording<Value>(_ body: () -> Value) -> Value {
         let known = hashes.withLock { $0 }

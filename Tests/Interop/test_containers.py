@@ -94,6 +94,7 @@ def test_an_invalid_file_changes_nothing_and_a_valid_one_waits_for_running_tasks
     settings["tasks"]["word"]["command"] = ["echo", "2"]
     replace(config, settings)
     process.wait_for_log("restarting to apply it", WAIT)
+    process.wait_for_log("not consuming until the running tasks (1) have finished", WAIT)
     assert process.log().count("Warm shutdown") == 0
     (tmp_path / "open").touch()
     process.wait_for_log(" ready.", WAIT, count=2)

@@ -12,6 +12,9 @@ package struct AppSettings: Sendable {
     /// How errors name this layer.
     private static let source = "the Celery app"
 
+    /// Celery's own variables, which the app reads.
+    static let urlVariables = ["CELERY_BROKER_URL", "CELERY_RESULT_BACKEND"]
+
     package let app: PythonApp
     package let tasks: [PythonTask]
     /// Whether Chard and the app store results in the same Redis, in the same format.
@@ -59,7 +62,7 @@ package struct AppSettings: Sendable {
     /// The environment without Celery's own variables, which the app has read already. They may name what only Python
     /// can use, such as `django-db`.
     static func environment(_ environment: [String: String]) -> [String: String] {
-        environment.filter { !$0.key.hasPrefix("CELERY_BROKER_URL") && !$0.key.hasPrefix("CELERY_RESULT_BACKEND") }
+        environment.filter { !urlVariables.contains(where: $0.key.hasPrefix) }
     }
 
     /// The file's settings on top of the app's.
@@ -114,8 +117,9 @@ package struct AppSettings: Sendable {
         }
         if final.encryption.ring !== encryption.ring || final.encryption.keys !== encryption.keys {
             context.problem(
-                "differs from the app's, whose tasks send messages and store results by themselves; remove it, and call "
-                    + "chard_worker.encryption.setup(app, key_file) in the app",
+                "differs from the app's, whose tasks send messages and store results by themselves; remove it and any "
+                    + "CHARD_ENCRYPTION_ variables, and call chard_worker.encryption.setup(app, key_file, write=...) "
+                    + "in the app",
                 key: ConfigKeys.Encryption.section.name,
                 line: nil
             )

@@ -56,6 +56,10 @@ package final class PythonApp: Sendable {
         let isChild = PoolMembership.current != nil
         // An import may take long, and the worker's own signal handlers come later.
         if !isChild, program.arguments.contains("worker") { OwnProcess.exitOnTermination() }
+        // Before the import, so that a change during it is noticed.
+        for variable in AppSettings.urlVariables {
+            SecretFiles.watch(variable, in: ProcessInfo.processInfo.environment)
+        }
         let loader = try await PythonLoader.start(program, isChild ? .describe : .run)
         if !isChild { try await prepareProcess(loader) }
         loaded.withLock { $0 = PythonApp(program: program, loader: loader, overridesSwiftTasks: !isWorkerProgram) }
