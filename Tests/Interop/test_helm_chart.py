@@ -143,6 +143,12 @@ def test_grace_periods_follow_the_worker():
 
 
 @needs_helm
+def test_the_progress_deadline_limits_the_startup():
+    probe = container("worker-a", "workers: {a: {progressDeadlineSeconds: 1200}}")["startupProbe"]
+    assert probe["periodSeconds"] * probe["failureThreshold"] == 1200
+
+
+@needs_helm
 def test_a_component_overrides_the_defaults():
     deployments = {name: one["spec"] for (kind, name), one in render(EVERYTHING).items() if kind == "Deployment"}
     assert deployments["chard-worker-mail"]["replicas"] == 0
@@ -236,6 +242,7 @@ def test_long_names_fit():
         ("workers: {a: {queues: [a], autoscale: {max: 3}, replicas: 2}}", "remove `replicas`"),
         ("{existingConfigMap: mine, settings: {queues: {a: {}}}}", "exclude each other"),
         ("settings: {health: {port: 9000}}", "sets health.port itself"),
+        ("defaults: {env: {CHARD_WORKER_GRACE_PERIOD: '600'}}", "set workers.default.gracePeriod"),
         ("settingsText: '{queues: {a: {}}}'", "JSON style"),
         ("autoscaler: {enabled: true}", "nothing to scale"),
         ("tls: {requireClientCertificate: true}", "needs HTTPS"),

@@ -28,6 +28,12 @@ package final class PythonLoader: Sendable {
             }
         )
         let server = try ForkServer(program.request(mode), threadName: "chard-python", callbacks)
+        // Otherwise a container that is killed for starting too slowly leaves an empty log.
+        let reminder = Task {
+            try await Task.sleep(for: .seconds(30))
+            StandardError.write("note: still importing the Celery app \(program.arguments[1]) after 30 s")
+        }
+        defer { reminder.cancel() }
         do {
             guard let first = await reports.first(where: { _ in true }) else { throw CancellationError() }
             let value = try JSONParser.parse(try first.get())

@@ -38,7 +38,7 @@ defaults:
   spreadOver: [kubernetes.io/hostname, topology.kubernetes.io/zone]
   maxUnavailable: 1             # of each PodDisruptionBudget
   minReadySeconds: 5
-  progressDeadlineSeconds: 600
+  progressDeadlineSeconds: 600  # also the time that a pod has to start, including the import of a Python app
   volumes: []
   volumeMounts: []
   # These two meet the `restricted` Pod Security Standard.
@@ -54,6 +54,7 @@ defaults:
     capabilities: {drop: [ALL]}
 
 # One Deployment for each entry. Without any, there is one named `default` that consumes all queues.
+# Write an entry without options as `mail: {}`. Helm removes an entry that has no value.
 #
 #   mail:
 #     queues: [mail]            # default: all

@@ -187,7 +187,7 @@ spec:
       startupProbe:
         {{- include "chard.probe" (list . "live") | nindent 8 }}
         periodSeconds: 2
-        failureThreshold: 150
+        failureThreshold: {{ div (add1 $options.progressDeadlineSeconds) 2 }}
       livenessProbe:
         {{- include "chard.probe" (list . "live") | nindent 8 }}
         periodSeconds: 10

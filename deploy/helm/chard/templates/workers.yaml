@@ -17,6 +17,9 @@ automountServiceAccountToken: false
 {{- $args := list "worker" }}
 {{- with $options.queues }}{{ $args = append $args (printf "--queues=%s" (join "," .)) }}{{ end }}
 {{- with $options.concurrency }}{{ $args = append $args (printf "--concurrency=%d" (int .)) }}{{ end }}
+{{- if or (hasKey $options.env "CHARD_WORKER_GRACE_PERIOD") (hasKey $options.secrets "CHARD_WORKER_GRACE_PERIOD") }}
+{{- fail (printf "CHARD_WORKER_GRACE_PERIOD does not change the pod's grace period: set workers.%s.gracePeriod or settings.worker.grace_period instead" $name) }}
+{{- end }}
 {{- $grace := include "chard.seconds" (dig "gracePeriod" (dig "worker" "grace_period" 60 (include "chard.given" $ | fromYaml)) $options) }}
 {{- /* After the grace period, the worker still has to store results and acknowledge messages. */}}
 {{- $pod := dict "root" $ "role" "worker" "component" $component "options" $options "args" $args "grace" (add $grace 20) "env" (dict "CHARD_WORKER_GRACE_PERIOD" $grace) }}
