@@ -49,7 +49,7 @@ extension AMQPConnection {
                 handshake
             )
             defer { SSL_CTX_set_cert_verify_callback(context, nil, nil) }
-            return open()
+            return withServerName(of: host, in: context, open)
         }
         guard status < 0 else {
             guard let connection = handshake.connection else { throw failure("the broker sent no certificate") }
@@ -72,10 +72,32 @@ extension AMQPConnection {
         }
     }
 
+    /// librabbitmq sends whatever it connects to as the server name (SNI), even an address, which RFC 6066 forbids. This
+    /// replaces it when the handshake starts.
+    private static func withServerName(of host: String, in context: OpaquePointer, _ open: () -> Int32) -> Int32 {
+        withoutRootDot(host).withCString { name in
+            SSL_CTX_set_ex_data(context, 0, HostResolver.isNumeric(host) ? nil : UnsafeMutablePointer(mutating: name))
+            SSL_CTX_set_info_callback(context) { connection, event, _ in
+                guard event & SSL_CB_HANDSHAKE_START != 0 else { return }
+                let name = SSL_CTX_get_ex_data(SSL_get_SSL_CTX(connection), 0)
+                _ = chard_tls_set_server_name(connection, name?.assumingMemoryBound(to: CChar.self))
+            }
+            defer {
+                SSL_CTX_set_info_callback(context, nil)
+                SSL_CTX_set_ex_data(context, 0, nil)
+            }
+            return open()
+        }
+    }
+
+    private static func withoutRootDot(_ host: String) -> String {
+        host.hasSuffix(".") ? String(host.dropLast()) : host
+    }
+
     private static func require(_ host: String, in context: OpaquePointer) -> Bool {
         let rules = SSL_CTX_get0_param(context)
         if HostResolver.isNumeric(host) { return X509_VERIFY_PARAM_set1_ip_asc(rules, host) == 1 }
-        let name = host.hasSuffix(".") ? String(host.dropLast()) : host
+        let name = withoutRootDot(host)
         X509_VERIFY_PARAM_set_hostflags(rules, UInt32(X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS))
         // OpenSSL accepts any certificate for an empty name.
         return !name.isEmpty && X509_VERIFY_PARAM_set1_host(rules, name, name.utf8.count) == 1

@@ -253,6 +253,19 @@ def test_a_python_app_gets_the_block_and_logs_in_by_certificate(proj, certified,
         proj.workers[0].stop(60)
 
 
+@pytest.mark.parametrize(("host", "expected"), [("localhost", "localhost"), ("127.0.0.1", None)])
+def test_the_server_name_is_never_an_address(host, expected, queue, tmp_path, broker_url, backend_url):
+    authority, names = Authority(tmp_path), []
+    own = authority.issue()
+    tls = tls_listener.context(own, authority.file)
+    tls.sni_callback = lambda _socket, name, _context: names.append(name)
+    with closing(Listener(tls, forward=urlsplit(broker_url).port)) as front:
+        url = f"amqps://guest:guest@{front.address.replace('127.0.0.1', host)}//"
+        files = {"CHARD_TLS_CA": authority.file, "CHARD_TLS_CERTIFICATE": own, "CHARD_TLS_KEY": own}
+        Command(url, backend_url, tmp_path)("call", "examples.echo", "-Q", queue, env=files)
+    assert set(names) == {expected}
+
+
 def test_unusable_files_are_read_again(certified, worker, queue, vhost, make_app, tmp_path):
     """The CA is outdated and the key is half written. The worker connects once both are renewed."""
     url, block = certified
