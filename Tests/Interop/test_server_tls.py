@@ -165,6 +165,12 @@ def test_a_probe_fails_without_an_accepted_certificate(site):
     assert f"cannot call https://127.0.0.1:{site.ports['health']}/live" in error
 
 
+def test_a_probe_names_its_own_unusable_certificate(site):
+    other = Authority(site.folder).issue()
+    _, error = site.chard("probe", "live", status=1, env={"CHARD_TLS_CERTIFICATE": other, "CHARD_TLS_KEY": site.client})
+    assert f"{other}, cannot be used" in error and "is running" not in error
+
+
 def test_a_webhook_is_delivered_to_a_server_with_a_private_ca(site):
     site.receiver.on("/done", (200, ""))
     body = json.dumps({"task": "ai.inference.echo", "args": ["hello"], "webhook": f"{site.hooks}/done"})

@@ -39,6 +39,7 @@ struct ProbeCommand: AsyncParsableCommand {
         let configuration = try settings.load()
         let servers = server.map { [$0] } ?? (port == nil ? [.health] : Server.allCases)
         var problems: [String] = []
+        var advice = "check that the program is running with these settings"
         for call in try servers.flatMap({ try calls(to: $0, configuration) }) {
             do {
                 let answer = try await call.send()
@@ -52,12 +53,19 @@ struct ProbeCommand: AsyncParsableCommand {
             } catch HTTPCall.Failure.unreachable(let reason) {
                 let problem = "\(call.url): \(reason)"
                 if !problems.contains(problem) { problems.append(problem) }
+                advice = certificateProblem(of: call) ?? advice
             } catch HTTPCall.Failure.timedOut {
                 throw Failure(description: "\(call.url) did not respond within \(call.timeout.settingText)")
             }
         }
-        let advice = "check that the program is running with these settings"
         throw Failure(description: "cannot call \(problems.joined(separator: "; ")); \(advice)")
+    }
+
+    /// A running server keeps its last good files, but the probe has only those on the disk.
+    private func certificateProblem(of call: HTTPCall) -> String? {
+        guard let path = call.tls?.certificatePath else { return nil }
+        let status = CertificateStatus(CertificateFile(setting: "the probe", path: path, keyPath: call.tls?.keyPath))
+        return [.unusable, .expired].contains(status.level) ? status.text : nil
     }
 
     private struct Failure: Error, CustomStringConvertible {
