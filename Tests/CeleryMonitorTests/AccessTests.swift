@@ -88,6 +88,16 @@ import Testing
         #expect(TokenDigest(of: "other") != digest)
     }
 
+    @Test func namesInAClaimPathMayContainDots() {
+        let claims = Claims([
+            "kubernetes.io": .object(["namespace": .string("shop")]),
+            "access": .object(["chard.example.org": .object(["role": .string("ops")]), "chard": .object([:])]),
+        ])
+        #expect(claims.text("kubernetes.io.namespace") == "shop")
+        #expect(claims.text("access.chard.example.org.role") == "ops")
+        #expect(!claims.has("access.chard.role"))
+    }
+
     @Test func rolesAreReadFromClaims() {
         let claims = Claims([
             "realm": .object(["roles": .array([.string("ops"), .number(1)])]), "scope": .string("a b"),

@@ -22,15 +22,17 @@ package struct Claims: Decodable, Sendable {
         return nil
     }
 
-    /// The value behind `a.b`, or of a claim of that very name.
+    /// The value at a path such as `a.b`. A name in it may itself contain dots, and the longest name wins.
     private func value(_ path: String) -> ClaimValue? {
-        if let value = values[path] { return value }
-        var found: ClaimValue? = .object(values)
-        for part in path.split(separator: ".") {
-            guard case .object(let object) = found else { return nil }
-            found = object[String(part)]
+        func find(_ path: Substring, in object: [String: ClaimValue]) -> ClaimValue? {
+            if let value = object[String(path)] { return value }
+            for dot in path.indices.reversed() where path[dot] == "." {
+                guard case .object(let inner) = object[String(path[..<dot])] else { continue }
+                if let value = find(path[dot...].dropFirst(), in: inner) { return value }
+            }
+            return nil
         }
-        return found
+        return find(path[...], in: values)
     }
 
     package func has(_ path: String) -> Bool { value(path).map { $0 != .null } ?? false }
