@@ -86,6 +86,7 @@ public final class Worker: Service {
         var pythonSignals: Task<Void, Never>?
         let leaseKeeping = Task { await core.leases.keep() }
         let flowKeeping = Task { await core.flow.keep() }
+        let signingWatch = Task { await core.suspendWhilePythonCannotSign() }
         let review = Task {
             guard (try? await Task.sleep(for: .seconds(5))) != nil else { return }
             ProcessUsage.letGoOfCode()
@@ -95,6 +96,7 @@ public final class Worker: Service {
             leaseKeeping.cancel()
             flowKeeping.cancel()
             core.flow.close()
+            signingWatch.cancel()
             review.cancel()
             pythonSignals?.cancel()
             core.pool.processes.kill()

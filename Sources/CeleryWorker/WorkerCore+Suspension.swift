@@ -10,6 +10,8 @@ struct Suspension: Sendable {
         case drain
         /// It will restart with new settings.
         case reload
+        /// Its Python tasks could not sign their messages.
+        case signing
     }
 
     var reasons: Set<Reason> = []

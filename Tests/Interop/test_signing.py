@@ -313,6 +313,18 @@ def test_the_variables_make_any_app_sign(proj, keys, chard):
 
 @pytest.mark.slow
 @in_this_python
+def test_an_app_takes_no_tasks_while_its_certificate_has_expired(proj, chard):
+    own, client = Signer(proj.folder, "worker", seconds=20), Signer(proj.folder, "client")
+    worker = proj.write(TASKS).start("-c", "1", **own.variables())
+    worker.wait_for_log("taking no tasks", 60)
+    task_id = chard("call", "again", "--args", "[7]", broker=proj.broker, env=client.variables())[0].strip()
+    eventually(lambda: proj.bare.ready("celery") == 1, 60, what="the task to wait in its queue")
+    Signer(proj.folder, "worker")
+    assert proj.client.AsyncResult(task_id).get(60) == 7
+
+
+@pytest.mark.slow
+@in_this_python
 def test_an_app_that_would_not_sign_is_not_started(proj, keys):
     done = proj.write().configure(signing=keys.worker.settings()).run("worker")
     assert done.returncode != 0 and "chard_worker.signing.setup(app)" in done.stderr

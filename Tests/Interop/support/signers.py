@@ -14,7 +14,7 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 class Signer:
     """A self-signed certificate in `folder`, which is also put into `folder/trusted` unless `is_trusted` is false."""
 
-    def __init__(self, folder: Path, name: str, is_trusted: bool = True) -> None:
+    def __init__(self, folder: Path, name: str, is_trusted: bool = True, seconds: float = 86_400) -> None:
         self.key, self.certificate, self.trusted = folder / f"{name}.key", folder / f"{name}.pem", folder / "trusted"
         key, now = rsa.generate_private_key(65537, 2048), datetime.datetime.now(datetime.UTC)
         issuer = x509.Name(
@@ -24,9 +24,8 @@ class Signer:
             ]
         )
         day, pem = datetime.timedelta(days=1), serialization.Encoding.PEM
-        builder = x509.CertificateBuilder(
-            issuer, issuer, key.public_key(), x509.random_serial_number(), now - day, now + day
-        )
+        end = now + datetime.timedelta(seconds=seconds)
+        builder = x509.CertificateBuilder(issuer, issuer, key.public_key(), x509.random_serial_number(), now - day, end)
         self.key.write_bytes(key.private_bytes(pem, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()))
         self.certificate.write_bytes(builder.sign(key, hashes.SHA256()).public_bytes(pem))
         self.trusted.mkdir(exist_ok=True)
