@@ -280,6 +280,28 @@ def test_the_passwords_of_the_workers_change(stack, new_client, tell):
 
 
 @pytest.mark.faults
+@pytest.mark.limit(1500)
+def test_all_certificates_are_renewed(stack, new_client, tell):
+    """Every server restarts, and Swarm must not roll Chard's services back to their old certificates."""
+    before = {name: set(stack.containers(name)) for name in ("redis", "consul")}
+    for file in stack.secrets.glob("*.pem"):
+        file.unlink()
+    stack.prepare().check_returncode()
+    begun = time.monotonic()
+    stack.deploy()
+    for name, old in before.items():
+        eventually(lambda name=name, old=old: not old & set(stack.containers(name)), 600, 2, what=f"new {name} nodes")
+    stack.converge(300)
+    for name, identity in {"worker-processing": "worker", "gateway": "gateway", "monitor": "monitor"}.items():
+        stack.wait_for_update(name, "completed")
+        assert (stack.secrets / f"{identity}.pem").read_text() == stack.run(name, "cat", "/run/secrets/tls.pem")
+    client, row = new_client(), {"agent_id": str(uuid.uuid4()), "data": {}}
+    sent = eventually(lambda: accepted(client, "data.processing.ingest", [9, [row]]), 60, 1, what="a task that is accepted")
+    assert eventually(lambda: ready(client, sent.id), 120, 1, what="its result") == {"tenant_id": 9, "inserted": 1}
+    tell(f"all certificates renewed in {time.monotonic() - begun:.0f} s")
+
+
+@pytest.mark.faults
 def test_a_broker_that_lost_its_disk(stack, client, tell):
     """The recipe of deploy/README.md, as it is written there."""
     lost = stack.containers("rabbitmq2")

@@ -93,6 +93,75 @@ def test_only_what_is_missing_expiring_or_renamed_is_replaced(folder):
     assert "DNS:tasks.example.org, IP Address:192.0.2.7" in names
 
 
+def openssl(secrets, command, *words):
+    return subprocess.run(["openssl", *command.split(), *words], cwd=secrets, capture_output=True, text=True)
+
+
+@pytest.mark.parametrize(
+    ("text", "names"),
+    [
+        ("\ufeff# Ours\r\na.test, *.b.test\r\n::1\r\n", "DNS:a.test, DNS:*.b.test, IP Address:0:0"),
+        ("localhost", "DNS:localhost\n"),
+    ],
+)
+def test_the_public_certificate_has_exactly_the_listed_names(folder, text, names):
+    secrets = folder / "deploy" / "secrets"
+    (secrets / "public_names").write_text(text)
+    prepare(folder).check_returncode()
+    assert names in openssl(secrets, "x509 -noout -ext subjectAltName -in public.pem").stdout
+    (secrets / "public_names").unlink()
+    assert "issued" not in prepare(folder).stdout
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "error"),
+    [
+        ("public_names", "a.example.org:5671", "without a scheme or port"),
+        ("public_names", "\n", "public_names is empty"),
+        ("ca.key", "damaged", "ca.key is not the unencrypted key of ca.crt"),
+        ("ca.crt", "damaged", "ca.crt is not a PEM certificate"),
+    ],
+)
+def test_a_wrong_file_is_named(folder, name, text, error):
+    (folder / "deploy" / "secrets" / name).write_text(text)
+    done = prepare(folder)
+    assert done.returncode == 1 and error in done.stderr
+
+
+@pytest.mark.parametrize("is_lost", [False, True])
+def test_an_expiring_or_lost_ca_certificate_is_signed_again_with_its_key(folder, is_lost):
+    secrets = folder / "deploy" / "secrets"
+    key = (secrets / "ca.key").read_text()
+    openssl(secrets, "x509 -in ca.crt -key ca.key -days 3 -out old.crt").check_returncode()
+    shutil.copy(secrets / "old.crt", secrets / "ca.crt")
+    if is_lost:
+        (secrets / "ca.crt").unlink()
+    done = prepare(folder)
+    assert done.returncode == 0 and "issued" not in done.stdout and ("renewed the CA" in done.stderr) != is_lost
+    assert (secrets / "ca.key").read_text() == key
+    openssl(secrets, f"x509 -noout -in ca.crt -checkend {3000 * 86400}").check_returncode()
+    (secrets / "public.pem").unlink()
+    prepare(folder).check_returncode()
+    openssl(secrets, "verify -CAfile old.crt public.pem worker.pem").check_returncode()
+
+
+def test_a_damaged_chain_is_rejected(folder):
+    secrets = folder / "deploy" / "secrets"
+    (secrets / "public_names").unlink()
+    issuer = (secrets / "ca.crt").read_text().splitlines(keepends=True)
+    (secrets / "public.pem").write_text(certificate(secrets, "public") + "".join(issuer[:2] + issuer[3:]))
+    done = prepare(folder)
+    assert done.returncode == 1 and "public.pem has a damaged certificate in its chain" in done.stderr
+
+
+def test_a_new_ca_replaces_every_certificate(folder):
+    secrets = folder / "deploy" / "secrets"
+    (secrets / "ca.crt").unlink()
+    (secrets / "ca.key").unlink()
+    prepare(folder).check_returncode()
+    openssl(secrets, "verify -CAfile ca.crt", *secrets.glob("*.pem")).check_returncode()
+
+
 def test_certificates_of_another_ca_are_checked_and_kept(folder):
     secrets = folder / "deploy" / "secrets"
     (secrets / "ca.key").unlink()
