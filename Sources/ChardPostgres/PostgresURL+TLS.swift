@@ -46,7 +46,8 @@ extension PostgresURL {
             authorityPath: [TLSSettings.systemBundle, "system"].contains(authority ?? "") ? nil : authority,
             certificatePath: sslCertificate ?? Self.variable("PGSSLCERT"),
             keyPath: sslKey ?? Self.variable("PGSSLKEY"),
-            verifiesPeer: sslMode.isVerified || authority != nil,
+            // With `require`, libpq verifies only if the file exists.
+            verifiesPeer: sslMode.isVerified || authority.map { access($0, F_OK) == 0 } == true,
             verifiesHostname: sslMode == .verifyFull
         )
         if parameters[Self.minimumVersion] == "TLSv1.3" { settings.minimumVersion = .v1_3 }

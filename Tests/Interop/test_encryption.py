@@ -177,6 +177,27 @@ def test_python_and_swift_read_each_other(site):
     assert len(json.loads(rows)) == 2 and not has(rows.encode(), MARKER)
 
 
+def test_a_worker_rejects_an_app_that_undoes_the_setup(site, proj):
+    proj.write(f"""
+        from chard_worker import encryption
+
+        encryption.setup(app, {str(site.folder / "keys")!r})
+        app.conf.result_accept_content = ["json"]
+    """)
+    done = proj.run("worker")
+    assert done.returncode == 1 and "call encryption.setup() after all other settings" in done.stderr
+
+
+def test_a_key_file_may_have_a_byte_order_mark(site, proj):
+    (site.folder / "windows").write_text("\ufeff" + (site.folder / "keys").read_text(), newline="\r\n")
+    proj.write(f"""
+        from chard_worker import encryption
+
+        encryption.setup(app, {str(site.folder / "windows")!r})
+    """)
+    assert site.first_key in proj.run("encryption", "list").stdout
+
+
 def test_commands_decrypt(site):
     site.proj.noted("held")
     assert MARKER in site.chard("inspect", "active", "-d", site.proj.workers[0].name, "--timeout", "60")[0]

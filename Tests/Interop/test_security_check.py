@@ -15,6 +15,7 @@ from conftest import Command
 from redis import Redis
 from support import catalogue
 from support.management import Management
+from support.python_apps import PythonApp
 from support.services import Services
 
 DOCS = (Path(__file__).parents[2] / "docs/permissions.md").read_text()
@@ -52,6 +53,8 @@ def test_an_open_deployment(chard: Command, services: Services, public_folder: P
         tasks={"report": {"http": "http://reports.invalid/run"}},
         relay={"url": re.sub("//(.*?)(:.*)?@", r"//\1:in-the-file@", services.store("postgres1"))},
         processes={"url": services.store("postgres1")},
+        shards={"servers": {"a": {"tenants": "0..9",
+                                  "url": f"{services.store('postgres1')}?sslmode=require&sslrootcert=missing.pem"}}},
         consul={"token_file": str(shared)}, encryption={"key_file": str(hidden)},
         monitor={"address": "0.0.0.0", "access": {"open": True}},
         gateway={"address": "0.0.0.0", "clients": {"shop": {"tasks": ["*"], "token": "t" * 24}}})
@@ -69,6 +72,8 @@ def test_an_open_deployment(chard: Command, services: Services, public_folder: P
         ("problem", str(shared)): ["can read the Consul token"],
         ("problem", str(config)): ["can read the passwords"],
         ("note", "broker"): ["stays on this machine"],
+        ("note", "processes"): ["does not require encryption"],
+        ("note", "shards.servers.a"): ["certificate is not verified"],
         ("note", "gateway.clients.shop"): ["every task"],
         ("note", "signing"): ["not signed"],
         ("note", "control"): ["shutdown"],
@@ -77,6 +82,12 @@ def test_an_open_deployment(chard: Command, services: Services, public_folder: P
     for key, texts in expected.items():
         assert all(text in found.get(key, "") for text in texts), (key, found)
     assert ("problem", str(hidden)) not in found and "in-the-file" not in str(found)
+
+
+def test_an_apps_own_backend_is_reported(proj: PythonApp) -> None:
+    done = proj.write(backend="cache+memory://", result_serializer="pickle").run("check", "--security")
+    assert re.search("note +result_backend +the app's backend was not checked", done.stdout), done
+    assert re.search("PROBLEM +result_serializer +results are pickled", done.stdout)
 
 
 def test_the_documented_permissions_pass(chard: Command, services: Services, management: Management, redis: Redis,

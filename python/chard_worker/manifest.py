@@ -117,6 +117,8 @@ def _common(translation: Translation, arguments: list[str]) -> dict[str, Any]:
         "notes": translation.notes,
         "content_types": sorted(translation.content_types),
         "shares_backend": translation.shares_backend,
+        "foreign_backend": translation.has_foreign_backend,
+        "unpickles_results": translation.unpickles_results,
         "given_urls": [section for section, name in URL_VARIABLES.items() if os.environ.get(name)],
         "workdir": None if os.getcwd() == _FIRST_DIRECTORY else os.getcwd(),
     }

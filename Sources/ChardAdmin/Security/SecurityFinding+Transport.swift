@@ -9,10 +9,13 @@ extension SecurityFinding {
     package static func connection(_ setting: String, tls: TLSSettings?, isLocal: Bool) -> Self {
         let level: SettingsCheck.Level = isLocal ? .note : .problem
         guard let tls else {
+            // libpq's default mode uses TLS if the server offers it.
+            let isPostgres = ["processes", "relay", "shards"].contains(setting.prefix { $0 != "." })
             return Self(
                 level,
                 setting,
-                "the connection is not encrypted" + (isLocal ? ", but it stays on this machine" : ""),
+                (isPostgres ? "the connection does not require encryption" : "the connection is not encrypted")
+                    + (isLocal ? ", but it stays on this machine" : ""),
                 fix: "enable TLS on the server, and \(tlsAdvice(setting)); see docs/tls.md"
             )
         }
@@ -29,7 +32,9 @@ extension SecurityFinding {
                 level,
                 setting,
                 "the server's name is not verified, so any certificate from the same CA is accepted",
-                fix: "remove verify_hostname: false, ssl_check_hostname or sslmode=verify-ca; see docs/tls.md"
+                fix: "remove verify_hostname: false, ssl_check_hostname or sslmode=verify-ca"
+                    + (setting == "broker" ? ", or with -A set server_hostname in broker_use_ssl" : "")
+                    + "; see docs/tls.md"
             )
         }
         return .ok(setting, "verified TLS" + (tls.certificatePath == nil ? "" : " with a client certificate"))

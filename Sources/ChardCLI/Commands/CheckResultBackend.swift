@@ -12,6 +12,9 @@ enum CheckResultBackend {
             return [.init(.note, subject, "rpc://: results are sent only to each producer's reply queue")]
         }
         guard let url = settings.url else {
+            if configuration.python?.app.manifest.hasForeignBackend == true {
+                return [.init(.note, subject, "not checked: only the app connects to it")]
+            }
             return [.init(.note, subject, "none: results are not stored, so clients cannot wait for them")]
         }
         let client = RedisClient(url: url)

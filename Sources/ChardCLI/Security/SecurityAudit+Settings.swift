@@ -25,7 +25,7 @@ extension SecurityAudit {
         return findings
     }
 
-    var messages: [SecurityFinding] { [signing, encryption, control] + pickle }
+    var messages: [SecurityFinding] { [signing, encryption, control] + pickle + appBackend }
 
     private var signing: SecurityFinding {
         func note(_ text: String, fix: String) -> SecurityFinding {
@@ -71,6 +71,23 @@ extension SecurityAudit {
             "every control command is accepted, including shutdown",
             fix: "list the commands that you use in control.allow; see docs/signing.md"
         )
+    }
+
+    private var appBackend: [SecurityFinding] {
+        guard let manifest = configuration.python?.app.manifest else { return [] }
+        let unchecked = SecurityFinding(
+            .note,
+            "result_backend",
+            "the app's backend was not checked, because Chard does not connect to it",
+            fix: "check its TLS settings and permissions yourself"
+        )
+        let pickle = SecurityFinding(
+            .problem,
+            "result_serializer",
+            "results are pickled, so anyone who can write to the backend can run any code in a client or worker",
+            fix: "set result_serializer to json"
+        )
+        return (manifest.hasForeignBackend ? [unchecked] : []) + (manifest.unpicklesResults ? [pickle] : [])
     }
 
     private var pickle: [SecurityFinding] {

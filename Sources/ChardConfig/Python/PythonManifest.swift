@@ -43,6 +43,10 @@ package struct PythonManifest: Sendable, Equatable {
     package var pool: Pool? { value["pool"]?.stringValue.flatMap(Pool.init) }
     /// The MIME types of the app's `accept_content`.
     package var contentTypes: Set<String> { Set(strings("content_types")) }
+    /// Whether the app has a result backend that Chard does not connect to.
+    package var hasForeignBackend: Bool { value["foreign_backend"]?.boolValue ?? false }
+    /// Whether the app unpickles results.
+    package var unpicklesResults: Bool { value["unpickles_results"]?.boolValue ?? false }
     /// Whether the app's backend is a Redis that Chard can write results to.
     var sharesBackend: Bool { value["shares_backend"]?.boolValue ?? false }
     /// The signals of Celery's main process that have receivers.

@@ -24,7 +24,7 @@ package struct EncryptionKeyFile: Sendable {
         guard data.count <= Self.maxBytes else {
             throw Problem(description: "\(path) is larger than 64 KiB; check the path")
         }
-        let all = String(decoding: data, as: UTF8.self).split(
+        let all = String(decoding: data.trimmingPrefix([0xEF, 0xBB, 0xBF]), as: UTF8.self).split(
             omittingEmptySubsequences: false,
             whereSeparator: \.isNewline
         )

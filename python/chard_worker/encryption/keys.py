@@ -115,7 +115,7 @@ def _read(path: str) -> dict[str, bytes]:
     if len(content) > _MOST_BYTES:
         raise ImproperlyConfigured(f"{path} is larger than 64 KiB; check the path")
     keys = {}
-    for number, line in enumerate(content.decode(errors="replace").splitlines(), 1):
+    for number, line in enumerate(content.decode("utf-8-sig", errors="replace").splitlines(), 1):
         if text := line.partition("#")[0].strip():
             if len(key := _from_base64(text)) != 32:
                 raise ImproperlyConfigured(f"line {number} of {path} is not a key of 32 bytes in base64")

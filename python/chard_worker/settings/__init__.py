@@ -9,7 +9,7 @@ from typing import Any
 from celery import Celery
 
 from .. import environment
-from . import backend, broker, coverage, queues, routes, schedule, signing, state, tasks, worker
+from . import backend, broker, coverage, encryption, queues, routes, schedule, signing, state, tasks, worker
 from .queues import consumed_queues
 from .report import Report, Unsupported
 
@@ -28,6 +28,9 @@ class Translation:
     beat_notes: list[str]
     #: Whether Chard may write results into the app's backend.
     shares_backend: bool
+    #: Whether the app has a backend that Chard does not connect to.
+    has_foreign_backend: bool
+    unpickles_results: bool
     #: The MIME types of the app's `accept_content`.
     content_types: list[str]
 
@@ -61,7 +64,7 @@ def translate(app: Celery, *, for_file: bool = False) -> Translation:
         "beat": beat,
         "signing": signing.translate(report),
         "state": state.translate(app, report),
-        "encryption": app.conf.get("chard_encryption"),
+        "encryption": encryption.translate(app, report),
     }
     if for_file:
         settings["tasks"] = {
@@ -75,5 +78,7 @@ def translate(app: Celery, *, for_file: bool = False) -> Translation:
         notes=report.notes,
         beat_notes=beat_notes,
         shares_backend=results.is_shared,
+        has_foreign_backend=results.is_foreign,
+        unpickles_results=app.conf.result_serializer == "pickle" and bool(results.section or results.is_foreign),
         content_types=content_types,
     )

@@ -25,6 +25,8 @@ class Results:
     section: dict[str, Any] = field(default_factory=dict)
     is_shared: bool = False
     has_redis: bool = False
+    #: Whether the app has a backend that Chard does not connect to.
+    is_foreign: bool = False
     #: Whether old results stay until the task celery.backend_cleanup deletes them.
     needs_cleanup: bool = False
 
@@ -35,7 +37,7 @@ def translate(app: Celery, report: Report) -> Results:
         kind, url = by_url(app.backend_cls or app.conf.result_backend, app.loader)
     except Exception as error:
         report.note(f"result_backend is ignored: its class cannot be imported ({type(error).__name__})")
-        return Results()
+        return Results(is_foreign=True)
     if kind is DisabledBackend:
         return Results()
     ancestors = {f"{one.__module__}.{one.__name__}" for one in getattr(kind, "__mro__", ())}
@@ -49,7 +51,8 @@ def translate(app: Celery, report: Report) -> Results:
     if environment.name_of(app) and BaseKeyValueStoreBackend not in getattr(kind, "__mro__", ()):
         report.note("the environment does not apply to this result backend; give each environment its own database")
     cleans = getattr(kind, "cleanup", Backend.cleanup) is not Backend.cleanup
-    return Results(needs_cleanup=bool(cleans and app.conf.result_expires and not kind.supports_autoexpire))
+    needs_cleanup = bool(cleans and app.conf.result_expires and not kind.supports_autoexpire)
+    return Results(is_foreign=True, needs_cleanup=needs_cleanup)
 
 
 def _redis(app: Celery, kind: type, url: str | None, report: Report) -> Results:
@@ -58,7 +61,7 @@ def _redis(app: Celery, kind: type, url: str | None, report: Report) -> Results:
         address = redis_url.build(app, kind, url)
     except Unsupported as error:
         report.note(f"Chard does not connect to the result backend, so features that need Redis are off: {error}")
-        return Results()
+        return Results(is_foreign=True)
 
     options = conf.result_backend_transport_options or {}
     expires = int(number(conf.result_expires) or 0)
