@@ -4,6 +4,7 @@ from typing import Any
 
 from celery import Celery
 
+from ..encryption import SERIALIZER
 from .report import Report
 
 
@@ -12,9 +13,6 @@ def translate(app: Celery, report: Report) -> dict[str, Any]:
     section: dict[str, Any] = conf.get("chard_encryption") or {}
     if not section:
         return {}
-    # Only an app that uses encryption has its dependencies.
-    from ..encryption import SERIALIZER
-
     if SERIALIZER not in (conf.result_accept_content or ()):
         report.refuse(
             "result_accept_content was changed after encryption.setup(), so the app cannot read encrypted results; "
