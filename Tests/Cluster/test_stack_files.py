@@ -1,4 +1,4 @@
-"""deploy/prepare, deploy/certificates and the stack's files, without a Docker Engine."""
+"""deploy/prepare, its parts and the stack's files, without a Docker Engine."""
 
 import os
 import re
@@ -73,6 +73,38 @@ def test_secrets_are_private_and_distinct(prepared):
     assert {file.stat().st_mode & 0o077 for file in files} == {0}
     assert len({file.read_text() for file in files}) == len(files)
     assert "ca.key" not in (prepared / "swarm-stack.yml").read_text()
+
+
+def test_own_passwords_are_kept_without_what_an_editor_adds(folder):
+    secrets = folder / "deploy" / "secrets"
+    passwords = {"redis_worker": "Aa0._~+=-", "rabbitmq_password": "p@ss/wörd%!", "admin_password": "-n$&;"}
+    for (name, value), form in zip(passwords.items(), ["{}\n", "\ufeff{}\r\n", "{}\n\n"], strict=True):
+        (secrets / name).write_bytes(form.format(value).encode())
+    done = prepare(folder)
+    assert (done.returncode, done.stdout.count("removed the line ending")) == (0, 3), done.stderr
+    assert {name: (secrets / name).read_bytes().decode() for name in passwords} == passwords
+    assert "removed" not in prepare(folder).stdout
+
+
+def test_passwords_that_would_break_a_configuration_file_are_rejected(folder):
+    wrong = {
+        "redis_worker": "hunter2/",
+        "postgres_worker": "hunter2\nhunter2",
+        "redis_haproxy": "$hunter2",
+        "rabbitmq_password": 'hunter2"',
+        "redis_password": "hunter2 +@all",
+        "admin_password": "hunter2#",
+        "session_key": "hunter2'",
+        "erlang_cookie": "hunter2\\",
+        "consul_worker": "hunter2",
+        "rabbitmq_beat": "\n",
+    }
+    before = stack_file(folder)
+    for name, value in wrong.items():
+        (folder / "deploy" / "secrets" / name).write_text(value)
+    done = prepare(folder)
+    assert done.returncode == 1 and set(re.findall(r"deploy/secrets/(\w+) must be", done.stderr)) == set(wrong)
+    assert "hunter2" not in done.stdout + done.stderr and stack_file(folder) == before
 
 
 def test_only_what_is_missing_expiring_or_renamed_is_replaced(folder):
