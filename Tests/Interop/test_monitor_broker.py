@@ -1,5 +1,6 @@
 """What the monitor says of broker and queues against the broker's own word, and what it does to them."""
 import json
+import time
 import uuid
 
 import pytest
@@ -468,4 +469,9 @@ def test_schedules_tell_last_next_and_who_sends(new_monitor, chard, services, re
     redis.set(f"{beat['key_prefix']}lock", "token beat-1, pid 7", ex=60)
     page = read(monitor.get("/schedules"))
     assert "beat-1, pid 7 is the active beat" in page.text and page.rows["tick"]["State"] == "on time"
-    redis.delete(f"{beat['key_prefix']}lock")
+    # An unconfirmed run is shown only once it is delayed. The first is dated ahead, in case the page is slow to load.
+    for age, state in [(-60, "on time"), (5, "being sent")]:
+        for key in ["pending", "begun"]:
+            redis.hset(beat["key_prefix"] + key, "tick", int((time.time() - age) * 1e6))
+        assert read(monitor.get("/schedules")).rows["tick"]["State"] == state
+    redis.delete(*(beat["key_prefix"] + key for key in ["lock", "pending", "begun"]))

@@ -199,7 +199,6 @@ def test_schedules_are_what_redis_remembers(house, beat, browser):
     browser.open(f"{house.url}/schedules")
     browser.wait_text(".lead .state.good", "is the active beat")
     assert house.redis.get(f"{BEAT}lock").split(" ", 1)[1].split(",")[0] in browser.text(".lead .state")
-    # Each second it is being sent for a moment, for a longer one where the machine is busy.
     browser.wait_text("tr[data-key=tick]", "on time")
 
     def settled():

@@ -47,6 +47,9 @@ struct SchedulesPage: Page {
     /// Runs that are later than this are overdue: a beat sends within fractions of a second, another takes over after
     /// its lock has expired; seconds.
     static let patience = 15.0
+    /// Seconds for which an unconfirmed run still counts as on time. Every run is unconfirmed for a moment, and a page that
+    /// refreshes in step with the schedule would otherwise show that moment every time.
+    private static let confirmationTime = 2.0
 
     private let canOperate: Bool
 
@@ -92,7 +95,7 @@ struct SchedulesPage: Page {
         let next = row.next?.secondsSince1970
         let late = next.map { now - $0 } ?? 0
         let isOverdue = row.entry.isEnabled && late > patience
-        let (state, kind) = Self.state(row, isOverdue: isOverdue, isSent: isSent)
+        let (state, kind) = Self.state(row, isOverdue: isOverdue, isSent: isSent, now: now)
         return Row(
             entryName: row.entry.name,
             entryPath: SchedulePage.path(of: row.entry.name),
@@ -115,7 +118,7 @@ struct SchedulesPage: Page {
         )
     }
 
-    private static func state(_ row: BeatListing.Row, isOverdue: Bool, isSent: Bool) -> (String, String) {
+    private static func state(_ row: BeatListing.Row, isOverdue: Bool, isSent: Bool, now: Double) -> (String, String) {
         if !row.entry.isEnabled { return ("disabled", "off") }
         if let pause = row.pause { return (pause.reason.isEmpty ? "paused" : "paused: \(pause.reason)", "warning") }
         if let blocker = row.blocker, isSent {
@@ -124,6 +127,7 @@ struct SchedulesPage: Page {
         }
         if isOverdue { return ("overdue", "critical") }
         if !isSent { return ("no active beat", "warning") }
-        return row.isPending ? ("being sent", "started") : ("on time", "good")
+        let isDelayed = row.isPending && now - (row.last?.secondsSince1970 ?? 0) > confirmationTime
+        return isDelayed ? ("being sent", "started") : ("on time", "good")
     }
 }

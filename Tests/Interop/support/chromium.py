@@ -67,7 +67,9 @@ class Page:
         try:
             element.wait_for(state="visible")
         except Error as error:
-            raise Error(f"{error}\nThe page says: {' '.join(self.text('body').split())[:2000]}") from None
+            found = " ".join(" | ".join(self.page.locator(selector).all_inner_texts()).split())[:2000]
+            page = " ".join(self.text("body").split())[:2000]
+            raise Error(f"{error}\nThe elements say: {found}\nThe page says: {page}") from None
         return element.inner_text()
 
     def click(self, selector):
