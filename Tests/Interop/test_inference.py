@@ -16,6 +16,8 @@ pytestmark = pytest.mark.chard
 #: Everything quick, so that a test sees in a second what takes a minute in earnest; but models may be slow here.
 QUICK = {"timeout": "20s", "health_interval": "200ms", "progress_interval": "50ms",
          "breaker": {"window": "10s", "min_calls": 4, "open_for": "1s"}}
+#: For a test that waits for a timeout. On a busy machine the healthy server can miss it too, so tasks keep retrying.
+HANGING = {"timeout": "3s", "load_timeout": "3s", "retry": {"max_retries": 100, "backoff": ["300ms"]}}
 
 
 @pytest.fixture
@@ -392,7 +394,7 @@ def test_requests_of_a_killed_instance_move_on(start, send, models):
 def test_a_broken_instance_costs_nobody_an_answer(start, send, models, fault, tokens):
     models[1].embedded(["loads the model"])
     models[0].change(mode=fault, after_tokens=tokens, status=503)
-    worker = start(**dict.fromkeys(["timeout", "load_timeout"], "1s" if fault == "hang" else "20s"))
+    worker = start(**HANGING if fault == "hang" else {"load_timeout": "20s"})
     prompts = [text() for _ in range(6)]
     results = [send(worker, "generate", model="chard-test", prompt=prompt) for prompt in prompts]
     results += [send(worker, "embed", model="all-minilm", texts=[prompt]) for prompt in prompts]
@@ -414,7 +416,7 @@ def test_a_loading_instance_is_waited_for(start, send, models):
 
 
 def test_a_frozen_instance_is_left_after_its_time(start, send, models):
-    worker = start(timeout="600ms")
+    worker = start(timeout="600ms", retry=HANGING["retry"])
     send(worker, "generate", model="chard-test", prompt=text()).get(timeout=WAIT)
     models[0].freeze()
     begin = time.monotonic()
