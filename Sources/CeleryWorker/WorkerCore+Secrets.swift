@@ -30,11 +30,7 @@ extension WorkerCore {
     /// Servers keep established connections open after a password change. Python children log in by themselves, so their
     /// tasks can fail while the worker's own connections still work.
     private func isNewLoginRefused() async -> Bool {
-        let calls = AMQPPublisher(
-            urls: configuration.broker.urls,
-            options: configuration.amqpOptions(name: "chard probe"),
-            logger: Logger(label: "chard.probe") { _ in SwiftLogNoOpLogHandler() }
-        )
+        let calls = AMQPPublisher.probe(configuration)
         defer { calls.stop() }
         let redis = configuration.resultBackend.url.map { RedisClient(url: $0) }
         defer { redis?.close() }

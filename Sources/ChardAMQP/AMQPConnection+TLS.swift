@@ -75,7 +75,7 @@ extension AMQPConnection {
     /// librabbitmq sends whatever it connects to as the server name (SNI), even an address, which RFC 6066 forbids. This
     /// replaces it when the handshake starts.
     private static func withServerName(of host: String, in context: OpaquePointer, _ open: () -> Int32) -> Int32 {
-        withoutRootDot(host).withCString { name in
+        TLSSession.certificateName(of: host).withCString { name in
             SSL_CTX_set_ex_data(context, 0, HostResolver.isNumeric(host) ? nil : UnsafeMutablePointer(mutating: name))
             SSL_CTX_set_info_callback(context) { connection, event, _ in
                 guard event & SSL_CB_HANDSHAKE_START != 0 else { return }
@@ -90,14 +90,10 @@ extension AMQPConnection {
         }
     }
 
-    private static func withoutRootDot(_ host: String) -> String {
-        host.hasSuffix(".") ? String(host.dropLast()) : host
-    }
-
     private static func require(_ host: String, in context: OpaquePointer) -> Bool {
         let rules = SSL_CTX_get0_param(context)
         if HostResolver.isNumeric(host) { return X509_VERIFY_PARAM_set1_ip_asc(rules, host) == 1 }
-        let name = withoutRootDot(host)
+        let name = TLSSession.certificateName(of: host)
         X509_VERIFY_PARAM_set_hostflags(rules, UInt32(X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS))
         // OpenSSL accepts any certificate for an empty name.
         return !name.isEmpty && X509_VERIFY_PARAM_set1_host(rules, name, name.utf8.count) == 1

@@ -1,7 +1,6 @@
 import ChardAMQP
 import ChardClient
 import ChardConfig
-import Logging
 import Synchronization
 
 /// A queue whose declaration got no response in time.
@@ -29,11 +28,7 @@ final class HangingQueue: Sendable {
     }
 
     private static func probe(_ queue: QueueSettings, _ configuration: WorkerConfiguration) async -> Bool {
-        let calls = AMQPPublisher(
-            urls: configuration.broker.urls,
-            options: configuration.amqpOptions(name: "chard probe"),
-            logger: Logger(label: "chard.probe") { _ in SwiftLogNoOpLogHandler() }
-        )
+        let calls = AMQPPublisher.probe(configuration)
         defer { calls.stop() }
         do throws(AMQPError) {
             try await calls.perform { (connection, channel) throws(AMQPError) in

@@ -27,8 +27,7 @@ package final class TLSSession {
         else { throw TLSError("starting TLS: \(TLSError.lastReason())") }
         SSL_set_bio(connection, received, unsent)
         (self.connection, self.received, self.unsent) = (connection, received, unsent)
-        // A name may end with the dot of the root, which certificates leave out.
-        self.host = host.hasSuffix(".") ? String(host.dropLast()) : host
+        self.host = Self.certificateName(of: host)
         if context.isServer {
             SSL_set_accept_state(connection)
         } else {
@@ -38,6 +37,11 @@ package final class TLSSession {
     }
 
     deinit { SSL_free(connection) }
+
+    /// A host name may end with the dot of the DNS root, which certificates leave out.
+    package static func certificateName(of host: String) -> String {
+        host.hasSuffix(".") ? String(host.dropLast()) : host
+    }
 
     private func setHost(isVerified: Bool) throws(TLSError) {
         let isAddress = HostResolver.isNumeric(host)
