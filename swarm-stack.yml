@@ -19,6 +19,8 @@ x-chard: &chard
   networks: [net]
   configs: [{source: queues, target: /chard/queues.yaml, uid: "10001", gid: "0", mode: 0440}]
   volumes: [{type: tmpfs, target: /tmp}]
+  # A deployment can restart the servers too. A rollback meanwhile would restore the old passwords and certificates.
+  healthcheck: &patient {start_period: 10m}
   logging: &logging {driver: json-file, options: {max-size: 50m, max-file: "5"}}
 
 x-deploy: &deploy
@@ -287,7 +289,7 @@ services:
     secrets: [ca.crt, {source: monitor.pem, target: tls.pem, uid: "10001", mode: 0400}, rabbitmq_monitor, redis_monitor, consul_monitor, postgres_monitor, admin_password, session_key]
     hostname: "monitor{{.Task.Slot}}"
     volumes: [{type: tmpfs, target: /tmp}, "monitor:/data"]
-    healthcheck: {test: [CMD, healthcheck, "5555"]}
+    healthcheck: {<<: *patient, test: [CMD, healthcheck, "5555"]}
     # A history file allows one writer, so the old container stops before the new one starts.
     deploy: {<<: *deploy, replicas: "${MONITOR_REPLICAS:-2}", placement: *members, update_config: {<<: *update, parallelism: 1, order: stop-first}, rollback_config: {order: stop-first}}
 
