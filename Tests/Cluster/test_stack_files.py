@@ -1,5 +1,6 @@
 """deploy/prepare, its parts and the stack's files, without a Docker Engine."""
 
+import base64
 import os
 import re
 import shutil
@@ -105,6 +106,22 @@ def test_passwords_that_would_break_a_configuration_file_are_rejected(folder):
     done = prepare(folder)
     assert done.returncode == 1 and set(re.findall(r"deploy/secrets/(\w+) must be", done.stderr)) == set(wrong)
     assert "hunter2" not in done.stdout + done.stderr and stack_file(folder) == before
+
+
+def test_keys_of_the_wrong_length_and_shared_tokens_are_rejected(folder):
+    secrets = folder / "deploy" / "secrets"
+    token = (secrets / "consul_beat").read_text()
+    (secrets / "consul_worker").write_text(token + "\n")
+    (secrets / "session_key").write_text("k" * 31)
+    (secrets / "gossip_key").write_bytes(base64.b64encode(bytes(20)))
+    done = prepare(folder)
+    assert set(re.findall(r"deploy/secrets/(\w+) must be", done.stderr)) == {"consul_worker", "session_key", "gossip_key"}
+    assert done.returncode == 1 and token not in done.stdout + done.stderr
+    (secrets / "consul_worker").unlink()
+    (secrets / "session_key").write_text("k" * 32)
+    for length in [16, 24, 32]:
+        (secrets / "gossip_key").write_bytes(base64.b64encode(bytes(length)))
+        prepare(folder).check_returncode()
 
 
 def test_only_what_is_missing_expiring_or_renamed_is_replaced(folder):
