@@ -40,6 +40,7 @@ extension ProcessEngine {
             for place in candidates.indices.sorted(by: { results[$0].0.title < results[$1].0.title }) {
                 results[place] = try await candidates[place].publish(by: publisher, connection)
             }
+            if !results.contains(where: \.isNew) { _ = try await connection.pipeline([.waitForReplicas]) }
             return results
         }
     }

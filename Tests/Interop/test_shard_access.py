@@ -20,6 +20,7 @@ from support.waiting import eventually, stays
 
 pytestmark = pytest.mark.chard
 WAIT = 60
+WAITING = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND datname = current_database()"
 Start = Callable[..., WorkerProcess]
 MakeApp = Callable[..., Celery]
 Command = Callable[..., Any]
@@ -57,6 +58,12 @@ def row(number: int) -> dict[str, Any]:
     return {"agent_id": str(uuid.uuid4()), "data": {"n": number}}
 
 
+def require_replica(url: str, name: str) -> None:
+    sql(url, f"ALTER SYSTEM SET synchronous_standby_names = '{name}'")
+    sql(url, "SELECT pg_reload_conf()")
+    eventually(lambda: sql(url, "SHOW synchronous_standby_names") == name, WAIT)
+
+
 def test_a_pooler_that_drops_settings_drops_no_guard(worker: Start, queue: str, make_app: MakeApp, chard: Command,
                                                      postgres: str, database: Callable[..., str],
                                                      tmp_path: Path) -> None:
@@ -92,31 +99,57 @@ def test_a_write_without_its_synchronous_replica(worker: Start, queue: str, make
     queues = {queue: catalogue.queue(["data.processing.*"])}
     chard("shards", "migrate", "--config", str(catalogue.write(tmp_path / "migrate.yaml", queues, shards=shards)))
     app, count = make_app(queue), "SELECT count(*) FROM agent_data"
-    waiting = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND datname = current_database()"
 
     def ingest(number: int) -> AsyncResult:
         return app.send_task("data.processing.ingest", [1, [row(number)]])
-
-    def require(replica: str) -> None:
-        sql(url, f"ALTER SYSTEM SET synchronous_standby_names = '{replica}'")
-        sql(url, "SELECT pg_reload_conf()")
-        eventually(lambda: sql(url, "SHOW synchronous_standby_names") == replica, WAIT)
 
     first = worker(queues, program=[CHARD, "worker"], top={"shards": shards})
     ingest(1).get(timeout=WAIT)                           # creates the partition
     first.stop()
     try:
-        require("absent")
+        require_replica(url, "absent")
         worker(queues, program=[CHARD, "worker"], top={"shards": shards})
         result = ingest(2)
-        eventually(lambda: sql(url, waiting) == "1", WAIT, what="a commit that waits")
+        eventually(lambda: sql(url, WAITING) == "1", WAIT, what="a commit that waits")
         app.control.revoke(result.id, terminate=True)
         eventually(result.ready, WAIT)
-        stays(lambda: sql(url, waiting) == "1" and sql(url, count) == "1", 3, what="the commit waits, unseen")
+        stays(lambda: sql(url, WAITING) == "1" and sql(url, count) == "1", 3, what="the commit waits, unseen")
         assert not result.successful()
     finally:
-        require("")
+        require_replica(url, "")
     eventually(lambda: sql(url, count) == "2", WAIT, what="the commit's end")
+
+
+def test_a_repeated_write_waits_for_the_synchronous_replica(worker: Start, queue: str, make_app: MakeApp,
+                                                            chard: Command, postgres: str,
+                                                            database: Callable[..., str], tmp_path: Path) -> None:
+    """A restarted primary shows commits that no replica has, so finding the rows does not prove a second copy."""
+    url = f"{postgres}/{database()}"
+    shards = {"servers": {"a": {"url": url, "tenants": "0..9999"}}}
+    queues = {queue: catalogue.queue(["data.processing.*"])}
+    chard("shards", "migrate", "--config", str(catalogue.write(tmp_path / "migrate.yaml", queues, shards=shards)))
+    app = make_app(queue)
+    writes = {str(uuid.uuid4()): [row(n) for n in range(count)] for count in [1, 100]}    # by INSERT and by COPY
+
+    def ingest() -> list[AsyncResult]:
+        return [app.send_task("data.processing.ingest", [1, rows], task_id=task) for task, rows in writes.items()]
+
+    first = worker(queues, program=[CHARD, "worker"], top={"shards": shards})
+    for result in ingest():
+        result.get(timeout=WAIT)
+        result.forget()
+    first.stop()
+    try:
+        require_replica(url, "absent")
+        worker(queues, program=[CHARD, "worker"], top={"shards": shards})
+        results = [*ingest(), app.send_task("data.processing.delete_tenant", [2])]
+        eventually(lambda: sql(url, WAITING) == "3", WAIT, what="three commits that wait")
+        assert not any(result.ready() for result in results)
+    finally:
+        require_replica(url, "")
+    for result in results:
+        result.get(timeout=WAIT)
+    assert sql(url, "SELECT count(*) FROM agent_data") == "101"
 
 
 def test_a_user_that_may_create_no_role(worker: Start, queue: str, make_app: MakeApp, chard: Command, postgres: str,

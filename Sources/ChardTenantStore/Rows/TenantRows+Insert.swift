@@ -23,6 +23,7 @@ extension TenantRows {
                     rows.count < Self.copyThreshold
                     ? try await write.insert(into: shard.primary)
                     : try await write.copy(into: partition.name, on: shard.primary)
+                if count == 0 { _ = try await shard.primary.pipeline([.waitForReplicas]) }
                 await shard.tidyIfDue()
                 // An attempt of this call whose answer was lost may be the write that was carried out before.
                 return count == 0 && mayHaveHappened ? try await write.written(on: shard.primary) : count

@@ -54,8 +54,10 @@ extension TenantRows {
     package func delete(tenant: Int) async throws -> Int {
         try await onOwner(of: tenant) { shard, _ in
             let delete = PostgresStatement("DELETE FROM public.agent_data WHERE tenant_id = $1", [.int(tenant)])
-            return try await shard.primary.pipeline([TenantWrite.setTenant(tenant), delete], timeout: .seconds(600))[1]
-                .affected
+            let statements = [TenantWrite.setTenant(tenant), delete]
+            let count = try await shard.primary.pipeline(statements, timeout: .seconds(600))[1].affected
+            if count == 0 { _ = try await shard.primary.pipeline([.waitForReplicas]) }
+            return count
         }
     }
 }
