@@ -85,9 +85,8 @@ final class HealthServer: Sendable {
     private func server() -> HTTPServerBuilder {
         // Connections that say nothing must not keep out those that ask.
         let http = HTTP1Channel.Configuration(idleTimeout: .seconds(15))
-        guard let certificate else { return .http1(configuration: http) }
-        return HTTPServerBuilder { responder in
-            TLSChannel(certificate: certificate, http: HTTP1Channel(responder: responder, configuration: http))
+        return HTTPServerBuilder { [certificate] responder in
+            HTTPServerChannel(certificate: certificate, http: HTTP1Channel(responder: responder, configuration: http))
         }
     }
 

@@ -30,10 +30,9 @@ package enum HTTPListener {
                 maxHeaderFieldCount: 100
             )
         )
-        guard let tls else { return .http1(configuration: http) }
-        let certificate = try Certificate(tls, name: name, logger: logger)
+        let certificate = try tls.map { try Certificate($0, name: name, logger: logger) }
         return HTTPServerBuilder { responder in
-            TLSChannel(certificate: certificate, http: HTTP1Channel(responder: responder, configuration: http))
+            HTTPServerChannel(certificate: certificate, http: HTTP1Channel(responder: responder, configuration: http))
         }
     }
 
