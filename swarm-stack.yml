@@ -21,6 +21,8 @@ x-chard: &chard
   volumes: [{type: tmpfs, target: /tmp}]
   # A deployment can restart the servers too. A rollback meanwhile would restore the old passwords and certificates.
   healthcheck: &patient {start_period: 10m}
+  # Docker's 10 s are too short while a server does not respond.
+  stop_grace_period: 30s
   logging: &logging {driver: json-file, options: {max-size: 50m, max-file: "5"}}
 
 x-deploy: &deploy

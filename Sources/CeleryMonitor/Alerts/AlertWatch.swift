@@ -117,7 +117,7 @@ final class AlertWatch: Sendable {
             }
             try await step(inputs, monitor)
         } catch {
-            logger.error("cannot evaluate the alert rules: \(error)")
+            if !Task.isCancelled { logger.error("cannot evaluate the alert rules: \(error)") }
         }
     }
 
@@ -168,7 +168,7 @@ final class AlertWatch: Sendable {
             do {
                 guard try await save(monitor, past: changes.resolved, notices: notices) else { return }
             } catch {
-                logger.error("cannot store alerts, but notifications are still sent: \(error)")
+                if !Task.isCancelled { logger.error("cannot store alerts, but notifications are still sent: \(error)") }
             }
             monitor.changes.announce(.alerts)
         }

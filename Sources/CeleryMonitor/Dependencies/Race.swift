@@ -29,7 +29,7 @@ func race<Value: Sendable>(
 }
 
 /// - Throws: `NoResponse` after `limit`.
-func within<Value: Sendable>(
+package func within<Value: Sendable>(
     _ limit: Duration,
     _ body: @escaping @Sendable () async throws -> Value
 ) async throws -> Value {

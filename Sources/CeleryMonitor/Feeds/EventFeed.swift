@@ -225,7 +225,7 @@ final class EventFeed: Sendable {
                     fleet.recount(try await history.counts())
                 }
             } catch {
-                logger.error("\(error)")
+                if !Task.isCancelled { logger.error("\(error)") }
             }
             try? await Task.sleep(for: .seconds(2))
         }

@@ -33,6 +33,7 @@ package final class LeaseKeeper: Sendable {
                 pause = interval
                 troubles.review()
             } catch {
+                if Task.isCancelled { return }
                 troubles.note("Cannot renew the leader lock", error)
                 pause = min(interval, .milliseconds(250))
             }

@@ -134,6 +134,7 @@ private struct Withdrawal: Service {
 
     func run() async {
         try? await gracefulShutdown()
-        await companion.withdraw()
+        // The web server stops after this, and must still have time to. The deregistration continues meanwhile.
+        try? await within(.seconds(1)) { await companion.withdraw() }
     }
 }
