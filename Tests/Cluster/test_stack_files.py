@@ -115,7 +115,8 @@ def test_keys_of_the_wrong_length_and_shared_tokens_are_rejected(folder):
     (secrets / "session_key").write_text("k" * 31)
     (secrets / "gossip_key").write_bytes(base64.b64encode(bytes(20)))
     done = prepare(folder)
-    assert set(re.findall(r"deploy/secrets/(\w+) must be", done.stderr)) == {"consul_worker", "session_key", "gossip_key"}
+    rejected = set(re.findall(r"deploy/secrets/(\w+) must be", done.stderr))
+    assert rejected == {"consul_worker", "session_key", "gossip_key"}
     assert done.returncode == 1 and token not in done.stdout + done.stderr
     (secrets / "consul_worker").unlink()
     (secrets / "session_key").write_text("k" * 32)
