@@ -106,10 +106,7 @@ import Testing
         ),
         Case(
             name: "tasks are processed and no events heard",
-            change: {
-                $0.workers[0].processed = 10
-                $0.before = ["w@a": .init(processed: 4, events: 0)]
-            },
+            change: { $0.workers[0].unreportedTasks = 6 },
             severity: .warning,
             text: "w@a runs tasks without sending task events."
         ),

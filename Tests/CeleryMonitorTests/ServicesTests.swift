@@ -42,7 +42,6 @@ import Testing
             situation.workers = ["w@a", "w@b"].map { name in
                 FindingsTests.worker(name) { ($0.software, $0.lastHeard) = ("chard 1 Linux", FindingsTests.now) }
             }
-            situation.before = ["w@a": .init(processed: 0, events: 0), "w@b": .init(processed: 0, events: 0)]
         }
     }
 
@@ -82,9 +81,9 @@ import Testing
         #expect(FindingRules.services(refused)[0].advice.contains("said critical"))
         var missing = Self.situation([Self.worker("w@a", "passing")])
         #expect(texts(missing) == ["w@b is running but not registered in Consul."])
-        missing.before["w@b"] = nil
+        missing.workers[1].firstHeard = FindingsTests.now - 5
         #expect(texts(missing).isEmpty, "it has just begun")
-        missing.before["w@b"] = missing.before["w@a"]
+        missing.workers[1].firstHeard = FindingsTests.now - 60
         missing.workers[1].software = "py-celery 5.5 Linux"
         #expect(texts(missing).isEmpty, "Python's workers do not register")
     }

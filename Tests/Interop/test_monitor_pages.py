@@ -95,6 +95,8 @@ def test_pages_are_useful_without_scripts(house, tasks, pages, browser):
 
 
 def test_what_changes_moves_nothing(house, tasks, browser):
+    # A new problem may move the page, and the broker reports this one a few seconds late.
+    house.monitor.eventually("/", lambda answer: "but no consumer" in answer.text)
     for path in ("/", "/workers", f"/workers/{house.node}", f"/tasks/{tasks['running']}"):
         moved = moves(browser, house.url + path, lambda: [house.send("add", n, n) for n in range(5)])
         assert not moved, f"{path}: {moved}"

@@ -129,6 +129,7 @@ def test_the_api_has_the_same_and_metrics_too(house, agent, settled):
 
 
 def test_it_is_live_and_nothing_moves(house, agent, settled, browser):
+    browser.wait_text(".findings", "not registered in Consul")  # the last finding to appear
     moved = moves(browser, f"{house.url}/services", lambda: agent.client.register("postgres", "10.0.0.5", 5433), updates=2)
     assert not moved, moved
     browser.wait_text(INSTANCES, "10.0.0.5:5433")

@@ -68,7 +68,7 @@ extension FindingRules {
         guard alive.contains(where: { workers[$0.name] != nil }) else { return [] }
         let missing = alive.filter { worker in
             workers[worker.name] == nil && worker.software?.hasPrefix("chard ") == true
-                && situation.before[worker.name] != nil
+                && situation.now - worker.firstHeard > 15
         }
         guard !missing.isEmpty else { return [] }
         return [

@@ -238,12 +238,7 @@ enum FindingRules {
     }
 
     static func events(_ situation: Situation) -> [Finding] {
-        let mute = situation.workers.filter { worker in
-            guard worker.isAlive, let before = situation.before[worker.name], let processed = worker.processed else {
-                return false
-            }
-            return processed - before.processed >= 3 && worker.taskEvents == before.events
-        }
+        let mute = situation.workers.filter { $0.isAlive && $0.unreportedTasks >= 3 }
         guard !mute.isEmpty else { return [] }
         return [
             Finding(

@@ -6,8 +6,6 @@ import Synchronization
 /// Gathers what the sources say, and keeps the findings for a moment, so that many who look cost no more than one.
 final class FindingsKeeper: Sendable {
     private struct State {
-        var before: [String: Situation.Progress] = [:]
-        var beforeTime = 0.0
         var deadBefore: [String: Int] = [:]
         var deadGrown: [String: Double] = [:]
         var deadTime = 0.0
@@ -38,25 +36,9 @@ final class FindingsKeeper: Sendable {
         situation.paused = monitor.broker.paused.all
         situation.deadBefore = await deadLettersBefore(monitor, situation.now)
         situation.deadGrown = state.withLock { $0.deadGrown }
-        situation.before = progressBefore(situation)
         situation.gaps = (try? await monitor.history.gaps(from: situation.now - 3600, to: situation.now)) ?? []
         situation.alwaysFailing = await alwaysFailing(monitor, situation.now)
         return situation
-    }
-
-    /// What was counted the last time that half a minute had passed.
-    private func progressBefore(_ situation: Situation) -> [String: Situation.Progress] {
-        state.withLock { state in
-            let before = state.before
-            if situation.now - state.beforeTime >= 30 {
-                state.beforeTime = situation.now
-                state.before = situation.workers.reduce(into: [:]) { all, worker in
-                    guard worker.isAlive, let processed = worker.processed else { return }
-                    all[worker.name] = .init(processed: processed, events: worker.taskEvents)
-                }
-            }
-            return before
-        }
     }
 
     private func deadLettersBefore(_ monitor: Monitor, _ now: Double) async -> [String: Int] {

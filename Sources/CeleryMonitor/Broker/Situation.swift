@@ -18,8 +18,6 @@ struct Situation: Sendable {
     var deadGrown: [String: Double] = [:]
     /// Why the broker lets the monitor ask no worker; nil: it does.
     var refusal: String?
-    /// What heartbeats and events counted about half a minute ago, by worker.
-    var before: [String: Progress] = [:]
     /// When nobody listened to events in the last hour.
     var gaps: [ListeningGap] = []
 
@@ -32,21 +30,5 @@ struct Situation: Sendable {
         /// The seconds in which they were counted, and the time of the first.
         var period = 300.0
         var first: Double?
-    }
-
-    /// How much a worker did, by its own word and by its events.
-    struct Progress: Sendable, Hashable {
-        var processed: Int
-        var events: Int
-    }
-}
-
-extension WorkerStatus {
-    /// Task events of it that were heard of.
-    var taskEvents: Int {
-        [
-            counts.received, counts.started, counts.succeeded, counts.failed, counts.retried, counts.revoked,
-            counts.rejected,
-        ].reduce(0, &+)
     }
 }

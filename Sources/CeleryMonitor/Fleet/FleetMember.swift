@@ -6,6 +6,8 @@ struct FleetMember: Sendable {
     var name: String
     /// On this machine's clock, as all times here; seconds since 1970.
     var lastHeard = 0.0
+    /// When this monitor first heard its current process.
+    private var firstHeard = 0.0
     /// When this monitor could hear it again, after a time when it could hear nobody.
     var expectedSince = 0.0
     var drift = 0.0
@@ -23,12 +25,15 @@ struct FleetMember: Sendable {
     private var wasAlive = false
     /// Since its last heartbeat.
     private var hasToldOfTasks = false
-    /// It had run tasks by its last heartbeat, of which nothing had been told.
-    private var ranSilently = false
+    /// Tasks that its heartbeats have counted since its last task event, and when that number last grew.
+    private var unreportedTasks = 0
+    private var lastUnreported = 0.0
     /// What was told before does not count: events that were on their way when somebody switched them.
     private var eventsSwitched = 0.0
     /// Workers may tell any number; sums of such must not overflow.
     private static let mostTasks = 1 << 48
+    /// Seconds after which unreported tasks no longer count: events may have been enabled since.
+    private static let unreportedLifetime = 60.0
 
     init(name: String) { self.name = name }
 
@@ -60,14 +65,17 @@ struct FleetMember: Sendable {
             processed: processed,
             load: load,
             counts: counts,
-            areEventsOn: areEventsOn
+            firstHeard: firstHeard,
+            areEventsOn: areEventsOn,
+            unreportedTasks: areEventsOn == false && now - lastUnreported < Self.unreportedLifetime ? unreportedTasks : 0
         )
     }
 
     /// Somebody has switched its events on or off.
     mutating func switchEvents(_ areOn: Bool, now: Double) {
         (areEventsOn, eventsSwitched) = (areOn, now)
-        (hasToldOfTasks, ranSilently) = (false, false)
+        // The next heartbeat also counts tasks that ran before the switch.
+        (hasToldOfTasks, unreportedTasks) = (areOn, 0)
     }
 
     var entry: WorkerTable.Entry {
@@ -78,6 +86,11 @@ struct FleetMember: Sendable {
     mutating func hear(_ type: String, _ event: CeleryMap, now: Double, isWorkerEvent: Bool) -> Fleet.Change? {
         let time = TaskEventReading.time(event["timestamp"], now: now)
         let isRestarted = takePid(event)
+        if firstHeard == 0 || isRestarted || type == "worker-online" {
+            (firstHeard, areEventsOn, unreportedTasks) = (now, nil, 0)
+        }
+        // Its task events may have been lost while the monitor was not listening.
+        if lastHeard < expectedSince { hasToldOfTasks = true }
         lastHeard = now
         if isWorkerEvent { drift = time - now }
         if frequency <= 0 { frequency = 60 }
@@ -89,8 +102,8 @@ struct FleetMember: Sendable {
         (isOffline, wasAlive) = (false, true)
         if isWorkerEvent {
             takeHeartbeat(event)
-        } else if now > eventsSwitched + 3 {
-            (areEventsOn, hasToldOfTasks, ranSilently) = (true, true, false)
+        } else if areEventsOn == true || now > eventsSwitched + 3 {
+            (areEventsOn, hasToldOfTasks, unreportedTasks) = (true, true, 0)
         }
         if isRestarted { return .restarted(time) }
         if type == "worker-heartbeat", active == 0 { return .idle(time) }
@@ -132,8 +145,10 @@ struct FleetMember: Sendable {
         let before = processed
         processed = event["processed"]?.intValue.map { min(max($0, 0), Self.mostTasks) } ?? processed
         // Events of tasks may come up to a second later than the heartbeat that counts these.
-        if ranSilently { areEventsOn = false }
-        if let before, let processed, processed > before, !hasToldOfTasks { ranSilently = true }
+        if unreportedTasks > 0 { areEventsOn = false }
+        if let before, let processed, processed > before, !hasToldOfTasks {
+            (unreportedTasks, lastUnreported) = (min(unreportedTasks + processed - before, Self.mostTasks), lastHeard)
+        }
         hasToldOfTasks = false
         if let numbers = event["loadavg"]?.arrayValue {
             load = numbers.prefix(3).compactMap(\.doubleValue).filter(\.isFinite)

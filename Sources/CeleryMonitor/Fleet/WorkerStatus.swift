@@ -24,8 +24,12 @@ struct WorkerStatus: Sendable, Hashable {
     var load: [Double]
     /// What this monitor has heard of, since the history begins.
     var counts = EventCounts()
+    /// When this monitor first heard its current process.
+    var firstHeard = 0.0
     /// Whether it tells of its tasks; nil: not known.
     var areEventsOn: Bool?
+    /// Tasks that it recently ran without sending events for them.
+    var unreportedTasks = 0
 }
 
 /// How many events of a kind, since the history begins.
