@@ -59,6 +59,13 @@ def shown(browser):
     return {key.partition("/")[2]: row for key, row in cells(browser).items() if "Address" in row}
 
 
+def wait_for_the_last_finding(house, browser):
+    """A new worker has 15 seconds to register, and findings are cached."""
+    text = f"{house.node} is running but not registered in Consul."
+    house.monitor.eventually("/services", lambda answer: text in answer.text, 60)
+    browser.wait_text(".findings", text)
+
+
 @pytest.fixture
 def settled(house, agent, browser):
     """When every check has said something, and the page has it."""
@@ -102,7 +109,7 @@ def test_instances_are_what_consul_says(house, agent, settled, browser):
 def test_where_consul_and_the_workers_disagree_it_says_so(house, settled, browser):
     browser.wait_text(".findings", f"{house.lost} is running, but its Consul health check is critical.")
     browser.wait_text(".findings", "refused")                   # before its first check Consul knows no reason
-    browser.wait_text(".findings", f"{house.node} is running but not registered in Consul.")
+    wait_for_the_last_finding(house, browser)
     browser.open(f"{house.url}/")
     browser.wait_text(".verdict", f"{house.lost} is running, but its Consul health check is critical")
 
@@ -129,7 +136,7 @@ def test_the_api_has_the_same_and_metrics_too(house, agent, settled):
 
 
 def test_it_is_live_and_nothing_moves(house, agent, settled, browser):
-    browser.wait_text(".findings", "not registered in Consul")  # the last finding to appear
+    wait_for_the_last_finding(house, browser)
     moved = moves(browser, f"{house.url}/services", lambda: agent.client.register("postgres", "10.0.0.5", 5433), updates=2)
     assert not moved, moved
     browser.wait_text(INSTANCES, "10.0.0.5:5433")
