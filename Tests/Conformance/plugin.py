@@ -66,6 +66,26 @@ def celery_session_worker(celery_session_app, celery_includes, celery_class_task
 celery_fixtures.celery_session_worker = celery_session_worker
 
 
+@pytest.fixture(autouse=True)
+def scheduled_waits_for_the_task(request):
+    """test_scheduled sends a task and inspects at once, but the broker keeps no order between the two queues.
+
+    The suite reruns that test. Here it asks again, for three of the five seconds until the task is due.
+    """
+    if short(request.node.nodeid) != "test_inspect.py::test_Inspect::test_scheduled":
+        return
+    inspect = request.getfixturevalue("inspect")
+    ask = inspect.scheduled
+
+    def scheduled():
+        deadline = time.monotonic() + 3
+        while not any((replies := ask() or {}).values()) and time.monotonic() < deadline:
+            pass                                                  # each request waits a second for replies
+        return replies
+
+    inspect.scheduled = scheduled
+
+
 # --- which tests, and how long ----------------------------------------------------------------------------------------
 
 def pytest_addoption(parser):

@@ -65,6 +65,9 @@ def main(words):
         tell("fail with Celery's own worker, without a reason in expectations.py", bad)
     else:
         bad = compare(results, json.loads(control_path.read_text()))
+    # .ci/run repeats these lines at the end of its log.
+    for test_id in bad:
+        print(f"failed: {test_id}")
     count = {name: sum(result["outcome"] == name for result in results.values())
              for name in ("passed", "xfailed", "failed", "skipped")}
     if count["xfailed"]:
