@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from celery import Celery
 from celery.exceptions import ImproperlyConfigured
 
+from .. import patches
 from . import keys, messages, results
 from .keys import DecryptionError
 from .results import SERIALIZER
@@ -35,6 +36,7 @@ def setup(app: Celery, key_file: str | os.PathLike[str] | None = None, *, write:
         raise ImproperlyConfigured(f"encrypted results are JSON; remove result_serializer={conf.result_serializer!r}")
     if backend.startswith(("db+", "database")):
         raise ImproperlyConfigured("Celery's database backend cannot encrypt results; use Redis or rpc://")
+    patches.verify(patches.ENCRYPTION)
     keys.load(os.path.abspath(path), write=write)
 
     conf.chard_encryption = {"key_file": os.path.abspath(path), "write": write}

@@ -11,7 +11,10 @@ from typing import Any
 
 from celery import Celery
 
+from .. import patches
 from .rows import Row, make_row
+
+patches.verify(patches.OUTBOX)
 
 _rows: ContextVar[list[Row] | None] = ContextVar("chard_outbox_rows", default=None)
 _plain_producer = Celery.producer_or_acquire

@@ -6,8 +6,11 @@ from uuid import uuid4
 
 from celery import Celery
 
+from .. import patches
 from .errors import ProcessConflict, ProcessError, ProcessNotFound, RequestRejected, RequestTimeout
 from .replies import Replies, Reply
+
+patches.verify(patches.DURABLE_PROCESSES)
 
 QUEUE = "chard.process"
 _TASK = "chard.process.request"

@@ -11,6 +11,7 @@ import celery
 from celery import Celery
 from kombu import serialization
 
+from .. import patches
 from . import publishing
 from .settings import SigningSettings, variable
 
@@ -49,6 +50,7 @@ def setup(
     # Only now, because `chard -A` imports this package for apps without `cryptography` too.
     from .keys import Keys, Serializer
 
+    patches.verify(patches.SIGNING)
     keys = Keys(settings)
     registered = getattr(serialization.registry._encoders.get("auth"), "encoder", None)
     _inner = getattr(getattr(registered, "__self__", None), "_serializer", "json")

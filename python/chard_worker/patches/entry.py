@@ -1,0 +1,116 @@
+"""One internal name of a library, and how to compare it with the shape that Chard expects."""
+
+import importlib
+import inspect
+from collections.abc import Callable, Iterator
+from types import CodeType
+from typing import Any, NamedTuple
+
+
+class Entry(NamedTuple):
+    """Lists of names are separated by spaces."""
+
+    #: `module:attribute.attribute`. After `/` comes a function that is defined inside that one.
+    path: str
+    #: Completes "needed to ...".
+    purpose: str
+    #: The first parameters, in order. Any further ones must be optional.
+    parameters: str = ""
+    #: Further parameters that Chard passes or reads by name.
+    keywords: str = ""
+    #: Whether Chard's replacement accepts only `parameters`, so that even an optional new one would break it.
+    exact: bool = False
+    #: Names that the function's code must contain: attributes that it sets, and functions that it calls.
+    uses: str = ""
+    #: Whether Chard recognizes the function by the name of its frame.
+    frame: bool = False
+    #: Completes "no longer ...", and a test of the object that has no side effects.
+    shape: tuple[str, Callable[[Any], object]] | None = None
+    #: The first version of Celery with which Chard uses it.
+    since: tuple[int, ...] = ()
+
+    @property
+    def library(self) -> str:
+        return self.path.partition(":")[0].partition(".")[0]
+
+    @property
+    def name(self) -> str:
+        return self.path.replace(":", ".").replace("/", ".")
+
+    def change(self) -> str | None:
+        """How the installed library differs, as the rest of a sentence that starts with `name`."""
+        path, _, inner = self.path.partition("/")
+        module, _, attributes = path.partition(":")
+        try:
+            value: Any = importlib.import_module(module)
+            for attribute in attributes.split("."):
+                value = getattr(value, attribute)
+        except ImportError as error:
+            return f"cannot be imported: {error}"
+        except AttributeError:
+            return "is missing"
+        if self.shape and not _holds(self.shape[1], value):
+            return f"no longer {self.shape[0]}"
+        if not (self.parameters or self.uses or self.frame or inner):
+            return None
+        function = inspect.unwrap(getattr(value, "fget", value))
+        if not callable(function):
+            return "is no longer a function"
+        # Instrumentation that hides the original function leaves nothing to compare.
+        if getattr(function, "__globals__", {}).get("__name__", "").partition(".")[0] != self.library:
+            return None
+        if not inner:
+            return self._change_in_code(function.__code__) or self._new_requirement(function)
+        code = next((one for one in _nested(function.__code__) if one.co_name == inner), None)
+        return self._change_in_code(code) if code else "is missing"
+
+    def _change_in_code(self, code: CodeType) -> str | None:
+        expected, actual = self.parameters.split(), _parameters(code)
+        leading = actual if self.exact else actual[: len(expected)]
+        if leading != expected:
+            return f"takes ({', '.join(actual)}) instead of ({', '.join(expected)})"
+        if missing := [name for name in self.keywords.split() if name not in actual]:
+            return f"has no parameter {', '.join(missing)}"
+        # A frame's name counts only for the calls that this code makes itself.
+        codes = [code] if self.frame else [code, *_nested(code)]
+        used = {name for one in codes for name in (*one.co_names, *one.co_varnames, *one.co_freevars, *_strings(one))}
+        if missing := [name for name in self.uses.split() if name not in used]:
+            return f"no longer uses {', '.join(missing)}"
+        if self.frame and code.co_name != self.name.rpartition(".")[2]:
+            return f"runs under the name {code.co_name}"
+        return None
+
+    def _new_requirement(self, function: Any) -> str | None:
+        if not self.parameters:
+            return None
+        code, names = function.__code__, _parameters(function.__code__)
+        first_optional = code.co_argcount - len(function.__defaults__ or ())
+        optional = {*names[first_optional : code.co_argcount], *(function.__kwdefaults__ or ())}
+        known = {*self.parameters.split(), *self.keywords.split(), *optional}
+        new = [name for name in names if name not in known]
+        return f"requires the new parameter {', '.join(new)}" if new else None
+
+
+def _holds(test: Callable[[Any], object], value: Any) -> bool:
+    try:
+        return bool(test(value))
+    except Exception:
+        return False
+
+
+def _parameters(code: CodeType) -> list[str]:
+    """Not `inspect.signature`, which evaluates annotations on Python 3.14."""
+    return list(code.co_varnames[: code.co_argcount + code.co_kwonlyargcount])
+
+
+def _strings(code: CodeType) -> Iterator[str]:
+    """The constant keys of a dictionary are one tuple."""
+    for constant in code.co_consts:
+        yield from (one for one in (constant if isinstance(constant, tuple) else [constant]) if isinstance(one, str))
+
+
+def _nested(code: CodeType) -> Iterator[CodeType]:
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield constant
+            yield from _nested(constant)
