@@ -50,7 +50,8 @@ SERVICES = pytest.StashKey[Services]()
 
 #: The files that take longest begin, so that processes beside each other end at about the same time; of these, first those that
 #: mostly wait, for the tests marked `load` keep the processors busy meanwhile. Then such files take turns with busy ones.
-LONGEST = ("test_python_real_apps", "test_python_tasks", "test_python_operations", "test_monitor_alerts",
+LONGEST = ("test_differential",
+           "test_python_real_apps", "test_python_tasks", "test_python_operations", "test_monitor_alerts",
            "test_processes", "test_partitions", "test_troubles", "test_monitor_access", "test_flow",
            "test_flow_release",
            "test_beat", "test_delays", "test_consul_leaders", "test_faults", "test_monitor_broker", "test_bad_input",

@@ -1,0 +1,314 @@
+"""What the test does with a worker. Each function runs twice at the same time, with Celery's worker and with Chard.
+
+Starting a worker costs most, so a scenario has as many cases as can share one.
+"""
+
+from datetime import UTC, datetime
+from signal import SIGINT, SIGKILL, SIGQUIT, SIGTERM
+
+from ..waiting import stays
+
+POOLS = ("prefork", "solo", "threads", "gevent")
+VERSIONS = ("5.3", "5.7")
+#: Long enough for a task to begin on a busy machine. No network call comes before its body.
+TIME_LIMIT = 2
+#: Maps a scenario's name to its function, its pools and its versions of Celery.
+SCENARIOS = {}
+
+
+def scenario(*pools, celery=VERSIONS):
+    def register(function):
+        SCENARIOS[function.__name__] = function, pools, celery
+        return function
+
+    return register
+
+
+def start(run, *words, concurrency=1, **options):
+    run.start(*words, concurrency=concurrency, **options)
+    run.wait_for("worker_ready")
+    if run.pool == "prefork":
+        run.wait_for("worker_process_init", count=concurrency)
+
+
+def run_to_end(run, name):
+    """With one slot, the tasks that were sent before it have then ended too."""
+    run.send(name, "succeed")
+    run.wait_for("task_postrun", name)
+
+
+def hold(run, name, task="early", action="wait"):
+    run.send(name, action, task)
+    run.wait_until_running(name)
+
+
+def stop(run):
+    run.signal(SIGTERM)
+    run.finish()
+
+
+def wait_for_warm_shutdown(run):
+    """Until the worker waits only for its running tasks. In the solo pool, they block the rest of the shutdown."""
+    run.wait_for("worker_shutting_down")
+    if run.pool != "solo":
+        run.until(lambda: run.bare.consumers(run.queue) == 0, "the consumer to be cancelled")
+
+
+# How tasks end
+
+
+@scenario(*POOLS)
+def endings(run):
+    """Starts beside a backlog, and ends with a warm shutdown while a task runs."""
+    send_backlog(run)
+    start(run, "--prefetch-multiplier", "50", ready_seconds=0.5, timers=True)
+    for name in "retry", "late retry", "late requeue", "replace", "late replace", "callback":
+        run.wait_for_state(name, "SUCCESS")
+    run.wait_for_state("too many retries", "FAILURE")
+    run_to_end(run, "after the backlog")
+    revoke_before_start(run)
+    exceed_limit(run, "soft limit", "wait", {"prefork"}, soft_time_limit=TIME_LIMIT)
+    if run.pool != "solo":
+        exceed_limit(run, "hard limit", "hang", {"prefork", "gevent"}, time_limit=TIME_LIMIT)
+    terminate(run)
+    if run.pool == "prefork":
+        lose_child(run, "crash", "crash", "early", "FAILURE")
+        lose_child(run, "late crash", "crash", "late", "FAILURE")
+        lose_child(run, "requeued crash", "crash", "requeued_if_lost", "SUCCESS")
+        lose_child(run, "sys.exit", "exit", "early", "FAILURE")
+    else:
+        run.open("sys.exit")
+        run.send("sys.exit", "exit")
+        run.wait_for("task_postrun", "sys.exit")
+    run.wait_for("heartbeat_sent")
+    run.wait_for("timer")
+    shut_down_while_running(run)
+
+
+def send_backlog(run):
+    run.send("success", "succeed", callbacks=[run.callback("callback")])
+    run.send("failure", "fail")
+    run.send("late success", "succeed", "late")
+    run.send("late failure", "fail", "late")
+    run.send("progress", "report_progress", "tracked")
+    run.send("ignored result", "succeed", "without_result", ignore_result=True)
+    run.send("unserializable result", "return_object")
+    run.send("own request", "succeed", "own_request")
+    run.send("own request failure", "fail", "own_request")
+    run.send("retry", "retry_once")
+    run.send("late retry", "retry_once", "late")
+    run.send("too many retries", "retry_always")
+    run.send("ignore", "ignore")
+    run.send("reject", "reject")
+    run.send("late reject", "reject", "late")
+    run.send("requeue", "requeue")
+    run.send("late requeue", "requeue", "late")
+    run.send("replace", "replace")
+    run.send("late replace", "replace", "late")
+    run.send("expired", "succeed", expires=datetime(2020, 1, 1, tzinfo=UTC))
+    run.send("unknown task", "succeed", "unknown")
+    run.send_raw("undecodable", "{")
+    run.send_raw("disallowed content", "x", "application/x-python-serialize")
+    run.send_raw("not a task", "{}", task=None)
+
+
+def revoke_before_start(run):
+    assert run.control("revoke", task_id=run.id("revoked"))
+    run.send("revoked", "succeed")
+    run.wait_for("task_revoked", "revoked")
+
+
+def exceed_limit(run, name, action, celery_enforces_in, **limit):
+    children = run.count("worker_process_init")
+    if run.pool != "prefork" and action == "hang":
+        # The failure is reported while the task's thread or greenlet is still being stopped.
+        run.unordered.add(name)
+    run.send(name, action, **limit)
+    run.wait_for("run", name)
+    if run.kind == "celery" and run.pool not in celery_enforces_in:
+        stays(lambda: not run.count("raised", name), TIME_LIMIT + 0.5, what="Celery ignores the limit")
+        run.open(name)
+    run.wait_for_state(name, "SUCCESS", "FAILURE")
+    if run.pool == "prefork" and action == "hang":
+        run.wait_for("worker_process_init", count=children + 1)
+    elif run.pool != "solo" or action != "hang":
+        run.wait_for("task_postrun", name)
+
+
+def terminate(run):
+    name, children = "terminated", run.count("worker_process_init")
+    hold(run, name)
+    # Celery's solo pool takes no commands while a task runs.
+    run.control("revoke", reply=run.pool != "solo", task_id=run.id(name), terminate=True)
+    stops = run.pool == "prefork" or run.pool == "gevent" and run.celery_version() != "5.3"
+    if run.kind == "celery" and not stops:
+        run.open(name)
+    run.wait_for("task_postrun", name)
+    run.wait_for_state(name, "SUCCESS", "REVOKED")
+    if run.pool == "prefork":
+        run.wait_for("worker_process_init", count=children + 1)
+
+
+def lose_child(run, name, action, task, state):
+    children = run.count("worker_process_init")
+    hold(run, name, task, action)
+    run.open(name)
+    run.wait_for_state(name, state)
+    run.wait_for("worker_process_init", count=children + 1)
+
+
+def shut_down_while_running(run):
+    hold(run, "running at shutdown")
+    # Celery's other pools have taken over a prefetched task, and may or may not start it.
+    prefetches = run.pool == "prefork"
+    if prefetches:
+        run.send("prefetched at shutdown", "succeed")
+        run.until(lambda: run.id("prefetched") in str(run.control("reserved")), "the task to be prefetched")
+    run.signal(SIGTERM)
+    wait_for_warm_shutdown(run)
+    run.open("running at shutdown")
+    run.finish(queued=int(prefetches))
+
+
+@scenario("threads", celery=["5.7"])
+def crash_without_child(run):
+    start(run)
+    hold(run, "crash", "late", "crash")
+    run.open("crash")
+    run.finish(queued=1)
+
+
+@scenario("solo", celery=["5.7"])
+def hard_limit_without_child(run):
+    start(run)
+    exceed_limit(run, "hard limit", "hang", {}, time_limit=TIME_LIMIT)
+    run_to_end(run, "after the limit")
+    stop(run)
+
+
+@scenario("prefork")
+def recycling(run):
+    """Also with the app's own logging, and with a receiver whose error Celery only logs."""
+    start(run, "--max-tasks-per-child", "2", exit_wait=30, own_logging=True, failures={"worker_init": "error"})
+    for number in range(1, 6):
+        run_to_end(run, f"task {number}")
+        run.wait_for("worker_process_init", count=number // 2 + 1)
+    stop(run)
+
+
+@scenario("prefork", "gevent")
+def lost_connection(run):
+    """Ends with the remote shutdown command."""
+    start(run, behind_proxy=True)
+    hold(run, "running at connection loss")
+    run.proxy.cut()
+    run.until(lambda: run.control("ping", timeout=1), "the worker to reconnect")
+    run.open("running at connection loss")
+    run_to_end(run, "after connection loss")
+    run.control("shutdown", reply=False)
+    run.finish()
+
+
+# Failed startup
+
+
+def fail_at(run, event, failure):
+    run.send("backlog", "succeed")
+    run.start(failures={event: failure})
+    run.finish(queued=1)
+
+
+@scenario("prefork")
+def import_fails(run):
+    fail_at(run, "import", "error")
+
+
+@scenario("prefork")
+def setup_receiver_exits(run):
+    fail_at(run, "celeryd_after_setup", "exit")
+
+
+@scenario("threads")
+def worker_step_fails(run):
+    fail_at(run, "PoolStep.start", "error")
+
+
+@scenario("solo")
+def consumer_step_fails(run):
+    fail_at(run, "ConsumerStep.start", "error")
+
+
+@scenario("prefork")
+def ready_receiver_shuts_down(run):
+    fail_at(run, "worker_ready", "shutdown")
+
+
+# Shutdown
+
+
+@scenario("prefork")
+def interrupt(run):
+    start(run)
+    hold(run, "running at shutdown")
+    run.signal(SIGINT)
+    wait_for_warm_shutdown(run)
+    run.open("running at shutdown")
+    run.finish()
+
+
+@scenario("prefork")
+def cold_shutdown(run):
+    start(run, concurrency=2)
+    hold(run, "cancelled")
+    hold(run, "late cancelled", "late")
+    run.signal(SIGQUIT)
+    run.finish(queued=1)
+
+
+@scenario("prefork", celery=["5.7"])
+def soft_shutdown(run):
+    start(run, conf={"worker_soft_shutdown_timeout": 1})
+    hold(run, "late cancelled", "late")
+    run.signal(SIGQUIT)
+    run.finish(queued=1)
+
+
+@scenario("prefork", celery=["5.7"])
+def second_interrupt(run):
+    """Celery 5.3 still waits for the task."""
+    start(run)
+    hold(run, "late cancelled", "late")
+    run.signal(SIGINT)
+    run.wait_for("PoolStep.stop")
+    run.signal(SIGINT)
+    run.finish(queued=1)
+
+
+@scenario("threads")
+def remapped_term(run):
+    start(run, variables={"REMAP_SIGTERM": "SIGQUIT"})
+    stop(run)
+
+
+@scenario("prefork")
+def task_stops_its_parent(run):
+    start(run)
+    run.send("running at shutdown", "stop_parent")
+    wait_for_warm_shutdown(run)
+    run.open("running at shutdown")
+    run.finish()
+
+
+@scenario("solo")
+def task_sets_should_stop(run):
+    start(run)
+    run.send("stopping", "set_should_stop")
+    run.finish()
+
+
+@scenario("solo")
+def killed(run):
+    start(run)
+    hold(run, "running when killed", "late")
+    run.signal(SIGKILL)
+    run.finish(queued=1)

@@ -1,0 +1,75 @@
+"""Celery's worker is the oracle: an app must see the same under `chard -A`, except for what docs/differences.md lists.
+
+apps/probe records the calls, and support/differential has the scenarios, the comparison and the allowed differences.
+"""
+
+import os
+import re
+import sys
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+from itertools import product
+
+import pytest
+from conftest import CHARD, clean_environment
+from support.differential import allowed
+from support.differential.comparison import differences
+from support.differential.run import Run
+from support.differential.scenarios import SCENARIOS
+from support.services import ROOT
+
+pytestmark = pytest.mark.chard
+
+#: The workers' interpreter for each version of Celery. `make test-versions` names others with the newest Celery.
+PYTHONS = {"5.3": str(ROOT / ".run" / "celery-5.3-venv" / "bin" / "python"), "5.7": sys.executable}
+if "CHARD_TEST_PYTHON" in os.environ:
+    PYTHONS = {"5.7": os.environ["CHARD_TEST_PYTHON"]}
+CASES = [(name, *case) for name, (_, pools, versions) in SCENARIOS.items() for case in product(pools, versions)]
+
+
+@pytest.fixture(scope="module")
+def broker(management, broker_url):
+    name = f"differential-{uuid.uuid4().hex[:10]}"
+    management.make_vhost(name)
+    yield broker_url.rstrip("/") + "/" + name
+    management.drop_vhost(name)
+
+
+@pytest.fixture
+def runs(tmp_path, broker, backend_url, pool, celery):
+    python = PYTHONS[celery]
+    environment = {**clean_environment(), "CHARD_PYTHON": python, "C_FORCE_ROOT": "1"}
+    commands = {"celery": [python, "-m", "celery"], "chard": [CHARD]}
+    both = [Run(kind, commands[kind], pool, tmp_path / kind, broker, backend_url, environment) for kind in commands]
+    yield both
+    for run in both:
+        run.close()
+
+
+@pytest.mark.parametrize(("scenario", "pool", "celery"), [case for case in CASES if case[2] in PYTHONS])
+def test_the_app_sees_what_it_sees_under_celery(runs, scenario, pool, celery, tmp_path):
+    with ThreadPoolExecutor() as threads:
+        plays = [threads.submit(SCENARIOS[scenario][0], run) for run in runs]
+    for run, play in zip(runs, plays, strict=True):
+        if error := play.exception():
+            log = run.worker.tail(20) if run.worker else ""
+            raise AssertionError(f"the scenario failed under {run.kind}; see {run.folder}\n{log}") from error
+    assert [run.celery_version() for run in runs] == [celery, celery]
+    if problems := allowed.check(differences(*runs), scenario, pool, celery):
+        legend = f"From Celery {celery} to Chard; - is only in Celery, + only in Chard. Records and logs: {tmp_path}"
+        pytest.fail("\n".join([legend, *problems]), pytrace=False)
+
+
+def test_the_manual_has_exactly_the_allowed_differences():
+    page = (ROOT / "docs" / "differences.md").read_text("utf-8")
+    rows = [[cell.strip() for cell in line.split("|")[1:-1]] for line in re.findall(r"^\| .*", page, re.M)[1:]]
+    assert [row[0] for row in rows] == list(allowed.ROWS)
+    assert all(len(row) == 4 and all(row) for row in rows)
+
+
+def test_every_allowed_difference_is_looked_for():
+    for row, entries in allowed.ROWS.items():
+        assert entries, row
+        for entry in entries:
+            assert entry.subjects and entry.patterns, row
+            assert set(CASES) & set(product([entry.scenario], entry.pools, entry.celery)), row
