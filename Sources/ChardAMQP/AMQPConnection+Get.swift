@@ -61,13 +61,18 @@ extension AMQPConnection {
         let attempt = "waiting for a publisher confirm"
         let deadline = MonotonicTime.now.advanced(by: timeout)
         var (missing, returned, blocked) = (Set(tags), [AMQPReturn](), String?.none)
+        var isRejected = false
+        func settle(_ tag: UInt64, multiple: Bool) {
+            if multiple { missing = missing.filter { $0 > tag } } else { missing.remove(tag) }
+        }
         while true {
             for event in receiver.takeEvents() {
                 switch event {
-                case .confirmed(channel, let tag, true): missing = missing.filter { $0 > tag }
-                case .confirmed(channel, let tag, false): missing.remove(tag)
-                case .nacked(channel, _, _):
-                    throw AMQPError(.nacked, attempt: attempt, reason: "the broker rejected a message")
+                case .confirmed(channel, let tag, let multiple): settle(tag, multiple: multiple)
+                case .nacked(channel, let tag, let multiple):
+                    // The other confirms must arrive now, or the next channel with this number would receive them.
+                    settle(tag, multiple: multiple)
+                    isRejected = true
                 case .returned(let message) where message.channel == channel: returned.append(message)
                 case .channelClosed(channel, let error): throw error
                 case .blocked(let reason): blocked = reason
@@ -84,6 +89,7 @@ extension AMQPConnection {
             }
         }
         buffers.release(state)
+        if isRejected { throw AMQPError(.nacked, attempt: attempt, reason: "the broker rejected a message") }
         return returned
     }
 

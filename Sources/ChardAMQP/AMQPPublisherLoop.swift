@@ -63,7 +63,7 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
     }
 
     static let stopped = AMQPError(.invalid, attempt: "publishing", reason: "the publisher was stopped")
-    private static let publishChannel: UInt16 = 1
+    /// A call may also use the next number.
     private static let callChannel: UInt16 = 2
     private static let window = 10_000
     /// Bytes that are sent at once.
@@ -75,6 +75,7 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
     private let logger: Logger
     private let inbox: AMQPPublisher.SharedInbox
     private let marked: @Sendable ([UInt8]) -> [UInt8]
+    private var channel = AMQPConfirmChannel(numbers: (1, 4))
     private var waiting: Deque<Request> = []
     private var inFlight: Deque<InFlight> = []
     private var exchanges = KnownExchanges()
@@ -150,6 +151,13 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
             switch next {
             case .publish(let publish):
                 guard isBlocked == nil, inFlight.count < Self.window, mayGo(publish.message) else { return }
+                if channel.needsReplacement {
+                    // Closing the channel would lose the outstanding confirms.
+                    guard inFlight.allSatisfy(\.isSettled) else { return }
+                    try connection.flushPublishes()
+                    try channel.replace(on: connection)
+                    restartTags()
+                }
                 let exchange = publish.message.exchange
                 let refusal = try exchanges.refusal(of: exchange, on: connection, channel: Self.callChannel)
                 waiting.removeFirst()
@@ -173,7 +181,7 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
         // Only once for each message, for it may have arrived all the same.
         let end = publish.isRepeated ? .distantFuture : MonotonicTime.now.advanced(by: session.options.confirmPatience)
         inFlight.append(InFlight(publish: publish, patienceEnds: end))
-        if connection.note(message, channel: Self.publishChannel, until: publish.deadline) {
+        if connection.note(message, channel: channel.number, until: publish.deadline) {
             if connection.publishes.bytes.count >= Self.together { try connection.flushPublishes() }
             return
         }
@@ -186,7 +194,7 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
                     mandatory: message.mandatory,
                     properties: message.properties,
                     body: message.body,
-                    channel: Self.publishChannel
+                    channel: channel.number
                 )
             }
         } catch {
@@ -255,8 +263,7 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
     // MARK: Session
 
     func sessionDidConnect(_ connection: AMQPConnection) throws(AMQPError) {
-        try connection.openChannel(Self.publishChannel)
-        try connection.selectConfirms(channel: Self.publishChannel)
+        try channel.open(on: connection)
         exchanges.forget()
         sendAgain()
         isBlocked = nil
@@ -276,23 +283,28 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
             publish.isRepeated = true
             return Request.publish(publish)
         }
+        restartTags()
+        taken = TakenMessages()
+        waiting.insert(contentsOf: unconfirmed, at: 0)
+    }
+
+    private func restartTags() {
         inFlight = []
         firstTag = 1
         returnedTag = 0
-        taken = TakenMessages()
-        waiting.insert(contentsOf: unconfirmed, at: 0)
     }
 
     func session(_ connection: AMQPConnection, received batch: AMQPDeliveryBatch) {}
 
     func session(_ connection: AMQPConnection, received event: AMQPEvent) throws(AMQPError) {
         switch event {
-        case .confirmed(_, let tag, let multiple):
+        case .confirmed(channel.number, let tag, let multiple):
             settle(tag, multiple: multiple, error: nil)
-        case .nacked(_, let tag, let multiple):
+        case .nacked(channel.number, let tag, let multiple):
+            channel.noteNack()
             let error = AMQPError(.nacked, attempt: "publishing", reason: "the broker rejected the message (nack)")
             settle(tag, multiple: multiple, error: error)
-        case .returned(let message):
+        case .returned(let message) where message.channel == channel.number:
             noteReturn(message)
         case .blocked(let reason):
             isBlocked = reason
@@ -300,9 +312,9 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
         case .unblocked:
             isBlocked = nil
             logger.info("the broker has unblocked publishing")
-        case .channelClosed(Self.publishChannel, let error):
+        case .channelClosed(channel.number, let error):
             try reopen(connection, after: error)
-        case .channelClosed, .consumerCancelled:
+        case .confirmed, .nacked, .returned, .channelClosed, .consumerCancelled:
             break
         }
     }
@@ -380,8 +392,7 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
             inFlight[index].isSettled = true
             inFlight[index].publish.done(error)
         }
-        try connection.openChannel(Self.publishChannel)
-        try connection.selectConfirms(channel: Self.publishChannel)
+        try channel.open(on: connection)
         sendAgain()
     }
 }

@@ -13,7 +13,7 @@ final class ControlMailboxLoop: ReactorSource {
         var count = 0
     }
 
-    private static let channel: UInt16 = 1
+    private static let replyChannel: UInt16 = 1
     /// kombu declares its queues with these (`celery/app/defaults.py`, `control_queue_expires`, `control_queue_ttl`).
     private static let queueArguments: [String: AMQPArgument] = [
         "x-expires": .integer(10_000), "x-message-ttl": .integer(300_000),
@@ -33,6 +33,7 @@ final class ControlMailboxLoop: ReactorSource {
     private var open: [String: Open] = [:]
     /// Requests without answers that the broker has not confirmed, by delivery tag.
     private var unconfirmed: [UInt64: ControlMailbox.Inquiry] = [:]
+    private var requests = AMQPConfirmChannel(numbers: (2, 3))
     private var published: UInt64 = 0
     private var failures = 0
     private var lastError: AMQPError?
@@ -93,6 +94,10 @@ final class ControlMailboxLoop: ReactorSource {
     }
 
     private func publish(_ inquiry: ControlMailbox.Inquiry, on connection: AMQPConnection) throws(AMQPError) {
+        if requests.needsReplacement, unconfirmed.isEmpty {
+            try requests.replace(on: connection)
+            published = 0
+        }
         var request = inquiry.request
         request.clock = clock.forward()
         var expires = 0.0
@@ -113,7 +118,7 @@ final class ControlMailboxLoop: ReactorSource {
         }
         published += 1
         if inquiry.answers == nil { unconfirmed[published] = inquiry }
-        try connection.send(message, channel: Self.channel)
+        try connection.send(message, channel: requests.number)
     }
 
     /// Returns when the next one is overdue.
@@ -136,7 +141,7 @@ final class ControlMailboxLoop: ReactorSource {
 
 extension ControlMailboxLoop: AMQPSessionDelegate {
     func sessionDidConnect(_ connection: AMQPConnection) throws(AMQPError) {
-        let (channel, queue) = (Self.channel, exchanges.replyQueue(of: oid))
+        let (channel, queue) = (Self.replyChannel, exchanges.replyQueue(of: oid))
         try connection.openChannel(channel)
         try connection.declareExchange(exchanges.requests, type: "fanout", durable: false, channel: channel)
         try connection.declareExchange(exchanges.replies, durable: false, channel: channel)
@@ -149,8 +154,8 @@ extension ControlMailboxLoop: AMQPSessionDelegate {
             channel: channel
         )
         try connection.bindQueue(queue, exchange: exchanges.replies, routingKey: oid, channel: channel)
-        try connection.selectConfirms(channel: channel)
         try connection.consume(queue, consumerTag: oid, noAck: true, channel: channel)
+        try requests.open(on: connection)
         published = 0
         failures = 0
         lastError = nil
@@ -191,8 +196,9 @@ extension ControlMailboxLoop: AMQPSessionDelegate {
 
     func session(_ connection: AMQPConnection, received event: AMQPEvent) throws(AMQPError) {
         switch event {
-        case .confirmed(_, let tag, let multiple): settle(tag, multiple, nil)
-        case .nacked(_, let tag, let multiple):
+        case .confirmed(requests.number, let tag, let multiple): settle(tag, multiple, nil)
+        case .nacked(requests.number, let tag, let multiple):
+            requests.noteNack()
             settle(
                 tag,
                 multiple,
@@ -205,7 +211,7 @@ extension ControlMailboxLoop: AMQPSessionDelegate {
                 attempt: "sending a control command",
                 reason: "the reply queue was deleted"
             )
-        case .blocked, .unblocked, .returned: break
+        case .confirmed, .nacked, .blocked, .unblocked, .returned: break
         }
     }
 
