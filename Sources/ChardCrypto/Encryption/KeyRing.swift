@@ -112,24 +112,28 @@ package final class KeyRing: Sendable {
 
     private func withKeys<Value: Sendable>(rereads: Bool = false, _ body: (inout State) -> Value) -> Value {
         let now = MonotonicTime.now
-        return state.withLock { state in
+        let (value, problem) = state.withLock { state in
+            var problem: String?
             if rereads || state.nextRead < now {
                 state.nextRead = now.advanced(by: .seconds(1))
-                reread(&state)
+                problem = reread(&state)
             }
-            return body(&state)
+            return (body(&state), problem)
         }
+        // Outside the lock, because a log handler may encrypt something.
+        if let problem { state.withLock(\.report)?("\(problem); the previous encryption keys stay in use") }
+        return value
     }
 
-    private func reread(_ state: inout State) {
+    /// Returns a problem that has not been reported yet.
+    private func reread(_ state: inout State) -> String? {
         do {
             Self.adopt(try EncryptionKeyFile(path: path).keys, &state)
             state.problem = nil
+            return nil
         } catch {
-            if state.problem != error.description {
-                state.report?("\(error); the previous encryption keys stay in use")
-            }
-            state.problem = error.description
+            defer { state.problem = error.description }
+            return state.problem == error.description ? nil : error.description
         }
     }
 

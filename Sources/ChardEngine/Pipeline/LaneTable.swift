@@ -4,7 +4,10 @@ import Synchronization
 ///
 /// A lane is never taken out, only closed: what came through it keeps its number.
 package final class LaneTable: Sendable {
+    /// The runner pool reads the table under its own lock, so nothing may be called under this one.
     private let lanes: Mutex<[Lane]>
+    /// Keeps additions in order without blocking readers.
+    private let adding = Mutex(())
 
     init(_ lanes: [Lane]) { self.lanes = Mutex(lanes) }
 
@@ -14,12 +17,14 @@ package final class LaneTable: Sendable {
 
     /// The lane of a queue; made by `make` from its number when there is none.
     ///
+    /// `make` may read the table, but must not add to it.
     /// - Returns: The lane, and whether it is new.
     func lane(of queue: String, make: (Int) -> Lane) -> (lane: Lane, isNew: Bool) {
-        lanes.withLock { lanes in
-            if let known = lanes.first(where: { $0.queue.isCalled(queue) }) { return (known, false) }
-            let new = make(lanes.count)
-            lanes.append(new)
+        adding.withLock { _ in
+            let existing = all
+            if let known = existing.first(where: { $0.queue.isCalled(queue) }) { return (known, false) }
+            let new = make(existing.count)
+            lanes.withLock { $0.append(new) }
             return (new, true)
         }
     }

@@ -51,6 +51,8 @@ package final class RunnerPool: TaskExecutor, Sendable {
         let bell = DispatchSemaphore(value: 0)
     }
 
+    /// `issueTickets` and `announceWaiting` take the locks of the lane table, the flow state, the event sink and the key
+    /// ring under this one. Code that holds one of those must not call the pool, or resume a task that runs on it.
     private let state: Mutex<State>
     private let maxRunners: Atomic<Int>
     private let hasThreads: Bool
@@ -196,7 +198,8 @@ package final class RunnerPool: TaskExecutor, Sendable {
 
     /// Lets the threads end once they have nothing to do, and lets go of what `connect` was given.
     package func stop() {
-        hooks.withLock { $0 = nil }
+        // Released outside the lock, because the deinit of what they hold may call `stop` again.
+        _ = hooks.withLock { $0.take() }
         let runners = state.withLock { state in
             state.isStopped = true
             defer { state.parked = [] }
