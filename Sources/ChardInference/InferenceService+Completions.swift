@@ -29,7 +29,8 @@ extension InferenceService {
             return kept.answer(request.model, isShared: false)
         }
         let found = try await parts.completions.value(for: key, listener: onProgress) { report in
-            if let kept = Self.decode(await parts.cache.shared([key])[0], .redis) { return kept }
+            let stored = await parts.cache.shared([key], formerKeys: [CacheKey.formerCompletion(request)])
+            if let kept = Self.decode(stored[0], .redis) { return kept }
             let made = try await self.generate(request, report)
             let isEmpty = made.completion.text.isEmpty && made.completion.toolCalls.isEmpty
             if !isEmpty, let bytes = try? JSONEncoder().encode(made) { await parts.cache.store([(key, Array(bytes))]) }

@@ -26,7 +26,8 @@ extension InferenceService {
         if usesCache {
             missing = missing.filter { !Self.take(parts.cache.local(keys[$0]), $0, &answer) }
             let localHits = answer.hits
-            let found = await parts.cache.shared(missing.map { keys[$0] })
+            let formerKeys = missing.map { CacheKey.formerEmbedding(texts[$0], model: model) }
+            let found = await parts.cache.shared(missing.map { keys[$0] }, formerKeys: formerKeys)
             missing = zip(missing, found).filter { !Self.take($1, $0, &answer) }.map(\.0)
             let redisHits = answer.hits - localHits
             count(.localHits, localHits)

@@ -1,6 +1,8 @@
 """ai.inference.*: generate, chat and embed by way of two model servers that break in every way."""
+import hashlib
 import json
 import math
+import struct
 import time
 import uuid
 
@@ -217,6 +219,24 @@ def test_an_answer_is_kept_here_and_for_other_workers(start, send, models, new_q
     again = send(first, "generate", **arguments, cache=False).get(timeout=WAIT)
     assert (other["cached"], again["cached"]) == (None, None) and again["text"] == fresh["text"] != other["text"]
     assert sum(one.calls() for one in models) == 3
+
+
+def test_answers_that_earlier_releases_have_cached_are_found(start, send, models, redis):
+    def keep(text, value):
+        redis.set(f"{start.prefix}cache:{hashlib.sha256(text.encode()).hexdigest()}", value)
+
+    answer = '{"u":4672,"f":169,"i":"http://gone","c":{"text":"in the pot","finishReason":"stop"}}'
+    keep('["Chard-Test:latest",{"seed":7},null,"prompt","Where is the tea?",null]', answer)
+    keep('["chard-test:latest",{"seed":7},null,"messages",[{"content":"a/b","role":"user"}]]', answer)
+    keep("embed\0All-MiniLM:latest\0tea", struct.pack("<2f", 0.5, 0.25))
+    worker, seeded = start(), {"options": {"seed": 7}}
+    prompt = {"model": "Chard-Test", "prompt": "Where is the tea?", **seeded}
+    found = [send(worker, "generate", **prompt).get(timeout=WAIT) for _ in range(2)]
+    assert [(one["text"], one["cached"]) for one in found] == [("in the pot", "redis"), ("in the pot", "local")]
+    chat = send(worker, "chat", model="chard-test", messages=[{"role": "user", "content": "a/b"}], **seeded)
+    assert chat.get(timeout=WAIT)["message"]["content"] == "in the pot"
+    assert send(worker, "embed", model="All-MiniLM", texts=["tea"]).get(timeout=WAIT)["embeddings"] == [[0.5, 0.25]]
+    assert sum(one.calls() for one in models) == 0
 
 
 def test_hits_are_counted_as_metrics(start, send, redis):

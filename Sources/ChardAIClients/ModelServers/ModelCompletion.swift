@@ -17,6 +17,17 @@ package struct ModelCompletion: Sendable, Hashable, Codable {
         self.answerTokens = answerTokens
     }
 
+    /// Answers that earlier releases have cached have neither thinking nor tool calls.
+    package init(from decoder: any Decoder) throws {
+        let fields = try decoder.container(keyedBy: CodingKeys.self)
+        text = try fields.decode(String.self, forKey: .text)
+        thinking = try fields.decodeIfPresent(String.self, forKey: .thinking) ?? ""
+        toolCalls = try fields.decodeIfPresent([ToolCall].self, forKey: .toolCalls) ?? []
+        finishReason = try fields.decode(String.self, forKey: .finishReason)
+        promptTokens = try fields.decodeIfPresent(Int.self, forKey: .promptTokens)
+        answerTokens = try fields.decodeIfPresent(Int.self, forKey: .answerTokens)
+    }
+
     /// The completion as the next message of a conversation.
     package var message: ChatMessage {
         var message = ChatMessage(.assistant, text)

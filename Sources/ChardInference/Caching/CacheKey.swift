@@ -1,27 +1,45 @@
 import ChardAIClients
 import ChardHTTP
 import ChardIO
+import Foundation
 
 /// The names under which answers are kept: a hash of all that decides the answer.
 enum CacheKey {
     /// Of a generation or a chat.
     static func completion(_ request: ModelRequest) -> String {
-        var parts: [OrderedJSON] = [
+        let settings: [OrderedJSON] = [
             .string(ModelName.key(request.model)), OrderedJSON(.object(request.options)), request.format ?? .null,
             .array(request.tools), .string(request.think?.rawValue ?? ""),
         ]
+        return hash(OrderedJSON.array(settings + input(of: request)).bytes)
+    }
+
+    /// The key in the releases before tools and thinking; nil for a request that uses either.
+    static func formerCompletion(_ request: ModelRequest) -> String? {
+        guard request.tools.isEmpty, request.think == nil else { return nil }
+        let settings: [OrderedJSON] = [
+            .string(ModelName.full(request.model)), OrderedJSON(.object(request.options)), request.format ?? .null,
+        ]
+        let text = Data(OrderedJSON.array(settings + input(of: request)).bytes)
+        return try? hash(JSONDecoder().decode(JSONValue.self, from: text).sortedBytes())
+    }
+
+    private static func input(of request: ModelRequest) -> [OrderedJSON] {
         switch request.input {
-        case .prompt(let prompt, let system):
-            parts += ["prompt", .string(prompt), system.map(OrderedJSON.string) ?? .null]
-        case .messages(let messages):
-            parts += ["messages", .array(messages.map(\.json))]
+        case .prompt(let prompt, let system): ["prompt", .string(prompt), system.map(OrderedJSON.string) ?? .null]
+        case .messages(let messages): ["messages", .array(messages.map(\.json))]
         }
-        return hash(OrderedJSON.array(parts).bytes)
     }
 
     /// Of one embedded text.
     static func embedding(_ text: String, model: String) -> String {
         hash(Array("embed\0\(ModelName.key(model))\0\(text)".utf8))
+    }
+
+    /// The key in the releases that kept the case of a model's name; nil if it is the same.
+    static func formerEmbedding(_ text: String, model: String) -> String? {
+        let name = ModelName.full(model)
+        return name == ModelName.key(model) ? nil : hash(Array("embed\0\(name)\0\(text)".utf8))
     }
 
     private static func hash(_ bytes: [UInt8]) -> String {

@@ -34,12 +34,17 @@ final class ResponseCache: Sendable {
     }
 
     /// What Redis has, for each key or nil. It is kept here from now on.
-    func shared(_ keys: [String]) async -> [[UInt8]?] {
+    ///
+    /// - Parameter formerKeys: For each key, the one that an earlier release has used instead, if any.
+    func shared(_ keys: [String], formerKeys: [String?] = []) async -> [[UInt8]?] {
         guard settings.isOn, let redis, !keys.isEmpty else { return Array(repeating: nil, count: keys.count) }
-        let commands = keys.map { RedisCommand("GET", key: prefix + $0) }
+        let former = formerKeys.enumerated().compactMap { index, key in key.map { (index: index, key: $0) } }
+        let commands = (keys + former.map(\.key)).map { RedisCommand("GET", key: prefix + $0) }
         do {
             var found = try await redis.pipeline(commands, timeout: Self.timeout).map(\.bytes)
             if let cipher { found = found.map { $0.flatMap(cipher.decrypt) } }
+            for (one, value) in zip(former, found[keys.count...]) { found[one.index] = found[one.index] ?? value }
+            found.removeLast(former.count)
             for case (let key, let value?) in zip(keys, found) { keep(value, key) }
             return found
         } catch {
