@@ -22,7 +22,7 @@ class IncompatibleLibrary(ImproperlyConfigured):  # type: ignore[misc]
 def verify(entries: Iterable[Entry] = WORKER) -> None:
     """Raises `IncompatibleLibrary`. Call it before the code that uses these entries is imported or installed."""
     celery = _minor_version("celery")
-    changes = [(entry, change) for entry in entries if celery >= entry.since and (change := entry.change())]
+    changes = [(one, change) for one in entries if one.since <= celery < one.before and (change := one.change())]
     if not changes:
         return
     libraries = sorted({entry.library for entry, _ in changes})

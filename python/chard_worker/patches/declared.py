@@ -151,7 +151,7 @@ _MESSAGES = (
     Entry(
         "amqp.channel:Channel.basic_publish", "confirm retries and workflows", "self msg", keywords="confirm_timeout"
     ),
-    Entry("amqp.channel:Channel.basic_publish_confirm", "confirm retries and workflows", uses="_basic_publish"),
+    Entry("amqp.channel:Channel.basic_publish_confirm", "confirm retries and workflows", uses="MessageNacked"),
 )
 
 _OUTCOMES = (
@@ -196,6 +196,13 @@ REDIS = (
         uses="_chord_claim_extend_script .c",
         since=(5, 7),
     ),
+    Entry(
+        "celery.backends.redis:RedisBackend.on_chord_part_return",
+        "count an encrypted part of a chord once",
+        "self request state result",
+        uses="client pipeline zadd rpush delete .j _chord_zset",
+        before=(5, 7),
+    ),
 )
 
 #: For `encryption.setup`.
@@ -210,6 +217,7 @@ ENCRYPTION = (
     Entry("celery.events.dispatcher:EventDispatcher._publish", "encrypt events", "self event producer routing_key"),
     Entry("celery.events.dispatcher:EventDispatcher.publish", "encrypt events", uses="_publish"),
     Entry("celery.events.dispatcher:EventDispatcher.flush", "encrypt events", uses="_publish"),
+    Entry("celery.backends.base:BaseKeyValueStoreBackend.__init__", "count an encrypted part of a chord once"),
     Entry("celery:Celery.__init__", "encrypt results", uses="_local"),
     Entry("celery:Celery._backend", "encrypt results", uses="_backend_cache", since=(5, 5)),
     Entry("celery.app.trace:LOG_SUCCESS", "keep results out of the log"),

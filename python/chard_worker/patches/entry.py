@@ -2,6 +2,7 @@
 
 import importlib
 import inspect
+import math
 from collections.abc import Callable, Iterator
 from types import CodeType
 from typing import Any, NamedTuple
@@ -26,8 +27,9 @@ class Entry(NamedTuple):
     frame: bool = False
     #: Completes "no longer ...", and a test of the object that has no side effects.
     shape: tuple[str, Callable[[Any], object]] | None = None
-    #: The first version of Celery with which Chard uses it.
+    #: The versions of Celery with which Chard uses it.
     since: tuple[int, ...] = ()
+    before: tuple[float, ...] = (math.inf,)
 
     @property
     def library(self) -> str:
