@@ -7,7 +7,13 @@ from difflib import SequenceMatcher
 from typing import NamedTuple
 
 #: These have no fixed place among the other events of their task or process, so each has a sequence of its own.
-CONCURRENT = {"task_received", "task_revoked", "worker_before_create_process", "worker_process_init"}
+CONCURRENT = {
+    "task_received",
+    "task_revoked",
+    "worker_before_create_process",
+    "worker_process_init",
+    "worker_shutting_down",
+}
 #: These repeat or happen on a timer. They count once, and only in scenarios that wait for them.
 TIMED = {"heartbeat_sent", "timer"}
 
@@ -32,6 +38,8 @@ def sequences(run):
     for one in events:
         event, task, role = one["event"], one["task"], one.get("role", "final")
         entry = f"{role} {event}", one["details"]
+        if event in run.ignored:
+            continue
         if event in TIMED:
             if run.has_timers:
                 found["worker", event] = [entry]
@@ -63,6 +71,8 @@ def with_causes(events):
             details["after_worker_ready"] = seen["worker_ready", None] > 0
             details["after_task_received"] = seen["task_received", task] >= seen[event, task]
             details["after_worker_process_init"] = one["pid"] in initialized
+        elif event == "worker_shutting_down":
+            details["before_steps_close"] = not seen["TimerStep.close", None]
         elif event in ("task_postrun", "worker_process_shutdown"):
             details["before_worker_shutdown"] = not seen["worker_shutdown", None]
     return events

@@ -37,6 +37,8 @@ class Run:
         self.sent = []
         #: Tasks whose events come from several threads at once.
         self.unordered = set()
+        #: Events that are a matter of timing in Celery's own worker.
+        self.ignored = set()
         #: What the test has seen from outside, as events.
         self.observed = []
         folder.mkdir()

@@ -27,6 +27,9 @@ def scenario(*pools, celery=VERSIONS):
 def start(run, *words, concurrency=1, **options):
     run.start(*words, concurrency=concurrency, **options)
     run.wait_for("worker_ready")
+    if run.pool == "gevent" and run.celery_version() == "5.3":
+        # It sends acknowledgements up to 2 s late, and a shutdown loses those.
+        run.ignored.add("queued")
     if run.pool == "prefork":
         run.wait_for("worker_process_init", count=concurrency)
 
@@ -76,10 +79,8 @@ def endings(run):
         lose_child(run, "late crash", "crash", "late", "FAILURE")
         lose_child(run, "requeued crash", "crash", "requeued_if_lost", "SUCCESS")
         lose_child(run, "sys.exit", "exit", "early", "FAILURE")
-    else:
-        run.open("sys.exit")
-        run.send("sys.exit", "exit")
-        run.wait_for("task_postrun", "sys.exit")
+    elif run.pool != "solo":
+        exit_in_main_process(run)
     run.wait_for("heartbeat_sent")
     run.wait_for("timer")
     shut_down_while_running(run)
@@ -157,6 +158,12 @@ def lose_child(run, name, action, task, state):
     run.wait_for("worker_process_init", count=children + 1)
 
 
+def exit_in_main_process(run):
+    run.open("sys.exit")
+    run.send("sys.exit", "exit")
+    run.wait_for("task_postrun", "sys.exit")
+
+
 def shut_down_while_running(run):
     hold(run, "running at shutdown")
     # Celery's other pools have taken over a prefetched task, and may or may not start it.
@@ -168,6 +175,17 @@ def shut_down_while_running(run):
     wait_for_warm_shutdown(run)
     run.open("running at shutdown")
     run.finish(queued=int(prefetches))
+
+
+@scenario("solo", celery=["5.7"])
+def exit_without_child(run):
+    """Celery's worker stops by itself, with a TypeError."""
+    start(run)
+    exit_in_main_process(run)
+    if run.kind == "chard":
+        run.wait_for_state("sys.exit", "FAILURE")
+        run.signal(SIGTERM)
+    run.finish()
 
 
 @scenario("threads", celery=["5.7"])
@@ -198,11 +216,12 @@ def recycling(run):
 
 @scenario("prefork", "gevent")
 def lost_connection(run):
-    """Ends with the remote shutdown command."""
+    """The broker delivers the running task again. Ends with the remote shutdown command."""
     start(run, behind_proxy=True)
-    hold(run, "running at connection loss")
+    hold(run, "running at connection loss", "late")
     run.proxy.cut()
     run.until(lambda: run.control("ping", timeout=1), "the worker to reconnect")
+    run.until(lambda: run.bare.consumers(run.queue) == 1 and not run.bare.ready(run.queue), "the worker to consume")
     run.open("running at connection loss")
     run_to_end(run, "after connection loss")
     run.control("shutdown", reply=False)
@@ -240,6 +259,8 @@ def consumer_step_fails(run):
 
 @scenario("prefork")
 def ready_receiver_shuts_down(run):
+    # Celery's consumer has started, so it may receive the message before it stops.
+    run.ignored.add("task_received")
     fail_at(run, "worker_ready", "shutdown")
 
 
