@@ -59,6 +59,8 @@ extension ParsableCommand {
             status = ExitCode.validationFailure.rawValue
         } else if error is PythonUsageError {
             status = ExitCode.validationFailure.rawValue
+        } else if let error = error as? PythonExit {
+            status = error.status
         }
         StandardError.write(masking(CommandLine.arguments, in: text))
         Foundation.exit(status)

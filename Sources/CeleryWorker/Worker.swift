@@ -32,7 +32,7 @@ public final class Worker: Service {
     let core: WorkerCore
     private let logger: Logger
     private var shutdown: Shutdown { core.shutdown }
-    private let coldShutdown = Shutdown()
+    private var coldShutdown: Shutdown { core.coldShutdown }
     let follower: SettingsFollower
 
     /// - Throws: `CeleryError` or `ConfigurationError` for settings that cannot work.
@@ -110,22 +110,27 @@ public final class Worker: Service {
             try await withGracefulShutdownHandler {
                 try await waitForConnection()
                 _ = await waitUntil(.seconds(2)) { core.control.isReady(core) }
+                guard await core.finishPythonStartup() else { return }
+                pythonSignals = Task { await core.keepPythonInformed() }
                 guard await core.passStartupChecks() else { return }
                 await core.partitions?.start()
                 logger.notice("\(nodename) ready.")
                 ServiceManager.tellReady()
-                pythonSignals = Task { await core.keepPythonInformed() }
                 await shutdown.wait()
             } onGracefulShutdown: {
                 self.stop()
             }
-        } catch is ShutdownBeforeStart {
+        } catch {
+            core.drainPython()
+            await core.stopPython(since: .now)
+            guard error is ShutdownBeforeStart else { throw error }
             return Report()
         }
+        let start = ContinuousClock.now
         let report = await drain()
         pythonSignals?.cancel()
         await core.pool.processes.stop()
-        await core.pool.python?.stop()
+        await core.stopPython(since: start)
         reactor.stop()
         core.control.stop()
         // Its last act is to close the connection in order.
@@ -205,7 +210,7 @@ public final class Worker: Service {
         await core.partitions?.stop()
         core.broker.isDraining.store(true, ordering: .relaxed)
         await withCheckedContinuation { continuation in core.broker.submit(.drain { continuation.resume() }) }
-        core.drainPython(isCold: coldShutdown.hasBegun)
+        core.drainPython()
         // Another worker goes on with them; why wait?
         for run in core.runs.running.all where run.delivery.hold?.isHeld == true { run.stop(.shutdown) }
         if await !runningTasksEnded() {

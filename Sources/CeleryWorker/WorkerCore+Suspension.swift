@@ -6,6 +6,8 @@ struct Suspension: Sendable {
     enum Reason: Sendable {
         /// It has not passed its startup checks.
         case startup
+        /// The Python app's startup code has not finished.
+        case appStartup
         /// The `drain` command.
         case drain
         /// It will restart with new settings.

@@ -10,10 +10,11 @@ final class WorkerCore: WorkerPart {
     let pipeline: Pipeline
     let topology: WorkerTopology
     let partitions: PartitionMember?
-    /// Whether the app has been sent `worker_ready`.
-    let isPythonReady = Atomic<Bool>(false)
+    /// Handles a signal that was sent to the app's main process.
+    let onPythonSignal = Mutex<(@Sendable (Int32) -> Void)?>(nil)
     let control: ControlPlane
     let shutdown = Shutdown()
+    let coldShutdown = Shutdown()
     let suspension = Mutex(Suspension())
 
     init(

@@ -48,6 +48,21 @@ package final class ChildProcess: Sendable {
         }
     }
 
+    /// The status of a process that has exited, but that its parent has not reaped (`/proc/<pid>/stat`, proc(5)).
+    static func statusOfZombie(_ pid: Int32) -> ExitStatus? {
+        let descriptor = open("/proc/\(pid)/stat", O_RDONLY | O_CLOEXEC)
+        guard descriptor >= 0 else { return nil }
+        defer { close(descriptor) }
+        var bytes = [UInt8](repeating: 0, count: 2048)
+        let count = read(descriptor, &bytes, bytes.count)
+        guard count > 0, let name = bytes[..<count].lastIndex(of: UInt8(ascii: ")")) else { return nil }
+        // From field 3, the state. Field 52 is the status.
+        let fields = String(decoding: bytes[name + 1..<count], as: UTF8.self).split(whereSeparator: \.isWhitespace)
+        guard fields.count > 49, fields[0] == "Z", let status = Int32(fields[49]) else { return nil }
+        let signal = chard_exit_signal(status)
+        return signal > 0 ? .signal(signal) : .code(chard_exit_code(status))
+    }
+
     /// KiB of memory that a process has resident; nil when it is gone (`/proc/<pid>/statm`).
     package static func residentKiB(of pid: Int32) -> Int? {
         let descriptor = open("/proc/\(pid)/statm", O_RDONLY | O_CLOEXEC)

@@ -9,6 +9,8 @@ package final class Fork: Sendable {
         /// Bytes that the socket has not taken yet, from `sent` on.
         var bytes: [UInt8] = []
         var sent = 0
+        /// Signals that were sent before the pid was known.
+        var signals: [Int32] = []
     }
 
     let number: UInt32
@@ -56,12 +58,23 @@ package final class Fork: Sendable {
 
     /// Sends a signal. SIGKILL goes to the whole process group.
     package func kill(_ signal: Int32 = SIGKILL) {
-        if output.withLock({ $0.socket >= 0 }) { server.signal(self, signal) }
+        let pid = output.withLock { output -> Int32? in
+            guard output.socket >= 0 else { return nil }
+            if self.pid == nil { output.signals.append(signal) }
+            return self.pid
+        }
+        if let pid { server.signal(pid, signal) }
     }
 
     // MARK: The server's thread
 
-    func started(as pid: Int32) { processID.store(pid, ordering: .relaxed) }
+    func started(as pid: Int32) {
+        let signals = output.withLock { output in
+            processID.store(pid, ordering: .relaxed)
+            return exchange(&output.signals, with: [])
+        }
+        for signal in signals { server.signal(pid, signal) }
+    }
 
     var interest: pollfd {
         output.withLock {

@@ -10,13 +10,16 @@ import Synchronization
 /// Orders go to its descriptor 3 as nine bytes: the kind, the number of a fork, and an argument. A fork order carries
 /// the new process's socket. The server replies in frames, and so do its forks on their own sockets. One thread serves
 /// all of these sockets, and every callback runs on it.
+///
+/// The server may be busy for a long time, so signalling a fork and noticing its exit do not depend on it. The server
+/// and each fork lead a process group, which is killed if this process dies.
 package final class ForkServer: Sendable {
     package typealias Callbacks = FramedChild.Callbacks
 
-    enum Order: UInt8 {
-        case fork = 1
-        case signal = 2
-    }
+    /// The kind of a fork order. Other kinds mean what the server's owner defines.
+    private static let forkOrder: UInt8 = 1
+    /// How long the server gets to report an exit before /proc is read.
+    private static let reportDelay = Duration.milliseconds(100)
 
     /// The first byte of the server's own frames. Other frames go to `onFrame`.
     private enum Report: UInt8 {
@@ -34,6 +37,7 @@ package final class ForkServer: Sendable {
         var hasChanged = false
         var lastNumber: UInt32 = 0
         var isKilled = false
+        var groups: [GroupKillOnExit] = []
     }
 
     private let state: Mutex<State>
@@ -67,7 +71,7 @@ package final class ForkServer: Sendable {
         let fork = try state.withLock { state throws(ProcessError) in
             state.lastNumber &+= 1
             let fork = Fork(number: state.lastNumber, socket: own, server: self, callbacks)
-            guard Self.send(.fork, fork.number, argument, descriptor: other, to: state.socket) else {
+            guard Self.send(Self.forkOrder, fork.number, argument, descriptor: other, to: state.socket) else {
                 throw ProcessError("requesting a child process", code: errno)
             }
             state.forks[fork.number] = fork
@@ -76,6 +80,12 @@ package final class ForkServer: Sendable {
         }
         waker.wake()
         return fork
+    }
+
+    /// Sends an order that is not a fork order. A server that takes no more orders is killed.
+    package func order(_ kind: UInt8, _ argument: UInt32 = 0) {
+        let isFull = state.withLock { !Self.send(kind, 0, argument, to: $0.socket) && errno == EAGAIN }
+        if isFull { kill() }
     }
 
     /// Closes the server's input, which asks it to exit.
@@ -90,20 +100,19 @@ package final class ForkServer: Sendable {
             return state.process
         }
         process?.kill(SIGKILL, group: true)
+        // It may have joined another group.
+        process?.kill(SIGKILL)
     }
 
-    /// The server sends the signal, because only a parent knows that a pid has not been reused.
-    func signal(_ fork: Fork, _ signal: Int32) {
-        let (process, isSent) = state.withLock { state in
-            let isServer = fork.pid != nil && fork.pid == state.process?.pid
-            let argument = UInt32(bitPattern: signal)
-            return (
-                isServer ? state.process : nil, isServer || Self.send(.signal, fork.number, argument, to: state.socket)
-            )
-        }
-        process?.kill(signal, group: signal == SIGKILL)
-        // A server that takes no orders can stop nothing.
-        if !isSent { kill() }
+    /// Sends a signal to the server alone.
+    package func signal(_ signal: Int32) { state.withLock(\.process)?.kill(signal) }
+
+    /// Signals a fork that has not ended. The server reports an exit as soon as it has reaped the process, long before
+    /// the kernel can use the pid again.
+    func signal(_ pid: Int32, _ number: Int32) {
+        guard pid != self.pid else { return number == SIGKILL ? kill() : signal(number) }
+        if number == SIGKILL { Glibc.kill(-pid, number) }
+        Glibc.kill(pid, number)
     }
 
     /// A fork has output that its socket did not take.
@@ -113,14 +122,14 @@ package final class ForkServer: Sendable {
     }
 
     private static func send(
-        _ order: Order,
+        _ order: UInt8,
         _ number: UInt32,
         _ argument: UInt32,
         descriptor: Int32 = -1,
         to socket: Int32
     ) -> Bool {
         let bytes =
-            [order.rawValue]
+            [order]
             + [number, argument].flatMap { word in [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: word >> $0) } }
         return chard_send_descriptor(socket, bytes, bytes.count, descriptor) == bytes.count
     }
@@ -141,6 +150,12 @@ package final class ForkServer: Sendable {
         let forks = state.withLock { state in
             Descriptors.close(state.socket)
             state.socket = -1
+            // As in Celery, programs that tasks have left running survive an orderly exit.
+            let hasCrashed =
+                if case .ended(.code) = end { state.forks.values.contains { $0.pid != state.process?.pid } } else {
+                    true
+                }
+            for group in exchange(&state.groups, with: []) { group.close(killing: hasCrashed) }
             defer { state.forks = [:] }
             return state.forks.values
         }
@@ -153,6 +168,7 @@ package final class ForkServer: Sendable {
         let process = try ChildProcess.start(request, socket: socket)
         let isKilled = state.withLock { state in
             state.process = process
+            if let group = GroupKillOnExit(group: process.pid) { state.groups.append(group) }
             return state.isKilled
         }
         if isKilled { process.kill(SIGKILL, group: true) }
@@ -167,6 +183,7 @@ package final class ForkServer: Sendable {
             pollfd(fd: $0, events: Int16(POLLIN), revents: 0)
         }
         let first = polled.count
+        var nextCheck = MonotonicTime.distantFuture
         while true {
             waker.beginTurn()
             if let changed = takeChanges() {
@@ -174,11 +191,12 @@ package final class ForkServer: Sendable {
                 polled.replaceSubrange(first..., with: forks.map(\.interest))
             }
             guard waker.beginPolling() else { continue }
-            Descriptors.poll(&polled, until: .distantFuture)
+            Descriptors.poll(&polled, until: nextCheck)
             waker.beginTurn()
             if polled[2].revents != 0 { waker.drain() }
             for index in first..<polled.count where polled[index].revents != 0 {
                 polled[index] = forks[index - first].turn(polled[index], &buffer)
+                if polled[index].fd < 0 { nextCheck = min(nextCheck, MonotonicTime.now.advanced(by: Self.reportDelay)) }
             }
             let hasEnded = polled[1].revents != 0
             if hasEnded || polled[0].revents != 0 {
@@ -188,6 +206,15 @@ package final class ForkServer: Sendable {
                 if !isOpen, process.endDescriptor < 0 { return }
             }
             if hasEnded { return }
+            if nextCheck != .distantFuture, MonotonicTime.now >= nextCheck {
+                let closed = forks.indices.filter { polled[first + $0].fd < 0 }.map { forks[$0] }
+                for fork in closed {
+                    if let status = fork.pid.flatMap(ChildProcess.statusOfZombie) {
+                        ended(fork.number, status, &buffer)
+                    }
+                }
+                nextCheck = closed.isEmpty ? .distantFuture : MonotonicTime.now.advanced(by: Self.reportDelay)
+            }
         }
     }
 
@@ -204,13 +231,26 @@ package final class ForkServer: Sendable {
         let number = frame[1..<5].reduce(0) { $0 << 8 | UInt32($1) }
         let value = Int32(bitPattern: frame[5...].reduce(0) { $0 << 8 | UInt32($1) })
         switch report {
-        case .forked: state.withLock { $0.forks[number] }?.started(as: value)
-        case .exited:
+        case .forked:
             let fork = state.withLock { state in
-                state.hasChanged = true
-                return state.forks.removeValue(forKey: number)
+                if value != state.process?.pid, let group = GroupKillOnExit(group: value) { state.groups.append(group) }
+                return state.forks[number]
             }
-            fork?.end(.ended(value < 0 ? .signal(-value) : .code(value)), &buffer)
+            fork?.started(as: value)
+        case .exited: ended(number, value < 0 ? .signal(-value) : .code(value), &buffer)
         }
+    }
+
+    private func ended(_ number: UInt32, _ status: ExitStatus, _ buffer: inout [UInt8]) {
+        let fork = state.withLock { state in
+            state.hasChanged = true
+            state.groups.removeAll { group in
+                guard group.isGroupEmpty else { return false }
+                group.close(killing: false)
+                return true
+            }
+            return state.forks.removeValue(forKey: number)
+        }
+        fork?.end(.ended(status), &buffer)
     }
 }

@@ -223,13 +223,13 @@ package final class FramedChild: Sendable {
 }
 
 extension ChildProcess {
-    /// Starts a process without input and with `socket` as its descriptor 3. The socket is closed here, also on failure.
+    /// Starts a process with `socket` as its descriptor 3. The socket is closed here, also on failure.
     static func start(_ request: SpawnRequest, socket: Int32) throws(ProcessError) -> ChildProcess {
         let null = Descriptors.null()
         defer {
             Descriptors.close(null)
             Descriptors.close(socket)
         }
-        return try ChildProcess(request, descriptors: [null, 1, 2, socket])
+        return try ChildProcess(request, descriptors: [request.inheritsInput ? 0 : null, 1, 2, socket])
     }
 }

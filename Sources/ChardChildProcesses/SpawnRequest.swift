@@ -14,6 +14,8 @@ package struct SpawnRequest: Sendable {
     package var ignoresTermination = false
     /// Whether it goes on when this process dies; otherwise it is killed.
     package var outlivesParent = false
+    /// Whether a child with a socket reads this process's standard input instead of /dev/null.
+    package var inheritsInput = false
     package var limits = ProcessLimits()
 
     package init(program: String, arguments: [String], environment: [String: String], directory: String? = nil) {

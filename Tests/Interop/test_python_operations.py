@@ -72,11 +72,6 @@ def test_hup_restarts_the_worker_for_a_new_task_but_not_for_a_wrong_option(proj)
         ("import not_installed", [], ["Traceback", "proj.py", "No module named 'not_installed'"]),
         ("app.conf.broker_url = 'redis://:secret@localhost/0'", [], ["error: ", "RabbitMQ"]),
         ("@app.task(name='b', Strategy='os:getcwd')\ndef b(): pass", [], ["error: the task b has a custom Strategy"]),
-        (
-            "from celery import bootsteps\nclass Own(bootsteps.ConsumerStep): pass\napp.steps['consumer'].add(Own)",
-            [],
-            ["error: the consumer bootstep proj.Own"],
-        ),
         ("", ["--python", "/no/such/python"], ["error: starting /no/such/python", "--python"]),
         (
             "app.conf.result_backend = None\n@app.task(chard={'unique': True})\ndef u(): pass",
@@ -134,14 +129,14 @@ def test_celerys_options_are_honoured_or_named(proj):
             note("flavour", options["flavour"])
     """)
     (proj.folder / "extra.py").write_text("from proj import app\n@app.task(name='extra')\ndef extra(): return 1")
-    options = "-c1 -Q a,b,c -X c -I extra --flavour mint --statedb s -O fair --pidfile %n.pid --logfile w.log".split()
+    options = "-c1 -Q a,b,c -X c -I extra --flavour mint --umask 7 -O fair --pidfile %n.pid --logfile w.log".split()
     worker = proj.start(*options, wait=False)
     log = proj.folder / "w.log"
     eventually(lambda: log.exists() and " ready." in log.read_text())
     assert proj.call("extra", queue="b") == 1
     assert proj.notes("flavour") == [["mint"]]
     assert [proj.bare.consumers(queue) for queue in ("a", "c", "celery", "elsewhere")] == [1, None, None, None]
-    assert "--statedb has no effect" in log.read_text() and "Task extra[" in log.read_text()
+    assert "--umask has no effect" in log.read_text() and "Task extra[" in log.read_text()
     [pidfile] = proj.folder.glob("w1-*.pid")
     assert int(pidfile.read_text()) == worker.pid
     worker.stop()
@@ -149,7 +144,7 @@ def test_celerys_options_are_honoured_or_named(proj):
 
 
 @pytest.mark.slow
-def test_ready_depends_on_live_children_and_a_dead_loader_is_replaced(proj):
+def test_ready_depends_on_live_children_and_a_dead_main_process_is_replaced(proj):
     port = own_port()
     proj.configure(health={"port": port}).write("""
         @signals.worker_process_init.connect
@@ -170,7 +165,7 @@ def test_ready_depends_on_live_children_and_a_dead_loader_is_replaced(proj):
     proj.open("init")
     assert waiting.get(timeout=WAIT) == 3 and status(port, "/ready") == 200
     metrics = urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics").read().decode()
-    assert 'chard_worker_python_children_ended_total{reason="lost"} 2\n' in metrics, "the child and the helper"
+    assert 'chard_worker_python_children_ended_total{reason="lost"} 1\n' in metrics
 
 
 def test_every_process_dies_with_the_worker(proj):
@@ -178,7 +173,7 @@ def test_every_process_dies_with_the_worker(proj):
     proj.send("held")
     proj.noted("held")
     processes = descendants(worker.pid)
-    assert len(processes) == 4, "the loader, the helper and two children"
+    assert len(processes) == 3, "the main process and two children"
     worker.kill()
     eventually(lambda: not any(map(is_alive, processes)))
 
@@ -202,7 +197,7 @@ def test_a_cold_shutdown_requeues_or_fails_even_a_task_that_ignores_it(proj, lat
         """
         @app.task(name="deaf")
         def deaf():
-            signal.signal(signal.SIGUSR1, signal.SIG_IGN)
+            signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
             note("deaf")
             gate("never")
         """,

@@ -128,19 +128,19 @@ def test_celerys_defaults_are_explicit(check: Check) -> None:
 @pytest.mark.parametrize(
     ("namespace", "names"),
     [
-        ("CELERY", ("CELERY_BROKER_URL", "CELERY_TASK_ACKS_LATE", "CELERY_WORKER_STATE_DB", "CELERY_BEAT_SCHEDULE")),
-        (None, ("BROKER_URL", "CELERY_ACKS_LATE", "CELERYD_STATE_DB", "CELERYBEAT_SCHEDULE")),
+        ("CELERY", ("CELERY_BROKER_URL", "CELERY_TASK_ACKS_LATE", "CELERY_WORKER_LOST_WAIT", "CELERY_BEAT_SCHEDULE")),
+        (None, ("BROKER_URL", "CELERY_ACKS_LATE", "CELERYD_WORKER_LOST_WAIT", "CELERYBEAT_SCHEDULE")),
     ],
 )
 def test_django_and_old_names(check: Check, namespace: str | None, names: tuple[str, ...]) -> None:
-    given = dict(zip(names, ("amqp://rabbit/shop", True, "state", periodic()), strict=True))
+    given = dict(zip(names, ("amqp://rabbit/shop", True, 3, periodic()), strict=True))
     app = Celery(set_as_current=False)
     app.config_from_object(SimpleNamespace(**given, TIME_ZONE="Asia/Tokyo"), namespace=namespace)
     found = check(app)
     assert found.settings["broker"]["url"] == "amqp://rabbit/shop"
     assert found.settings["defaults"]["delivery"] == "at_least_once"
     assert found.settings["beat"]["timezone"] == "Asia/Tokyo"
-    assert len(found.notes) == 1 and mentions(found.notes, "worker_state_db")
+    assert len(found.notes) == 1 and mentions(found.notes, "worker_lost_wait")
 
 
 def test_the_environment_wins(monkeypatch: pytest.MonkeyPatch) -> None:

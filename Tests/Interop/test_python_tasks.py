@@ -398,7 +398,8 @@ def test_signals_bootsteps_requests_and_commands_of_the_main_process(proj):
     proj.noted("tick")
     worker.stop()
     seen = list(dict.fromkeys(name for [name] in proj.notes("signal")))
-    assert seen[:5] == ["celeryd_init", "worker_init", "celeryd_after_setup", "worker_process_init", "worker_ready"]
-    assert {"heartbeat_sent", "task_received", "task_unknown", "worker_shutting_down"} < set(seen)
+    assert seen[:4] == ["celeryd_init", "worker_init", "celeryd_after_setup", "worker_process_init"]
+    assert seen[4:6] == ["heartbeat_sent", "worker_ready"]
+    assert {"task_received", "task_unknown", "worker_shutting_down"} < set(seen)
     assert seen[-1] == "worker_shutdown" and "worker_process_shutdown" in seen
     assert proj.notes("step stopped")

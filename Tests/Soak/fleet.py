@@ -81,14 +81,16 @@ class PythonWorker(Worker):
         return children(self.process.pid)
 
     def has_started(self) -> bool:
-        """Whether it has imported the app. Before that, a dead loader is an import error and ends the worker."""
+        """Whether it has been ready since its last start. Before that, a dead loader ends the worker."""
         with contextlib.suppress(OSError):
             threads = Path(f"/proc/{self.process.pid}/task").iterdir()
-            return any((thread / "comm").read_text().startswith("chard-worker") for thread in threads)
+            is_connected = any((thread / "comm").read_text().startswith("chard-worker") for thread in threads)
+            log = self.log.read_bytes()
+            return is_connected and log.rfind(b" ready.") > log.rfind(b" tasks, Celery ")
         return False
 
     def pool(self) -> list[int]:
-        """The processes that the loaders have forked, the helper included. The threads pool has none."""
+        """The processes that the loaders have forked. The threads pool has none."""
         return [child for loader in self.loaders() for child in children(loader)]
 
 

@@ -27,6 +27,9 @@ def _refuse() -> None:
 
 def main() -> None:
     mode, *arguments = sys.argv[1:]
+    if debugger := os.environ.pop("CHARD_DEBUGGER", None):
+        # From debugger.py.
+        os.execv(sys.executable, [sys.executable, *debugger.split("\n"), os.path.abspath(__file__), mode, *arguments])
     # Python put this folder first. The `celery` command has neither it nor the working directory on the path.
     if not getattr(sys.flags, "safe_path", False):
         del sys.path[0]
@@ -47,6 +50,12 @@ def main() -> None:
     patch(["chard", *arguments], patches={"gevent": lambda: patch(["chard", "-P", "gevent"]), "eventlet": _refuse})
     if not __package__:
         _import_package()
+    from chard_worker import patches
+
+    try:
+        patches.verify()
+    except patches.IncompatibleLibrary as error:
+        sys.exit(f"error: {error}")
     from chard_worker.commands import run
 
     run(mode, arguments)

@@ -1,6 +1,5 @@
 """Prepares `async def` tasks for Celery's synchronous tracer."""
 
-import asyncio
 import functools
 import inspect
 from collections.abc import Callable
@@ -9,11 +8,14 @@ from typing import Any
 from celery import Task
 
 from .job import current_job
-from .pools.event_loop import EventLoopPool
 
 
 def has_async_body(task: Any) -> bool:
-    return inspect.iscoroutinefunction(inspect.unwrap(task.run))
+    try:
+        return inspect.iscoroutinefunction(inspect.unwrap(task.run))
+    except Exception:
+        # `run` may be any callable, such as a proxy that needs a context.
+        return False
 
 
 def has_own_call(task: Any) -> bool:
@@ -31,7 +33,10 @@ def is_async(task: Any) -> bool:
         return bool(choice)
     if has_own_call(task):
         return inspect.iscoroutinefunction(type(task).__call__)
-    return inspect.iscoroutinefunction(getattr(task, _body_attribute(task)))
+    try:
+        return inspect.iscoroutinefunction(getattr(task, _body_attribute(task)))
+    except Exception:
+        return False
 
 
 def prepare(app: Any, names: list[str]) -> None:
@@ -56,6 +61,8 @@ def _body_attribute(task: Any) -> str:
 
 
 def _completing(task: Any, function: Callable[..., Any]) -> Callable[..., Any]:
+    import asyncio
+
     @functools.wraps(function)
     def run(*args: Any, **kwargs: Any) -> Any:
         result, job = function(*args, **kwargs), current_job.get()
@@ -66,6 +73,8 @@ def _completing(task: Any, function: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def _awaiting(task: Any, function: Callable[..., Any]) -> Callable[..., Any]:
+    from .pools.event_loop import EventLoopPool
+
     @functools.wraps(function)
     def run(*args: Any, **kwargs: Any) -> Any:
         result = function(*args, **kwargs)

@@ -5,6 +5,7 @@ import json
 import socket
 import struct
 import threading
+from datetime import datetime
 from typing import Any, NamedTuple
 
 from kombu.utils import json as kombu_json
@@ -14,14 +15,18 @@ class Role(enum.IntEnum):
     TASKS = 0
     ASYNC_TASKS = 1
     HELPER = 2
+    CALLS = 3
 
 
 # Plain numbers rather than enums: these are used for every task.
 RUN, INTERRUPT, REPLY, REQUEST = 1, 2, 3, 4
-SOFT_LIMIT, STOP = 1, 2
+SOFT_LIMIT, STOP, RECYCLE = 1, 2, 3
 MAY_HAND_OVER, LATE, EVENTS, IGNORE_RESULT = 1, 2, 4, 8
 SUCCEEDED, FAILED, RETRIED, REJECTED, IGNORED, REVOKED, UNDECODABLE, EXITED, UNSTORED = range(1, 10)
 ACKNOWLEDGE, REQUEUE, REJECT = 0, 1, 2
+
+#: Real-time signals from the worker: `PythonSignal` in `Sources/ChardEngine/Python/PythonMainProcess.swift`.
+READ_SOCKET, FETCH_NOTICES = 40, 41
 
 _READY, _END, _CALL = 1, 2, 3
 _ORDER = struct.Struct(">IBIBI")
@@ -41,10 +46,25 @@ class Order(NamedTuple):
     def value(self) -> Any:
         if b'"__type__"' in self.text:
             try:
-                return kombu_json.loads(self.text)
+                return self._with_envelopes()
             except (ValueError, TypeError, KeyError):
                 pass  # A header that only looks like one of kombu's envelopes.
         return _scan(self.text.decode())[0]
+
+    def _with_envelopes(self) -> Any:
+        value = kombu_json.loads(self.text)
+        if fields := value if self.kind == RUN else value[2] if self.kind == REQUEST else None:
+            fields[0] = _naive(fields[0])
+        return value
+
+
+def _naive(value: Any) -> Any:
+    """py-amqp reads the timestamps in headers as naive UTC times."""
+    if isinstance(value, dict):
+        return {key: _naive(item) for key, item in value.items()}
+    if isinstance(value, list):
+        return [_naive(item) for item in value]
+    return value.replace(tzinfo=None) if isinstance(value, datetime) else value
 
 
 class End(NamedTuple):
@@ -54,7 +74,7 @@ class End(NamedTuple):
     answer: int = ACKNOWLEDGE
     text: str = ""
     traceback: str = ""
-    #: JSON: a result for the worker to store, or the helper's reply.
+    #: JSON: a result for the worker to store, or the main process's reply.
     result: bytes = b""
     #: Seconds until a retry.
     delay: int = 0

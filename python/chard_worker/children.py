@@ -1,34 +1,28 @@
-"""What a child does in each role, whether it is a forked process or a thread of the loader."""
+"""The life of a child of the prefork pool."""
 
-import asyncio
 import atexit
 import ctypes
 import os
 import signal
 import sys
 import traceback
-from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, NoReturn
 
-from celery.app import trace
 from celery.concurrency import prefork
 
 from . import async_tasks, request_stacks
 from .channel import Channel, Role
 from .execution import Executor
-from .helper import Helper
 from .job import current_job
-from .pools.event_loop import EventLoopPool
 from .pools.exclusive import ExclusivePool
-from .pools.threads import ThreadPool
 
 _PR_SET_PDEATHSIG = 1
 
 
 @dataclass
 class Setup:
-    #: Celery's worker, built but never started.
+    #: Celery's worker.
     worker: Any
     pool: str
     async_tasks: list[str]
@@ -42,16 +36,11 @@ def die_with_parent(parent: int) -> None:
 
 
 def run_forked(setup: Setup, role: Role, channel: Channel) -> NoReturn:
-    """The life of a process that the loader has forked."""
-    # The loader runs the handlers that were registered before the fork.
+    # The main process runs the handlers that were registered before the fork.
     atexit._clear()
     status = 0
     try:
-        if role is Role.HELPER:
-            _reset_signals_in_forks(channel)
-            Helper(setup.worker, setup.runs_beat).serve(channel)
-        else:
-            _run_tasks(setup, role, channel)
+        _run_tasks(setup, role, channel)
     except BaseException:
         traceback.print_exc(file=sys.__stderr__)
         status = 1
@@ -64,7 +53,7 @@ def _run_tasks(setup: Setup, role: Role, channel: Channel) -> None:
     loop = None
     if role is Role.ASYNC_TASKS:
         # First, so that `worker_process_init` handlers can attach their clients to it.
-        asyncio.set_event_loop(loop := asyncio.new_event_loop())
+        loop = new_event_loop()
         async_tasks.prepare(app, setup.async_tasks)
     else:
         async_tasks.prepare_wrapped(app)
@@ -75,46 +64,39 @@ def _run_tasks(setup: Setup, role: Role, channel: Channel) -> None:
             signal.signal(number, handler)
     _reset_signals_in_forks(channel)
     executor = Executor(app, hostname)
-    (EventLoopPool(channel, executor, loop) if loop else ExclusivePool(channel, executor)).serve()
-    prefork.process_destructor(os.getpid(), 0)
+    exit_code = 0
+    if loop:
+        serve_async_tasks(channel, executor, loop)
+    else:
+        pool = ExclusivePool(channel, executor)
+        pool.serve()
+        exit_code = pool.exit_code
+    prefork.process_destructor(os.getpid(), exit_code)
 
 
-def _reset_signals_in_forks(channel: Channel | None) -> None:
+def _reset_signals_in_forks(channel: Channel) -> None:
     """A process that a task forks, as `multiprocessing` does, must end on SIGTERM and must not use the socket."""
 
     def reset() -> None:
         signal.signal(signal.SIGTERM, signal.SIG_DFL)
         current_job.set(None)
-        if channel:
-            channel.socket.close()
+        channel.socket.close()
 
     os.register_at_fork(after_in_child=reset)
 
 
-def prepare_in_process(setup: Setup) -> Callable[[Role, Channel], None]:
-    """For the pools that do not fork: returns the function that serves a role on the calling thread."""
-    app, hostname = setup.worker.app, setup.worker.hostname
-    request_stacks.install(app)
-    async_tasks.prepare_wrapped(app)
-    async_tasks.prepare(app, setup.async_tasks)
-    for name, task in app.tasks.items():
-        task.__trace__ = trace.build_tracer(name, task, app.loader, hostname, app=app)
-    executor = Executor(app, hostname)
-    _reset_signals_in_forks(None)
+def new_event_loop() -> Any:
+    # Imported here, because asyncio takes memory that most apps can save.
+    import asyncio
 
-    def serve(role: Role, channel: Channel) -> None:
-        if role is Role.HELPER:
-            Helper(setup.worker, setup.runs_beat).serve(channel)
-        elif role is Role.ASYNC_TASKS:
-            EventLoopPool(channel, executor, asyncio.new_event_loop()).serve()
-        elif setup.pool == "gevent":
-            from .pools.green import GeventPool
+    asyncio.set_event_loop(loop := asyncio.new_event_loop())
+    return loop
 
-            GeventPool(channel, executor).serve()
-        else:
-            (ExclusivePool if setup.pool == "solo" else ThreadPool)(channel, executor).serve()
 
-    return serve
+def serve_async_tasks(channel: Channel, executor: Executor, loop: Any) -> None:
+    from .pools.event_loop import EventLoopPool
+
+    EventLoopPool(channel, executor, loop).serve()
 
 
 def exit_process(status: int) -> NoReturn:

@@ -3,6 +3,7 @@
 So `-A`, `--workdir`, the app's own options and settings after `--` all mean what they mean to Celery.
 """
 
+import contextlib
 import os
 import sys
 from collections.abc import Callable
@@ -17,9 +18,11 @@ from celery.bin import worker as worker_command
 from celery.bin.celery import celery as celery_command
 from celery.platforms import maybe_drop_privileges, parse_gid, parse_uid
 
-from . import environment, manifest, signing, tls
+from . import environment, manifest, patches, signing, tls, worker_state
+from .children import Setup
 from .command_line import CommandLine
 from .loader import Loader
+from .main_process import MainProcess
 from .settings import Unsupported
 
 #: Chard's own options of `worker` and `beat`, and whether each takes a value.
@@ -44,10 +47,19 @@ def run(mode: str, arguments: list[str]) -> NoReturn:
             _load_daemon(line, loader, serves=mode == "run")
         else:
             _load(line, lambda app: loader.report(manifest.of_app(app, line, for_file=mode == "export")))
-    except Unsupported as error:
+    except (Unsupported, patches.IncompatibleLibrary) as error:
         loader.report({"error": str(error)})
     except click.UsageError as error:
         loader.report({"usage_error": error.format_message()})
+    except SystemExit as end:
+        if not loader.has_reported:
+            # With the status of `sys.exit` in the app, or of its failed import.
+            if not isinstance(end.__context__, click.ClickException):
+                loader.report({"exits": True})
+            raise
+        if line.command == "worker" and mode == "run":
+            # An ordinary exit joins the app's threads, runs its exit handlers and flushes its files.
+            raise
     loader.exit()
 
 
@@ -82,18 +94,34 @@ def _load_daemon(line: CommandLine, loader: Loader, serves: bool) -> None:
     if line.take({"-D": False, "--detach": False}):
         raise click.UsageError("--detach is not supported; run Chard in the foreground under systemd or in a container")
 
-    def start_worker(worker: Any) -> None:
-        description, setup = manifest.of_worker(worker, own, async_concurrency)
-        if serves:
-            loader.serve(description, setup)
-        else:
-            loader.report({**description, "pool": None})
+    def describe(worker: Any) -> tuple[dict[str, Any], Setup]:
+        try:
+            return manifest.of_worker(worker, own, async_concurrency)
+        except (Unsupported, patches.IncompatibleLibrary) as error:
+            loader.report({"error": str(error)})
+            loader.exit()
 
+    def start_worker(worker: Any) -> None:
+        if serves:
+            MainProcess(worker, loader).run(lambda: describe(worker))
+        else:
+            loader.report({**describe(worker)[0], "pool": None})
+
+    if serves and line.command == "worker":
+        _join_terminal()
+        worker_state.install()
     Worker.start = start_worker
     Beat.run = lambda beat: loader.report(manifest.of_beat(beat, line, own))
     worker_command.maybe_drop_privileges = beat_command.maybe_drop_privileges = _drop_privileges
     defaults = _pod_options() if line.command == "worker" else []
     _run_celery([*line.globals, line.command, *defaults, *line.rest])
+
+
+def _join_terminal() -> None:
+    """Only the worker's process group may read its terminal, as a debugger does."""
+    if os.isatty(0):
+        with contextlib.suppress(OSError):
+            os.setpgid(0, os.getpgid(os.getppid()))
 
 
 def _pod_options() -> list[str]:
@@ -116,13 +144,11 @@ def _run_celery(arguments: list[str]) -> None:
     sys.argv[:] = ["celery", *arguments]
     try:
         status = celery_command.main(arguments, prog_name="chard", auto_envvar_prefix="CELERY", standalone_mode=False)
-        sys.exit(status if isinstance(status, int) else 0)
+        # A worker's status is the argument of `sys.exit` in a bootstep, which may be a message.
+        sys.exit(status)
     except click.ClickException as error:
         # Celery reports a failed import as a usage error too.
         if isinstance(error, click.UsageError) and "Unable to load celery application" not in error.message:
             raise
         error.show()
         sys.exit(error.exit_code)
-    except SystemExit as end:
-        if end.code:
-            raise

@@ -1,17 +1,18 @@
-"""Finds the extensions of Celery's worker that need its consumer, event loop or pool, none of which runs here."""
+"""Finds the extensions of Celery's worker that need a part of it that Chard lacks."""
 
-from collections.abc import Iterable, Iterator
+import functools
+from collections.abc import Callable, Iterator
 from typing import Any
 
-from celery import bootsteps
 from celery.utils.imports import qualname, symbol_by_name
 from celery.worker.request import Request
 
 from .celery_request import request_class
 from .settings import Unsupported
+from .stand_ins import is_celerys
 
 _POOLS = {"prefork": "prefork", "solo": "solo", "thread": "threads", "gevent": "gevent"}
-_AVAILABLE_STEPS = {"celery.worker.components.Timer", "celery.worker.components.StateDB"}
+_ADVICE = "remove it, or keep this worker on `celery worker`"
 
 
 def pool_name(worker: Any) -> str:
@@ -23,19 +24,28 @@ def pool_name(worker: Any) -> str:
     return _POOLS[module]
 
 
-def own_steps(steps: Iterable[Any]) -> list[Any]:
-    """The app's bootsteps that do something when the worker starts or stops."""
-    return [
-        step
-        for step in steps
-        if isinstance(step, bootsteps.StartStopStep) and not type(step).__module__.startswith("celery.")
-    ]
+def name_steps_in_errors(worker: Any) -> None:
+    """Whether a bootstep uses something that Chard lacks shows only when it runs."""
+    for step in *worker.steps, *worker.consumer.steps:
+        if not is_celerys(step):
+            step.start = _naming(step, step.start)
+
+
+def _naming(step: Any, method: Callable[[Any], Any]) -> Callable[[Any], Any]:
+    @functools.wraps(method)
+    def start(parent: Any) -> Any:
+        try:
+            return method(parent)
+        except Unsupported as error:
+            raise Unsupported(f"the bootstep {qualname(type(step))} cannot run: {error}; {_ADVICE}") from error
+
+    return start
 
 
 def check(worker: Any) -> None:
     """Raises `Unsupported` for what would make tasks behave differently if it were ignored."""
     if problems := list(_problems(worker)):
-        raise Unsupported("; ".join(problems) + "; remove it, or keep this worker on `celery worker`")
+        raise Unsupported("; ".join([*problems, _ADVICE]))
 
 
 def _problems(worker: Any) -> Iterator[str]:
@@ -43,12 +53,13 @@ def _problems(worker: Any) -> Iterator[str]:
     consumed = worker.app.tasks.items()
     for name in sorted(name for name, task in consumed if symbol_by_name(task.Strategy) is not default):
         yield f"the task {name} has a custom Strategy, which needs Celery's consumer"
-    for step in own_steps(worker.consumer.steps):
-        yield f"the consumer bootstep {qualname(type(step))} needs Celery's broker connection"
-    for step in own_steps(worker.steps):
-        needed = {symbol_by_name(other).name for other in step.requires} - _AVAILABLE_STEPS
-        for other in sorted(name for name in needed if name.startswith("celery.")):
-            yield f"the bootstep {qualname(type(step))} requires {other}, which does not run under Chard"
+    # What a bootstep has hooked into when it was created.
+    consumer = worker.consumer
+    gossip = vars(consumer.gossip.on) if getattr(consumer, "gossip", None) else {}
+    hooks = {"on_task_message": consumer.on_task_message} | {f"gossip.on.{name}": on for name, on in gossip.items()}
+    for name, callbacks in hooks.items():
+        for callback in callbacks:
+            yield f"{qualname(callback)} is registered with consumer.{name}, which is not available under Chard"
     if not type(worker.consumer).__module__.startswith("celery."):
         yield f"the custom consumer {qualname(type(worker.consumer))} cannot replace Chard's"
 
@@ -59,6 +70,3 @@ def notes(worker: Any) -> Iterator[str]:
         for method in ("execute_using_pool", "execute", "revoked", "terminate"):
             if getattr(kind, method) is not getattr(Request, method):
                 yield f"{qualname(kind)}.{method} is not called: Chard starts and stops tasks itself"
-    for step in own_steps(worker.steps):
-        if hasattr(step, "register_with_event_loop"):
-            yield f"{qualname(type(step))}.register_with_event_loop is not called: Celery's event loop does not run"

@@ -1,4 +1,4 @@
-"""The helper's part in remote control: the app's own commands, and commands in serializers that only Python reads."""
+"""Remote control in the main process: the app's own commands, and commands in serializers that only Python reads."""
 
 from typing import Any
 

@@ -1,6 +1,5 @@
 """Serves the worker's requests for the work that Celery's main process does."""
 
-import sys
 import traceback
 from typing import Any
 
@@ -9,12 +8,11 @@ from kombu.exceptions import ContentDisallowed, EncodeError, SerializerNotInstal
 from kombu.serialization import prepare_accept_content
 from kombu.utils.encoding import safe_repr
 
-from . import signing
-from .channel import FAILED, REQUEST, SUCCEEDED, UNSTORED, Channel, End, Order
+from . import django_connections, signing
+from .channel import FAILED, SUCCEEDED, UNSTORED, Channel, End, Order
 from .control import Control
 from .duplicates import Duplicates
 from .endings import Endings
-from .lifecycle import Lifecycle
 from .message import Message
 
 logger = get_logger("celery.worker")
@@ -27,17 +25,24 @@ _PERMANENT_ERRORS = (ContentDisallowed, EncodeError, SerializerNotInstalled)
 class Helper:
     """A request's name is a method of one of the parts. It gets the message, if there is one, and the arguments."""
 
-    def __init__(self, worker: Any, runs_beat: bool) -> None:
+    def __init__(self, worker: Any) -> None:
         accept = prepare_accept_content(worker.app.conf.accept_content) | signing.opened_types()
-        self._lifecycle = Lifecycle(worker, runs_beat)
-        self._parts = self._lifecycle, Endings(worker, accept), Control(worker, accept), Duplicates(worker.app, accept)
+        self._parts = self, Endings(worker, accept), Control(worker, accept), Duplicates(worker.app, accept)
 
-    def serve(self, channel: Channel) -> None:
-        channel.send_ready()
-        while order := channel.receive():
-            if order.kind == REQUEST:
-                channel.send_end(order.job, self._handle(order))
-        self._lifecycle.stop()
+    def serve_one(self, channel: Channel) -> bool:
+        """Returns false when the worker has closed the socket."""
+        if (order := channel.receive()) is None:
+            return False
+        # `WorkerShutdown` passes through and stops the worker.
+        end = End(FAILED, text="the app's code has stopped the worker")
+        try:
+            end = self._handle(order)
+        finally:
+            channel.send_end(order.job, end)
+        return True
+
+    def ping(self) -> None:
+        """Shows that the main process is not blocked."""
 
     def _handle(self, order: Order) -> End:
         name, arguments, fields = order.value()
@@ -51,6 +56,4 @@ class Helper:
             logger.exception("The app's code raised %r during %s", error, name)
             return End(FAILED, text=safe_repr(error))
         finally:
-            # As after a request or a task. Otherwise a broken connection would stay.
-            if django := sys.modules.get("django.db"):
-                django.close_old_connections()
+            django_connections.close_old()

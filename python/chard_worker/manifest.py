@@ -14,7 +14,7 @@ from celery import signals
 from celery.exceptions import SecurityError
 from celery.utils.nodenames import node_format
 
-from . import async_tasks, compatibility, environment, signing, tls
+from . import async_tasks, compatibility, environment, patches, signing, tls
 from .celery_request import has_own_request
 from .children import Setup
 from .command_line import CommandLine
@@ -23,9 +23,9 @@ from .settings import Translation, Unsupported, translate
 from .worker_options import WorkerOptions
 
 #: Changes with the manifest or the frames.
-PROTOCOL = 1
+PROTOCOL = 2
 URL_VARIABLES = {"broker": "CELERY_BROKER_URL", "result_backend": "CELERY_RESULT_BACKEND"}
-_SIGNALS = ("heartbeat_sent", "task_received", "task_rejected", "task_unknown", "worker_shutting_down")
+_SIGNALS = ("task_received", "task_rejected", "task_unknown")
 _DEFAULT_ASYNC_CONCURRENCY = 100
 _FIRST_DIRECTORY = os.getcwd()
 
@@ -45,7 +45,7 @@ def of_worker(worker: Any, own_options: list[str], async_concurrency: str | None
     translation = translate(app)
     translation.settings.setdefault("worker", {}).update(options.settings)
     notes = translation.notes
-    notes += [*options.notes(), *compatibility.notes(worker)]
+    notes += [*options.notes(), *compatibility.notes(worker), *patches.verify_loaded_app()]
     beat_reasons = _reasons_for_celery_beat(translation, worker.scheduler, own_options) if worker.beat else []
     if beat_reasons:
         notes.append(f"-B runs Celery's own beat: {'; '.join(beat_reasons)}")
@@ -173,8 +173,9 @@ def _async_concurrency(value: Any) -> int:
 
 def _task(task: Any, options: dict[str, Any], is_async: bool) -> dict[str, Any]:
     try:
-        parameters = list(inspect.signature(getattr(task, "_orig_run", task.run)).parameters.values())
-    except (TypeError, ValueError):
+        parameters = list(_signature(getattr(task, "_orig_run", task.run)).parameters.values())
+    except Exception:
+        # `run` may be any callable. Without its signature, keys can name only keyword arguments.
         parameters = [inspect.Parameter("args", inspect.Parameter.VAR_POSITIONAL)]
     return {
         "options": options,
@@ -186,6 +187,16 @@ def _task(task: Any, options: dict[str, Any], is_async: bool) -> dict[str, Any]:
         "events": bool(task.send_events),
         "own_request": has_own_request(task),
     }
+
+
+def _signature(function: Any) -> inspect.Signature:
+    if sys.version_info < (3, 14):
+        return inspect.signature(function)
+    else:
+        import annotationlib
+
+        # An annotation may name something that is imported only for type checkers.
+        return inspect.signature(function, annotation_format=annotationlib.Format.STRING)
 
 
 def _is_scalar(value: Any) -> bool:

@@ -26,10 +26,9 @@ _SAME = (
 )
 #: These have no effect, for this reason.
 _IGNORED = {
-    "statedb": "revoked tasks are kept in Redis, and exchanged with the other workers",
     "umask": "as in Celery, it applies only to --detach",
     "executable": "as in Celery, it applies only to --detach; use --python",
-    "pool_start_method": "children are always forked, from a process that has no connections",
+    "pool_start_method": "children are always forked",
 }
 
 

@@ -19,11 +19,21 @@ struct ShutdownSignals {
 
     private let remapsTerm: Bool
     private var level = 0
+    /// How many more of each signal the worker has received than the app's main process.
+    private var lead: [Signal: Int] = [:]
     /// The status with which the process ends: a worker that was interrupted has not done all it was to do.
     private(set) var exitCode: Int32 = 0
     private(set) var restarts = false
 
     init(remapsTerm: Bool) { self.remapsTerm = remapsTerm }
+
+    /// Whether a signal counts. Ctrl-C and service managers signal the worker and the app's main process alike, and
+    /// the second of such a pair must not escalate the shutdown.
+    mutating func isNew(_ signal: Signal, isForwarded: Bool) -> Bool {
+        let before = lead[signal, default: 0]
+        lead[signal] = before + (isForwarded ? -1 : 1)
+        return isForwarded ? before <= 0 : before >= 0
+    }
 
     mutating func receive(_ signal: Signal) -> Action {
         switch signal {

@@ -147,8 +147,10 @@ public struct WorkerCommand: AsyncParsableCommand {
         await celery.closeState()
         await celery.flushTraces()
         let (restarts, exitCode) = decisions.value.withLock { ($0.restarts, $0.exitCode) }
-        if restarts { await celery.restartProgram() }
+        let appStatus = worker.core.python?.pool.exitStatus ?? 0
+        if restarts, appStatus == 0 { await celery.restartProgram() }
         celery.close()
+        if appStatus != 0 { throw ExitCode(appStatus) }
         if exitCode != 0 { throw ExitCode(exitCode) }
     }
 
@@ -176,32 +178,49 @@ public struct WorkerCommand: AsyncParsableCommand {
             }
         }
         defer { reloading.cancel() }
-        for await signal in await UnixSignalsSequence(trapping: .sigterm, .sigint, .sigquit, .sighup, .sigusr1) {
-            guard let known = ShutdownSignals.Signal(signal) else {
-                worker.logRunning()
-                continue
-            }
+        let obey: @Sendable (UnixSignal, _ isForwarded: Bool) -> Void = { signal, isForwarded in
+            guard let known = ShutdownSignals.Signal(signal) else { return worker.logRunning() }
             if known == .hup, worker.core.python != nil {
                 reload.yield()
-                continue
+            } else if decisions.value.withLock({ $0.isNew(known, isForwarded: isForwarded) }) {
+                shutDown(worker, for: known, number: signal.rawValue, decisions, logger)
             }
-            if known != .hup { ProcessEnd.want() }
-            switch decisions.value.withLock({ $0.receive(known) }) {
-            case .none: break
-            case .warm:
-                if signal == .sigint {
-                    logger.notice(
-                        "worker: Hitting Ctrl+C again will initiate cold shutdown, terminating all running tasks!"
-                    )
-                }
-                worker.stop()
-            case .cold:
-                logger.warning("worker: Cold shutdown (MainProcess): stopping running tasks")
-                worker.stopCold()
-            case .exit:
-                logger.critical("worker: exiting immediately; the broker will requeue unfinished messages")
-                Foundation.exit(1)
+        }
+        let trapped: [UnixSignal] = [.sigterm, .sigint, .sigquit, .sighup, .sigusr1]
+        worker.core.onPythonSignal.withLock { handler in
+            handler = { number in for signal in trapped where signal.rawValue == number { obey(signal, true) } }
+        }
+        defer { worker.core.onPythonSignal.withLock { $0 = nil } }
+        for await signal in await UnixSignalsSequence(trapping: trapped) { obey(signal, false) }
+    }
+
+    private static func shutDown(
+        _ worker: Worker,
+        for signal: ShutdownSignals.Signal,
+        number: Int32,
+        _ decisions: Decisions,
+        _ logger: Logger
+    ) {
+        if signal != .hup { ProcessEnd.want() }
+        let (action, exitCode) = decisions.value.withLock { ($0.receive(signal), $0.exitCode) }
+        if action == .warm || action == .cold {
+            worker.core.python?.pool.beginShutdown(isCold: action == .cold, signal: number, exitCode: exitCode)
+        }
+        switch action {
+        case .none: break
+        case .warm:
+            if signal == .int {
+                logger.notice(
+                    "worker: Hitting Ctrl+C again will initiate cold shutdown, terminating all running tasks!"
+                )
             }
+            worker.stop()
+        case .cold:
+            logger.warning("worker: Cold shutdown (MainProcess): stopping running tasks")
+            worker.stopCold()
+        case .exit:
+            logger.critical("worker: exiting immediately; the broker will requeue unfinished messages")
+            Foundation.exit(1)
         }
     }
 

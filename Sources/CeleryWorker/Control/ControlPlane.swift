@@ -33,6 +33,8 @@ final class ControlPlane: Sendable {
     let actions: WorkerControls
     /// Whether requests reach the worker now.
     let isListening = Atomic<Bool>(false)
+    /// Whether the first search for neighbours is over.
+    let hasMingled = Atomic<Bool>(false)
     let inbox = Atomic<Inbox>(.untried)
     /// Whether monitors are not told that the worker goes: the one that they know by its name stays.
     let leavesSilently = Atomic<Bool>(false)

@@ -4,9 +4,10 @@ import ChardIO
 import Foundation
 import Logging
 import OrderedCollections
+import Synchronization
 
 /// Asks the neighbours at each connection what they know: the time, and which tasks are revoked
-/// (`celery/worker/consumer/mingle.py`). Nothing waits for the answers, which are taken for one second.
+/// (`celery/worker/consumer/mingle.py`). Answers are taken for one second. Only a Python app waits for them.
 ///
 /// Lives on the control thread.
 final class Mingle {
@@ -114,6 +115,7 @@ final class Mingle {
         until = nil
         connection.closeChannel(ControlLoop.Part.mingle.rawValue)
         loop.channels.closed(.mingle)
+        core.control.hasMingled.store(true, ordering: .relaxed)
         if neighbours.isEmpty {
             core.logger.info("mingle: all alone")
         } else {

@@ -10,14 +10,17 @@ struct ActiveQueues: ControlCommand {
     }
 
     private static func item(_ queue: QueueSettings) -> CeleryMap {
-        [
+        // kombu describes a single binding as the queue's exchange and routing key.
+        let binding = queue.bindings?.count == 1 ? queue.bindings?.first : nil
+        return [
             "name": .string(queue.name),
             "exchange": [
-                "name": .string(queue.exchange), "type": .string(queue.exchangeType.rawValue), "arguments": nil,
-                "durable": true,
-                "passive": false, "auto_delete": false, "delivery_mode": nil, "no_declare": false,
+                "name": .string(binding?.exchange ?? queue.exchange),
+                "type": .string(binding?.type ?? queue.exchangeType.rawValue), "arguments": nil,
+                "durable": .bool(binding?.isDurable ?? true), "passive": false,
+                "auto_delete": .bool(binding?.isAutoDeleted ?? false), "delivery_mode": nil, "no_declare": false,
             ],
-            "routing_key": .string(queue.routingKey),
+            "routing_key": .string(binding?.routingKey ?? queue.routingKey),
             "queue_arguments": arguments(queue),
             "binding_arguments": nil,
             "consumer_arguments": nil,

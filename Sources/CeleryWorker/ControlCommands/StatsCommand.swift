@@ -28,7 +28,7 @@ struct StatsCommand: ControlCommand {
     }
 
     /// How many runs of each task have begun, of those that have.
-    private static func totals(_ core: WorkerCore) -> CeleryMap {
+    static func totals(_ core: WorkerCore) -> CeleryMap {
         var totals: CeleryMap = [:]
         for task in core.celery.registry.all.sorted(by: { $0.name < $1.name }) {
             let count = task.acceptedCount.load(ordering: .relaxed)

@@ -7,36 +7,82 @@ import Synchronization
 
 /// The Python app's part in the worker's life: startup, reloads, health and remote control.
 extension WorkerCore {
-    /// Starts the children, and returns when they can take tasks or a shutdown has begun.
+    /// Starts the app's bootsteps and children. Returns when the children can take tasks or a shutdown has begun.
     func startPython() async {
-        guard let python else { return }
-        logger.notice("\(python.pool.app.manifest.summary)")
-        python.pool.start { [self] in
-            // A replacement of the helper starts the app's bootsteps again.
-            if isPythonReady.load(ordering: .relaxed) { Task { await python.notify("ready") } }
+        guard let pool = python?.pool else { return }
+        logger.notice("\(pool.app.manifest.summary)")
+        suspend(for: .appStartup)
+        let host = PythonPool.Host { [self] isCold in
+            if isCold { coldShutdown.begin() }
+            shutdown.begin()
+        } answer: { [self] in
+            answerPython($0, $1)
         }
-        while python.pool.problem != nil, !shutdown.hasBegun { try? await Task.sleep(for: .milliseconds(10)) }
+        await pool.start(host)
+        _ = await waitDuringStartup { pool.hasChildren }
     }
 
-    /// Sends `worker_ready`, and then `heartbeat_sent` while the worker is connected. Returns when it is cancelled.
+    /// Waits for mingle, the consumer's bootsteps and `worker_ready`, and then consumes. False after a shutdown began.
+    func finishPythonStartup() async -> Bool {
+        guard let pool = python?.pool else { return true }
+        if configuration.worker.mingle, configuration.worker.remoteControl {
+            // The broker may deny mingle's queue.
+            let end = ContinuousClock.now + .seconds(5)
+            _ = await waitDuringStartup { control.hasMingled.load(ordering: .relaxed) || ContinuousClock.now > end }
+        }
+        guard !shutdown.hasBegun else { return false }
+        pool.connected()
+        let reminder = Task { [logger] in
+            try await Task.sleep(for: .seconds(60))
+            logger.warning("taking no tasks yet: the app's bootsteps and worker_ready receivers have run for 60 s")
+        }
+        defer { reminder.cancel() }
+        guard await waitDuringStartup(until: { pool.isReady }) else { return false }
+        resume(after: .appStartup)
+        let isConsuming = Shutdown()
+        broker.submit(.answer { isConsuming.begin() })
+        return await waitDuringStartup { isConsuming.hasBegun }
+    }
+
+    private func waitDuringStartup(until isDone: () -> Bool) async -> Bool {
+        while !shutdown.hasBegun, !isDone() {
+            guard (try? await Task.sleep(for: .milliseconds(5))) != nil else { return false }
+        }
+        return !shutdown.hasBegun
+    }
+
+    /// Reports lost connections to the app, and checks that its main process responds, until the worker stops.
     func keepPythonInformed() async {
         guard let python else { return }
-        isPythonReady.store(true, ordering: .relaxed)
-        await python.notify("ready")
-        guard python.signals.contains("heartbeat_sent"), configuration.worker.heartbeat else { return }
-        repeat {
-            if broker.connection.0 { await python.notify("heartbeat") }
-        } while (try? await Task.sleep(for: configuration.worker.heartbeatInterval)) != nil
+        // In the other pools, a task or a debugger may hold up the whole process.
+        let pings = Task {
+            while python.pool.kind.forks, (try? await Task.sleep(for: .seconds(15))) != nil, !shutdown.hasBegun {
+                await python.notify("ping")
+            }
+        }
+        defer { pings.cancel() }
+        var known = broker.connectionNumber ?? -1
+        while (try? await Task.sleep(for: .milliseconds(250))) != nil, !shutdown.hasBegun {
+            let number = broker.connectionNumber ?? 0
+            guard number != known else { continue }
+            if known != 0 { python.pool.disconnected() }
+            if number != 0 { python.pool.connected() }
+            known = number
+        }
     }
 
-    func drainPython(isCold: Bool) {
-        guard let python else { return }
-        python.pool.drain()
-        guard python.signals.contains("worker_shutting_down") else { return }
-        Task { await python.notify("shutting_down", ["how": isCold ? "Cold" : "Warm"]) }
+    func drainPython() {
+        python?.pool.drain()
+        python?.pool.beginShutdown(isCold: coldShutdown.hasBegun)
     }
 
-    /// Kills the tasks that ignore a cold shutdown, while the helper can still store their state.
+    /// Waits for the app's cleanup, within the grace period of a shutdown that began at `start`.
+    func stopPython(since start: ContinuousClock.Instant) async {
+        let end = start + configuration.worker.gracePeriod
+        await python?.pool.stop { coldShutdown.hasBegun || ContinuousClock.now >= end }
+    }
+
+    /// Kills the tasks that ignore a cold shutdown, while the main process can still store their state.
     func killPythonTasks() async {
         let isRunning = { self.runs.running.all.contains(where: \.known.rules.isPython) }
         for run in runs.running.all where run.known.rules.isPython { settlement.end(run, .shutdown, as: .interrupted) }
@@ -55,7 +101,8 @@ extension WorkerCore {
         do {
             let loader = try await PythonLoader.start(pool.app.program, .run)
             if pool.kind.forks, loader.manifest == pool.app.manifest, !settings.haveFilesChanged(configuration.file) {
-                pool.adopt(loader)
+                await pool.adopt(loader)
+                guard await waitDuringStartup(until: { pool.isReady }) else { return false }
                 logger.notice("reloaded the app; running tasks finish with the old code")
                 return false
             }
@@ -63,6 +110,8 @@ extension WorkerCore {
             try AppSettings.read(loader.manifest)
             logger.notice("restarting when the running tasks have finished, to apply the changes")
             return true
+        } catch is CancellationError {
+            return false
         } catch {
             logger.error("\(error)\nThe worker keeps running the old code. Fix the error and send HUP again.")
             return false

@@ -45,6 +45,8 @@ package struct RevokedIDs: Sendable {
         if order.count > 2 * times.count + 64 { order.removeAll { times[$0.id] != $0.time } }
     }
 
+    package mutating func remove(_ id: String) { times[id] = nil }
+
     /// Drops what is too old.
     package mutating func purge(now: Double) {
         while let oldest = order.first, oldest.time + lifetime <= now {

@@ -13,7 +13,7 @@ package enum PythonFrame {
         case interrupt = 2
         /// The reply to a `call`.
         case reply = 3
-        /// Work for the helper. The JSON is `[name, arguments, message]`.
+        /// Work for the main process. The JSON is `[name, arguments, message]`.
         case request = 4
     }
 
@@ -30,6 +30,8 @@ package enum PythonFrame {
         case softLimit = 1
         /// Raise an exception that the task is not expected to handle.
         case stop = 2
+        /// The child has reached its task or memory limit, which `worker_process_shutdown` reports.
+        case recycle = 3
     }
 
     package struct Flags: OptionSet {

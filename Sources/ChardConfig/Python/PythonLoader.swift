@@ -2,26 +2,37 @@ import CeleryProtocol
 import ChardChildProcesses
 import Synchronization
 
-/// The Python process that has imported the app and forks the children that run its tasks.
+/// The Python process that has imported the app. In a worker, it goes on to be Celery's main process.
 package final class PythonLoader: Sendable {
     package let server: ForkServer
     package let manifest: PythonManifest
     /// Begins when the process has exited.
     package let exit: Shutdown
 
-    private init(server: ForkServer, manifest: PythonManifest, exit: Shutdown) {
+    private let end: End
+
+    private final class End: Sendable {
+        let status = Mutex<ExitStatus?>(nil)
+    }
+
+    private init(server: ForkServer, manifest: PythonManifest, exit: Shutdown, end: End) {
         self.server = server
         self.manifest = manifest
         self.exit = exit
+        self.end = end
     }
+
+    /// Nil until the process has exited.
+    package var exitStatus: ExitStatus? { end.status.withLock { $0 } }
 
     /// Starts Python and waits until it has imported the app. Python prints its own errors.
     package static func start(_ program: PythonProgram, _ mode: PythonProgram.Mode) async throws -> PythonLoader {
-        let exit = Shutdown()
+        let (exit, last) = (Shutdown(), End())
         let (reports, report) = AsyncStream<Result<[UInt8], CeleryError>>.makeStream()
         let callbacks = ForkServer.Callbacks(
             onFrame: { report.yield(.success($0)) },
             onEnd: { end in
+                if case .ended(let status) = end { last.status.withLock { $0 = status } }
                 exit.begin()
                 report.yield(.failure(failure(end, program)))
                 report.finish()
@@ -38,21 +49,16 @@ package final class PythonLoader: Sendable {
             guard let first = await reports.first(where: { _ in true }) else { throw CancellationError() }
             let value = try JSONParser.parse(try first.get())
             if let text = value["usage_error"]?.stringValue { throw PythonUsageError(description: text) }
+            if value["exits"]?.boolValue == true {
+                await exit.wait()
+                throw PythonExit(last.status.withLock { $0 } ?? .code(1))
+            }
             let manifest = try PythonManifest(value)
-            return PythonLoader(server: server, manifest: manifest, exit: exit)
+            return PythonLoader(server: server, manifest: manifest, exit: exit, end: last)
         } catch {
             server.kill()
             throw error
         }
-    }
-
-    /// Asks the process to exit, and kills it if its exit handlers take too long.
-    package func close() {
-        server.close()
-        let timer = Task { [server] in
-            if (try? await Task.sleep(for: .seconds(10))) != nil { server.kill() }
-        }
-        exit.onBegin { timer.cancel() }
     }
 
     private static func failure(_ end: FramedChild.End, _ program: PythonProgram) -> CeleryError {

@@ -16,7 +16,7 @@ package struct PythonManifest: Sendable, Equatable {
     }
 
     /// Must match `PROTOCOL` in the Python package.
-    private static let version = 1
+    private static let version = 2
 
     private let value: CeleryMap
 

@@ -36,11 +36,14 @@ package struct PythonProgram: Sendable {
         environment[DeploymentEnvironment.variable + ConfigKeys.fileSuffix] = nil
         let settings = DeploymentEnvironment.settingsBeforeImport(arguments: arguments, variables: environment)
         environment[PythonTLS.variable] = mode == .export ? nil : PythonTLS.text(settings)
-        return SpawnRequest(
+        var request = SpawnRequest(
             program: interpreter,
             arguments: [interpreter] + start + [mode.rawValue] + arguments,
             environment: environment
         )
+        // For `breakpoint()`. Other commands read their input themselves.
+        request.inheritsInput = mode == .run && arguments.contains("worker")
+        return request
     }
 
     /// The entry point of the package that came with this executable: in a wheel, a Debian package or a checkout.

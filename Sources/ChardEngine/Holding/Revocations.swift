@@ -44,7 +44,7 @@ package final class Revocations: Sendable {
 
     var isEmpty: Bool { !hasAny.load(ordering: .relaxed) }
 
-    func contains(_ id: String) -> Bool {
+    package func contains(_ id: String) -> Bool {
         guard hasAny.load(ordering: .relaxed) else { return false }
         return state.withLock { $0.ids.contains(id) }
     }
@@ -107,6 +107,11 @@ package final class Revocations: Sendable {
             default: []
             }
         add(ids.filter { !contains($0) }.map { RevokedIDs.Entry(id: $0, time: now) }, [])
+    }
+
+    /// Lets these tasks run on this worker again, as `celery.worker.state.revoked.discard` does.
+    package func forget(_ ids: [String]) {
+        state.withLock { for id in ids { $0.ids.remove(id) } }
     }
 
     private func add(_ ids: [RevokedIDs.Entry], _ stamps: [RevokedStamps.Stamp]) {

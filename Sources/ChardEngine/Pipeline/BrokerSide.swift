@@ -31,6 +31,7 @@ package final class BrokerSide: Sendable {
         /// Nil until the worker first consumes, or the broker refuses it.
         var firstOutcome: Result<Void, AMQPError>?
         var isConnected = false
+        var connections = 0
         /// Why there is no connection.
         var problem: String?
         /// The broker that the worker is, or was last, connected to.
@@ -99,11 +100,15 @@ package final class BrokerSide: Sendable {
     /// Whether the worker is connected to a broker, and if not, why.
     package var connection: (isConnected: Bool, problem: String?) { state.withLock { ($0.isConnected, $0.problem) } }
 
+    /// Counts the connections from 1; nil while there is none.
+    package var connectionNumber: Int? { state.withLock { $0.isConnected ? $0.connections : nil } }
+
     package var url: BrokerURL? { state.withLock(\.url) }
 
     package func connected(to url: BrokerURL) {
         let first = state.withLock { state in
             (state.isConnected, state.problem, state.url) = (true, nil, url)
+            state.connections += 1
             if state.firstOutcome == nil { state.firstOutcome = .success(()) }
             defer { state.onFirstConnection = nil }
             return state.onFirstConnection

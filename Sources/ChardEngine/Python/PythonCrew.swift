@@ -7,7 +7,7 @@ struct PythonCrew {
     struct Child {
         let id: Int
         let fork: Fork
-        let loader: PythonLoader
+        let main: PythonMainProcess
         /// Celery's process index (`%i` in log file names), which a replacement reuses.
         let index: Int
         var isReady = false
@@ -28,6 +28,8 @@ struct PythonCrew {
     let isExclusive: Bool
     /// How many jobs may run in all.
     let mostJobs: Int
+    /// Whether jobs wait, because the app is starting or stopping.
+    var isHeld = true
     var children: [Child] = []
     var waiting: Deque<PythonJob> = []
     private(set) var running = 0
@@ -53,7 +55,7 @@ struct PythonCrew {
 
     /// Gives the first waiting job to the child with the fewest jobs, if one can take it.
     mutating func assignNext() -> (PythonJob, Fork)? {
-        guard !waiting.isEmpty, running < mostJobs, let position = leastBusy else { return nil }
+        guard !waiting.isEmpty, !isHeld, running < mostJobs, let position = leastBusy else { return nil }
         let job = waiting.removeFirst()
         children[position].jobs[job.number] = job
         running += 1
@@ -82,14 +84,14 @@ struct PythonCrew {
     }
 
     /// The retiring children that have only abandoned jobs left, or none. Each is returned once.
-    mutating func takeFinished() -> [Fork] {
-        var forks: [Fork] = []
+    mutating func takeFinished() -> [Child] {
+        var finished: [Child] = []
         for position in children.indices where children[position].isRetiring && !children[position].isClosed {
             guard children[position].jobs.values.allSatisfy({ $0.state.withLock(\.isAbandoned) }) else { continue }
             children[position].isClosed = true
-            forks.append(children[position].fork)
+            finished.append(children[position])
         }
-        return forks
+        return finished
     }
 
     private var leastBusy: Int? {

@@ -4,16 +4,13 @@ import Logging
 import OrderedCollections
 import Synchronization
 
-/// Asks the helper process for the work of Celery's main process (`python/chard_worker/helper.py`).
+/// Sends requests to the app's main process (`python/chard_worker/helper.py`).
 package struct PythonHelper: Sendable {
     struct Failure: Error, CustomStringConvertible {
         let description: String
         /// Whether the same request may succeed later.
         let isTransient: Bool
     }
-
-    /// The helper serves one request at a time, so a handler that hangs must not keep it.
-    private static let timeLimit = Duration.seconds(60)
 
     package let pool: PythonPool
     let logger: Logger
@@ -34,7 +31,7 @@ package struct PythonHelper: Sendable {
         _ arguments: CeleryMap = [:],
         about message: PythonMessage? = nil
     ) async throws(Failure) -> PythonEnd {
-        let watchdog = Watchdog()
+        let watchdog = Watchdog(name)
         let job = PythonJob(.helper, in: pool, observer: watchdog) { number in
             PythonFrame.order(.request, job: number, body: message?.body ?? []) { json in
                 JSONWriter.write([.string(name), .map(arguments), .null], into: &json)
@@ -50,9 +47,10 @@ package struct PythonHelper: Sendable {
         case .reported(let end) where end.kind == .unstored: throw Failure(description: end.text, isTransient: true)
         case .reported(let end): return end
         case .lost where job.state.withLock(\.isAbandoned):
-            let text = "the app's handler did not return within \(Self.timeLimit.secondsText) s"
+            let text = "the app's handler did not return within \(PythonPool.handlerLimit.secondsText) s"
             throw Failure(description: text, isTransient: false)
-        case .lost(let status): throw Failure(description: "the Python helper exited with \(status)", isTransient: true)
+        case .lost(let status):
+            throw Failure(description: "the app's main process exited with \(status)", isTransient: true)
         case .withdrawn: throw Failure(description: "the worker is shutting down", isTransient: false)
         }
     }
@@ -115,14 +113,18 @@ package struct PythonHelper: Sendable {
         return arguments.adding(defaults: task.defaults)
     }
 
+    /// The main process serves one request at a time, so a handler that hangs must not keep it.
     private final class Watchdog: PythonJob.Observer {
+        private let name: String
         private let timer = Mutex<Task<Void, Never>?>(nil)
+
+        init(_ name: String) { self.name = name }
 
         func willBegin(_ job: PythonJob) {
             timer.withLock {
                 $0 = Task {
-                    guard (try? await Task.sleep(for: PythonHelper.timeLimit)) != nil else { return }
-                    job.pool.abandon(job, signal: SignalName.kill)
+                    guard (try? await Task.sleep(for: PythonPool.handlerLimit)) != nil else { return }
+                    await job.pool.interruptHandler(of: job, named: name)
                 }
             }
         }

@@ -7,7 +7,7 @@ enum PythonRole: UInt32, CaseIterable {
     case tasks
     /// Runs `async def` tasks on an event loop.
     case asyncTasks
-    /// Does what Celery's main process does: signals, control commands, and the handlers of tasks that were killed.
+    /// The main process itself, which serves requests: signals, control commands, and the handlers of killed tasks.
     case helper
 }
 

@@ -5,7 +5,7 @@ import Foundation
 import Logging
 import Synchronization
 
-/// Hands jobs to Python children, and stops jobs that must not go on. `PythonPool+Children.swift` keeps the children alive.
+/// Hands jobs to Python children, and stops jobs that must not go on. Its extensions manage the processes.
 ///
 /// A child of the prefork pool gets its next task only when it is idle. So a short task never waits behind a long one,
 /// and a crash affects only the task that was running.
@@ -13,18 +13,22 @@ package final class PythonPool: Sendable {
     struct State {
         /// By the raw value of their role.
         var crews: [PythonCrew]
-        /// Nil while a loader that died is being replaced.
-        var loader: PythonLoader?
-        /// Loaders of older code that still have children.
-        var oldLoaders: [PythonLoader] = []
+        /// Nil while it is being replaced.
+        var main: PythonMainProcess?
+        /// Main processes of older code that have not exited.
+        var oldMains: [PythonMainProcess] = []
+        var host: Host?
+        /// While the worker is connected, the argument of the `connected` order.
+        var connection: UInt32?
         var lastChild = 0
         var isDraining = false
         var isStopped = false
+        var isKilled = false
+        var exitStatus: Int32 = 0
         /// Children in a row that exited before they were ready.
         var failedStarts = 0
         var nextStart = MonotonicTime(nanoseconds: 0)
         var counts = ProcessPoolCounts()
-        var onHelperReady: @Sendable () -> Void = {}
 
         subscript(role: PythonRole) -> PythonCrew {
             _read { yield crews[Int(role.rawValue)] }
@@ -42,7 +46,7 @@ package final class PythonPool: Sendable {
     let state: Mutex<State>
     private let lastJob = Atomic<UInt32>(0)
 
-    /// Nil unless a loader waits to fork children.
+    /// Nil unless the worker runs a Python app.
     ///
     /// - Parameter size: How many tasks may run at once.
     init?(_ configuration: WorkerConfiguration, size: Int, logger: Logger) {
@@ -106,7 +110,7 @@ package final class PythonPool: Sendable {
         fork.send(PythonFrame.order(.interrupt, job: job.number, flags: interruption.rawValue))
         // A child that runs one job at a time reads its socket only when the signal arrives. The frame names the job,
         // so a late signal cannot hit the next one.
-        if wakes { fork.kill(SIGUSR1) }
+        if wakes { fork.kill(PythonSignal.readSocket) }
     }
 
     private func withdraw(_ job: PythonJob) {
@@ -178,10 +182,12 @@ package final class PythonPool: Sendable {
     package func drain() {
         let jobs = state.withLock { state in
             state.isDraining = true
+            state[.helper].isHeld = false
             defer { for role in [PythonRole.tasks, .asyncTasks] { state[role].waiting = [] } }
             return Array(state[.tasks].waiting) + state[.asyncTasks].waiting
         }
         for job in jobs { job.finish(.withdrawn) }
+        handOut(.helper)
     }
 
     // MARK: Reports of children
@@ -216,7 +222,11 @@ package final class PythonPool: Sendable {
             let hasExited = end.kind == .exited && state[role].isExclusive
             if recycles, isUsedUp || hasExited, !state[role].children[position].isRetiring {
                 state[role].children[position].isRetiring = true
-                if isUsedUp { state.counts.recycled += 1 }
+                if isUsedUp {
+                    state.counts.recycled += 1
+                    let flags = PythonFrame.Interruption.recycle.rawValue
+                    state[role].children[position].fork.send(PythonFrame.order(.interrupt, job: number, flags: flags))
+                }
             }
             return (job, state[role].children[position].isRetiring, state[role].assignNext())
         }

@@ -22,6 +22,12 @@ import Testing
         #expect(decisions.exitCode == test.exit)
     }
 
+    @Test(arguments: [[false, true, false, true], [true, false, true, false], [true, false, false, true]])
+    func aSignalToBothProcessesCountsOnce(_ forwarded: [Bool]) {
+        var decisions = ShutdownSignals(remapsTerm: false)
+        #expect(forwarded.map { decisions.isNew(.int, isForwarded: $0) } == [true, false, true, false])
+    }
+
     @Test func onlyTheFirstSignalRestarts() {
         var first = ShutdownSignals(remapsTerm: false)
         _ = first.receive(.hup)

@@ -43,6 +43,10 @@ def _is_plain_stack(kind: Any) -> bool:
     return interface == {"push", "pop", "stack", "top"} and hasattr(kind(), "__dict__")
 
 
+def _has_steps(names: str) -> tuple[str, Callable[[Any], bool]]:
+    return f"has the steps {names}", lambda steps: set(names.split()) <= {one.rpartition(":")[2] for one in steps}
+
+
 def _formats_received(text: str) -> str:
     return text % dict.fromkeys(("id", "name", "args", "kwargs", "eta"), "")
 
@@ -100,8 +104,51 @@ _CHILDREN = (
     ),
     Entry("celery.concurrency.prefork:process_destructor", "end a child process", "pid exitcode"),
     Entry("billiard.process:BaseProcess.__init__", "fork a child process", uses="_config _popen"),
+    Entry("billiard.pool:EX_RECYCLE", "report why a child has ended"),
     Entry("celery.worker.control:Panel.data", "run the app's control commands"),
     Entry("kombu.pidbox:Node.dispatch", "run the app's control commands", "self method arguments reply_to ticket"),
+)
+
+_STEPS = "run the app's bootsteps"
+_STATE = "show the worker's state"
+
+_MAIN_PROCESS = (
+    Entry("celery.worker.worker:WorkController.start", _STEPS, "self", uses="blueprint stop terminate"),
+    Entry("celery.worker.worker:WorkController.register_with_event_loop", _STEPS, "self hub"),
+    Entry("celery.apps.worker:Worker.on_consumer_ready", "send worker_ready", "self consumer", uses="worker_ready"),
+    Entry("celery.apps.worker:install_cry_handler", "log the stacks on USR1"),
+    Entry("celery.apps.worker:install_rdb_handler", "start the remote debugger on USR2"),
+    Entry("celery.bootsteps:Blueprint.start", _STEPS, "self parent", uses="on_start steps state"),
+    Entry("celery.bootsteps:Blueprint.close", _STEPS, "self parent", uses="on_close"),
+    Entry("celery.bootsteps:Blueprint.restart", _STEPS, "self parent"),
+    Entry(
+        "celery.worker.worker:WorkController.Blueprint.default_steps",
+        "take the place of Celery's pool",
+        shape=_has_steps("Hub Pool Beat Timer StateDB Consumer WorkerComponent"),
+    ),
+    Entry(
+        "celery.worker.consumer.consumer:Consumer.Blueprint.default_steps",
+        "take the place of Celery's consumer",
+        shape=_has_steps("Connection Heart Tasks Evloop"),
+    ),
+    Entry("celery.worker.consumer.consumer:Consumer.__init__", _STEPS, uses="init_callback on_task_message"),
+    Entry("celery.worker.consumer.consumer:Consumer.connection_for_read", _STEPS, "self heartbeat"),
+    Entry("celery.worker.consumer.consumer:Consumer.perform_pending_operations", _STEPS, "self"),
+    Entry("celery.concurrency.prefork:TaskPool.on_start", "reject the use of Celery's pool", uses="_pool"),
+    Entry("celery.worker.heartbeat:Heart.__init__", "send heartbeat_sent", "self timer eventer interval"),
+    Entry("kombu.asynchronous:Hub.create_loop", _STEPS, "self"),
+    Entry("kombu.asynchronous:Hub.fire_timers", "interrupt a timer that hangs", "self", frame=True),
+    Entry("celery.local:Proxy._get_current_object", _STATE, "self"),
+    Entry("celery.worker.state:maybe_shutdown", "stop the worker", uses="should_stop should_terminate"),
+    Entry(
+        "celery.worker.state:reset_state",
+        _STATE,
+        uses="requests reserved_requests active_requests total_count all_total_count revoked",
+    ),
+    Entry("celery.worker.state:scheduled_requests", _STATE, since=(5, 7)),
+    Entry("celery.worker.state:__class__", "notice when the app sets should_stop"),
+    Entry("celery.worker.state:REVOKES_MAX", _STATE),
+    Entry("celery.worker.state:REVOKE_EXPIRES", _STATE),
 )
 
 _TRACER = (
@@ -180,7 +227,7 @@ _OUTCOMES = (
 )
 
 #: For every app under `chard -A`. The worker imports all of these modules anyway.
-WORKER = (*_COMMAND_LINE, *_SETTINGS, *_CHILDREN, *_TRACER, *_MESSAGES, *_OUTCOMES)
+WORKER = (*_COMMAND_LINE, *_SETTINGS, *_CHILDREN, *_MAIN_PROCESS, *_TRACER, *_MESSAGES, *_OUTCOMES)
 
 #: For apps with the Redis result backend.
 REDIS = (

@@ -5,15 +5,16 @@ import threading
 from types import FrameType
 from typing import Any
 
+from billiard.pool import EX_RECYCLE
 from celery.exceptions import SoftTimeLimitExceeded
 
-from ..channel import INTERRUPT, REPLY, RUN, SOFT_LIMIT, Channel, Order
+from ..channel import EXITED, INTERRUPT, READ_SOCKET, RECYCLE, REPLY, RUN, SOFT_LIMIT, Channel, Order
 from ..execution import Executor
 from ..job import Job, Stopped
 
 
 class ExclusivePool:
-    """The worker interrupts a task with a frame that names it, followed by SIGUSR1 to have the frame read."""
+    """The worker interrupts a task with a frame that names it, followed by a signal to have the frame read."""
 
     def __init__(self, channel: Channel, executor: Executor) -> None:
         self._channel = channel
@@ -23,21 +24,44 @@ class ExclusivePool:
         #: Held while a task's code uses the socket, which the signal handler must then leave alone.
         self._busy = threading.Lock()
         self._is_signalled = False
+        #: What `worker_process_shutdown` reports.
+        self.exit_code = 0
+        self._own_handlers: dict[signal.Signals, Any] = {}
 
     def serve(self) -> None:
-        self._own_term_handler = signal.getsignal(signal.SIGTERM)
-        signal.signal(signal.SIGUSR1, self._on_signal)
-        channel, run = self._channel, self._executor.run
-        channel.send_ready()
-        while order := channel.receive():
-            # Anything else is late, and meant for a job that has ended.
-            if order.kind == RUN:
-                channel.send_end(order.job, run(Job(order, self)))
+        """Serves a child of the prefork pool."""
+        signal.signal(signal.SIGUSR1, self._on_usr1)
+        self.remember_handlers()
+        self.begin()
+        while self.run_next():
+            pass
+
+    def begin(self) -> None:
+        signal.signal(READ_SOCKET, self._on_signal)
+        self._channel.send_ready()
+
+    def run_next(self) -> bool:
+        """Waits for an order. Returns false when the worker has closed the socket."""
+        if (order := self._channel.receive()) is None:
+            return False
+        if order.kind == RUN:
+            end = self._executor.run(Job(order, self))
+            self._channel.send_end(order.job, end)
+            if end.kind == EXITED:
+                self.exit_code = int(end.text.rpartition(" ")[2])
+        elif order.kind == INTERRUPT and order.flags == RECYCLE:
+            self.exit_code = self.exit_code or EX_RECYCLE
+        # Anything else is late, and meant for a job that has ended.
+        return True
+
+    def remember_handlers(self) -> None:
+        """Only a handler that is installed after this call counts as a task's own."""
+        self._own_handlers = {number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGUSR1)}
 
     def enter(self, job: Job) -> None:
         self._job = job
         if self._is_signalled or self._channel.buffer:
-            self._on_signal(signal.SIGUSR1, None)
+            self._on_signal(READ_SOCKET, None)
 
     def leave(self, job: Job) -> None:
         self._job = None
@@ -66,7 +90,7 @@ class ExclusivePool:
     def _catch_up(self) -> None:
         """Repeats a signal that arrived while the socket was in use."""
         if self._is_signalled:
-            signal.pthread_kill(threading.main_thread().ident or 0, signal.SIGUSR1)
+            signal.pthread_kill(threading.main_thread().ident or 0, READ_SOCKET)
 
     def _on_signal(self, _number: int, frame: FrameType | None) -> None:
         self._is_signalled = True
@@ -84,11 +108,16 @@ class ExclusivePool:
     def _obey(self, order: Order, job: Job, frame: FrameType | None) -> None:
         if order.kind != INTERRUPT or order.job != job.order.job:
             return
-        if order.flags == SOFT_LIMIT:
+        # Celery sends these signals, for which the task may have installed a handler.
+        number = signal.SIGUSR1 if order.flags == SOFT_LIMIT else signal.SIGTERM
+        handler = signal.getsignal(number)
+        if callable(handler) and handler is not self._own_handlers[number]:
+            handler(number, frame)
+        elif order.flags == SOFT_LIMIT:
             raise SoftTimeLimitExceeded()
-        # Celery terminates a task with SIGTERM, for which the task may have installed a handler.
-        handler = signal.getsignal(signal.SIGTERM)
-        if callable(handler) and handler is not self._own_term_handler:
-            handler(signal.SIGTERM, frame)
         else:
             raise Stopped(-(256 - signal.SIGTERM))
+
+    def _on_usr1(self, _number: int, _frame: FrameType | None) -> None:
+        if self._job is not None:
+            raise SoftTimeLimitExceeded()

@@ -30,7 +30,7 @@ class NoEffect:
 
 _RECONNECTS = "Chard always reconnects, without limit"
 _OWN_QUEUES = "Chard declares its queues for control and events with Celery's defaults"
-_OWN_LOOP = "Chard replaces Celery's main process"
+_OWN_LOOP = "Chard replaces Celery's consumer, pool and autoscaler"
 _NO_WAITING = "delayed tasks wait in the broker, not in the worker"
 _BEAT_STATE = "Chard's beat keeps its last runs in Redis"
 
@@ -75,7 +75,7 @@ TABLE: list[tuple[Chard | Python | NoEffect, str]] = [
         task_always_eager task_compression task_eager_propagates task_protocol task_publish_retry
         task_publish_retry_policy task_repr_maxlevels task_serializer task_store_eager_result
         worker_deduplicate_successful_tasks worker_hijack_root_logger worker_log_color worker_pool
-        worker_redirect_stdouts worker_redirect_stdouts_level
+        worker_redirect_stdouts worker_redirect_stdouts_level worker_agent worker_timer worker_timer_precision
         """,
     ),
     (
@@ -88,6 +88,7 @@ TABLE: list[tuple[Chard | Python | NoEffect, str]] = [
     (Python("they have no Python traceback"), "task_remote_tracebacks"),
     (Python("reject_on_worker_lost decides for them"), "task_retry_on_worker_lost"),
     (Python("they store nothing when results are ignored"), "task_store_errors_even_if_ignored"),
+    (Python("their revoked ids are kept in Redis, if the result backend is Redis"), "worker_state_db"),
     (Python("give each worker a queue of its own with -Q"), "worker_direct"),
     (
         Python("worker.log_format sets their format"),
@@ -109,10 +110,7 @@ TABLE: list[tuple[Chard | Python | NoEffect, str]] = [
         """,
     ),
     (NoEffect("Chard sends events as JSON", same=("auth",)), "event_serializer"),
-    (
-        NoEffect(_OWN_LOOP),
-        "worker_agent worker_autoscaler worker_consumer worker_pool_putlocks worker_timer worker_timer_precision",
-    ),
+    (NoEffect(_OWN_LOOP), "worker_autoscaler worker_consumer worker_pool_putlocks"),
     (NoEffect("Chard always detects quorum queues"), "worker_detect_quorum_queues"),
     (
         NoEffect("Chard keeps its prefetch after a reconnection", same=(False,)),
@@ -122,7 +120,6 @@ TABLE: list[tuple[Chard | Python | NoEffect, str]] = [
     (NoEffect("Chard notices a lost child at once"), "worker_lost_wait"),
     (NoEffect("Chard forks its Python children"), "worker_pool_start_method"),
     (NoEffect("Chard does not kill a child that starts slowly"), "worker_proc_alive_timeout"),
-    (NoEffect("Chard keeps revoked ids in Redis, if the result backend is Redis"), "worker_state_db"),
 ]
 
 COVERAGE = {name: handling for handling, names in TABLE for name in names.split()}

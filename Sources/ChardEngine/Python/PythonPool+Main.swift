@@ -1,0 +1,214 @@
+import CeleryProtocol
+import ChardChildProcesses
+import ChardIO
+import Logging
+import OrderedCollections
+import Synchronization
+
+/// Starts and replaces the app's main process.
+extension PythonPool {
+    /// What the main process needs from the worker.
+    package struct Host: Sendable {
+        /// The app has begun a shutdown, or its startup has failed.
+        var stop: @Sendable (_ isCold: Bool) -> Void
+        /// Answers the calls that read or change the worker's state.
+        var answer: @Sendable (_ name: String, _ arguments: CeleryMap) -> CeleryValue?
+
+        package init(
+            stop: @escaping @Sendable (_ isCold: Bool) -> Void,
+            answer: @escaping @Sendable (_ name: String, _ arguments: CeleryMap) -> CeleryValue?
+        ) {
+            self.stop = stop
+            self.answer = answer
+        }
+    }
+
+    /// How long the app's handlers may take, except at startup and during the worker's shutdown.
+    static let handlerLimit = Duration.seconds(60)
+
+    package func start(_ host: Host) async {
+        state.withLock { $0.host = host }
+        await adopt(app.loader)
+    }
+
+    /// Makes this the main process, after the present one has run its shutdown handlers. The children of that one
+    /// finish their tasks and exit.
+    package func adopt(_ loader: PythonLoader) async {
+        let main = PythonMainProcess(loader)
+        do {
+            try main.acceptCalls { [self] in answer($0, $1, $2) }
+        } catch {
+            logger.error("starting the app's main process: \(error)")
+            loader.server.kill()
+        }
+        while let old = state.withLock({ swap(main, &$0) }) { await retire(old) }
+        guard state.withLock({ $0.main === main }) else { return loader.server.kill() }
+        loader.exit.onBegin { [self] in exited(main) }
+    }
+
+    /// Takes the present main process out of service and returns it. If there is none, starts the new one.
+    private func swap(_ main: PythonMainProcess, _ state: inout State) -> PythonMainProcess? {
+        guard !state.isStopped else { return nil }
+        for role in PythonRole.allCases { state[role].isHeld = !state.isDraining }
+        Self.retire(PythonRole.allCases, &state)
+        if let old = state.main.take() {
+            state.oldMains.append(old)
+            return old
+        }
+        state.main = main
+        (state.failedStarts, state.nextStart) = (0, .now)
+        // During a shutdown it only serves requests.
+        if state.isDraining { main.stop() }
+        main.send(.start)
+        for role in PythonRole.allCases { startMissing(role, &state) }
+        main.send(.poolStarted)
+        if let heartbeat = state.connection { main.send(.connected, heartbeat) }
+        return nil
+    }
+
+    private func retire(_ old: PythonMainProcess) async {
+        old.stop()
+        old.send(.poolStopped)
+        maintain()
+        let end = ContinuousClock.now + Self.handlerLimit
+        while !old.hasExited, !old.state.withLock({ $0.hasStopped || $0.isStuck }) {
+            guard ContinuousClock.now < end else {
+                let limit = Self.handlerLimit.secondsText
+                return logger.error("the old code's shutdown handlers are still running after \(limit) s; not waiting")
+            }
+            guard (try? await Task.sleep(for: .milliseconds(5))) != nil else { return }
+        }
+    }
+
+    /// Lets an old main process exit, because its last child has.
+    func close(_ old: PythonMainProcess) {
+        guard old.close() else { return }
+        let isStuck = old.state.withLock(\.isStuck)
+        let timer = Task { [logger] in
+            if !isStuck {
+                try await Task.sleep(for: Self.handlerLimit)
+                logger.error(
+                    "killing the old code's main process: its cleanup has taken \(Self.handlerLimit.secondsText) s"
+                )
+            }
+            old.loader.server.kill()
+        }
+        old.loader.exit.onBegin { [self] in
+            timer.cancel()
+            state.withLock { $0.oldMains.removeAll { $0 === old } }
+        }
+    }
+
+    // MARK: The broker connection
+
+    /// Starts the consumer's bootsteps, and sends `worker_ready` the first time.
+    package func connected() {
+        let milliseconds = settings.heartbeat ? max(1, settings.heartbeatInterval.secondsValue * 1000) : 0
+        state.withLock { state in
+            state.connection = UInt32(clamping: Int(milliseconds))
+            state.main?.send(.connected, state.connection ?? 0)
+        }
+    }
+
+    /// Stops the consumer's bootsteps, as Celery does when it has lost its connection.
+    package func disconnected() {
+        state.withLock { state in
+            state.connection = nil
+            state.main?.send(.disconnected)
+        }
+    }
+
+    /// Whether the app's startup code has finished.
+    package var isReady: Bool { state.withLock(\.main)?.state.withLock(\.isReady) ?? false }
+
+    // MARK: Calls
+
+    private func answer(_ main: PythonMainProcess, _ name: String, _ arguments: CeleryMap) -> CeleryValue? {
+        let (isCurrent, host) = state.withLock { ($0.main === main, $0.host) }
+        switch name {
+        case "ready":
+            main.state.withLock { $0.isReady = true }
+            state.withLock { state in
+                for role in PythonRole.allCases where state.main === main { state[role].isHeld = false }
+            }
+            for role in PythonRole.allCases { handOut(role) }
+        case "stopping":
+            main.state.withLock { $0.isStopping = true }
+            guard isCurrent else { break }
+            // Before the call returns, so that no task starts after the app has asked for a shutdown.
+            state.withLock { for role in [PythonRole.tasks, .asyncTasks] { $0[role].isHeld = true } }
+            host?.stop(arguments["cold"]?.boolValue == true)
+        case "stopped": main.state.withLock { $0.hasStopped = true }
+        default: return host?.answer(name, arguments)
+        }
+        return nil
+    }
+
+    // MARK: Failures
+
+    private func exited(_ main: PythonMainProcess) {
+        let (isReady, isStopping) = main.state.withLock { ($0.isReady, $0.isStopping) }
+        let status = main.loader.exitStatus ?? .code(1)
+        // Another process would fail in the same startup code, unless this one replaced a working one and was killed.
+        let hasFailed = !isReady && (main.loader === app.loader || status != .signal(SignalName.kill))
+        let (isNeeded, host) = state.withLock { state -> (Bool, Host?) in
+            guard state.main === main else { return (false, nil) }
+            state.main = nil
+            if isStopping || hasFailed, !state.isKilled { state.exitStatus = PythonExit(status).status }
+            return (!state.isStopped, state.host)
+        }
+        guard isNeeded else { return }
+        guard !hasFailed else {
+            logger.error("\(PythonExit(status))")
+            kill()
+            return host?.stop(false) ?? ()
+        }
+        logger.error("the app's main process exited with \(status); loading the app again")
+        Task { [self] in await replace(nil) }
+    }
+
+    /// Deals with a request that has taken too long.
+    func interruptHandler(of job: PythonJob, named name: String) async {
+        let running = { self.state.withLock { s in s[.helper].position(of: job).map { s[.helper].children[$0].main } } }
+        guard let main = running() else { return }
+        logger.error(
+            """
+            the app's main process has not answered (\(name)) for \(Self.handlerLimit.secondsText) s; interrupting \
+            the receiver, handler, command or timer that it is running
+            """
+        )
+        main.interruptHandler()
+        guard (try? await Task.sleep(for: Self.exitLimit)) != nil, running() != nil else { return }
+        // A shutdown has its own limit.
+        guard !main.state.withLock(\.isStopping) else { return }
+        logger.error("the app's main process is still blocked; replacing it")
+        job.state.withLock { $0.isAbandoned = true }
+        main.state.withLock { $0.isStuck = true }
+        guard kind.forks else { return main.loader.server.kill() }
+        // Its children finish their tasks first.
+        state.withLock { state in
+            guard let position = state[.helper].position(of: job) else { return }
+            _ = state[.helper].removeChild(at: position)
+        }
+        job.finish(.lost("a blocked handler"))
+        Task { [self] in await replace(main) }
+    }
+
+    private func replace(_ main: PythonMainProcess?) async {
+        var delay = Duration.seconds(1)
+        let isNeeded = { self.state.withLock { $0.main === main && !$0.isStopped } }
+        while isNeeded() {
+            do {
+                let loader = try await PythonLoader.start(app.program, .run)
+                if loader.manifest != app.manifest {
+                    logger.warning("the app's tasks or settings have changed; send HUP to apply the changes")
+                }
+                return await adopt(loader)
+            } catch {
+                logger.error("\(error); trying again in \(delay.secondsText) s")
+            }
+            try? await Task.sleep(for: delay)
+            delay = min(delay * 2, .seconds(30))
+        }
+    }
+}

@@ -1,0 +1,347 @@
+"""The app's main process under `chard -A`: startup, bootsteps, shutdown, reloads and signals."""
+
+import os
+import signal
+from datetime import datetime
+
+import pytest
+from support.process import WorkerProcess
+from support.python_apps import WAIT, descendants, ended, is_alive
+from support.services import ROOT
+from support.waiting import eventually
+
+pytestmark = pytest.mark.chard
+
+POOLS = ["prefork", "solo", "threads", "gevent"]
+STEPS = """
+import atexit, threading
+from celery import bootsteps, exceptions
+
+def step(blueprint, *needs):
+    def add(start):
+        members = {"start": start, "requires": needs, "__module__": "proj"}
+        app.steps[blueprint].add(type(start.__name__, (bootsteps.StartStopStep,), members))
+    return add
+"""
+
+
+@pytest.mark.parametrize("pool", POOLS)
+def test_one_process_runs_startup_before_the_backlog_and_cleanup_after_it(proj, pool):
+    proj.write(
+        STEPS
+        + """
+def record(name):
+    note("life", name, os.getpid(), threading.current_thread() is threading.main_thread())
+
+for name in "worker_init", "worker_shutting_down", "worker_shutdown":
+    getattr(signals, name).connect(lambda which=name, **_: record(which), weak=False)
+
+@step("worker")
+def Loading(self, worker):
+    record("step")
+    main = os.getpid()
+    atexit.register(lambda: os.getpid() == main and record("atexit"))
+
+@signals.worker_ready.connect
+def ready(**_):
+    note("waiting")
+    gate()
+    signal.signal(signal.SIGUSR2, lambda *_: None)
+    record("worker_ready")
+
+@app.task(name="job")
+def job():
+    note("life", "task", None, None)
+"""
+    )
+    result = proj.send("job")
+    worker = proj.start("-P", pool, "-c", "1", wait=False)
+    proj.noted("waiting")
+    assert (proj.bare.consumers("celery"), proj.bare.ready("celery")) == (0, 1) and " ready." not in worker.log()
+    proj.open()
+    result.get(timeout=WAIT)
+    main = descendants(worker.pid)[0]
+    worker.stop()
+    life = proj.notes("life")
+    order = ["worker_init", "step", "worker_ready", "task", "worker_shutting_down", "worker_shutdown", "atexit"]
+    assert [name for name, _, _ in life] == order
+    assert {pid for name, pid, _ in life if name != "task"} == {main}
+    assert pool == "gevent" or all(is_main for name, _, is_main in life if name != "task")
+
+
+@pytest.mark.parametrize(
+    ("source", "status", "text"),
+    [
+        ("@step('worker')\ndef Check(*_): raise RuntimeError('not migrated')", 1, "not migrated"),
+        ("@step('consumer')\ndef Check(*_): sys.exit(4)", 4, ""),
+        ("@signals.worker_ready.connect\ndef check(**_): raise exceptions.WorkerShutdown(3)", 3, ""),
+        ("@signals.worker_ready.connect\ndef check(**_): os._exit(5)", 5, "exitcode 5 during startup"),
+        ("@signals.celeryd_after_setup.connect\ndef check(**_): sys.exit(3)", 3, "exitcode 3 during startup"),
+        ("@signals.worker_init.connect\ndef check(**_): sys.exit('no licence')", 1, "no licence"),
+        (
+            "@step('consumer', 'celery.worker.consumer:Tasks')\ndef Eager(_, c): c.qos.increment_eventually()",
+            1,
+            "the bootstep proj.Eager cannot run: consumer.qos.increment_eventually is not available",
+        ),
+        (
+            "@step('worker', 'celery.worker.components:Pool')\ndef Direct(_, w): w.pool.apply_async(print)",
+            1,
+            "the bootstep proj.Direct cannot run: worker.pool.apply_async is not available",
+        ),
+    ],
+    ids=["step", "consumer step", "worker_ready", "crash", "after_setup", "worker_init", "qos", "pool"],
+)
+def test_a_failed_startup_ends_the_worker_and_runs_no_task(proj, source, status, text):
+    proj.write(STEPS + source).send("add", 1, 2)
+    worker = proj.start("-c", "1", wait=False)
+    assert worker.wait() == status, worker.tail()
+    assert text in worker.log() and "importing the Celery app" not in worker.log()
+    assert proj.bare.ready("celery") == 1
+
+
+def test_the_worker_knows_its_neighbours_revoked_tasks_before_it_consumes(proj):
+    first = proj.write(backend="rpc://").start("-c", "1", "-Q", "other")
+    proj.client.control.revoke("unwanted", reply=True, limit=1, timeout=WAIT)
+    proj.send("held", task_id="unwanted")
+    command = [proj.chard, "-A", "proj", "worker", "-c", "1", "-l", "INFO", "-n", "second@python"]
+    proj.workers.append(second := WorkerProcess(command, proj.folder / "second.log", proj.environment))
+    second.wait_ready()
+    assert proj.call("add", 1, 2) == 3 and proj.notes("held") == [] and first.running
+
+
+def test_consumer_steps_get_a_connection_and_start_again_after_a_reconnection(proj, proxy):
+    broker = proxy(proj.broker)
+    proj.write(
+        STEPS
+        + f"""
+from kombu import Consumer, Queue
+app.conf.broker_url = {broker.url!r}
+
+class Inbox(bootsteps.ConsumerStep):
+    def get_consumers(self, channel):
+        note("steps", "start")
+        return [Consumer(channel, [Queue("inbox")], callbacks=[lambda body, _: note("got", body)], no_ack=True)]
+app.steps["consumer"].add(Inbox)
+
+signals.worker_ready.connect(lambda **_: note("ready"), weak=False)
+"""
+    ).start("-c", "1")
+    proj.bare.publish("inbox", b"first")
+    assert proj.noted("got") == [["first"]]
+    broker.cut()
+    proj.noted("steps", 2)
+    eventually(lambda: proj.bare.publish("inbox", b"second") or ["second"] in proj.notes("got"))
+    assert proj.call("add", 1, 2) == 3 and proj.notes("ready") == [[]]
+    proj.workers[0].stop()
+
+
+def test_inspecting_the_app_never_stops_it(proj):
+    proj.write("""
+        import django.db
+
+        class Odd:
+            def __call__(self, x):
+                return x
+            def __getattr__(self, name):
+                raise RuntimeError("needs a request context")
+
+        class Wrapped(Task):
+            name = "odd"
+            __header__ = staticmethod(lambda *_: None)
+        Wrapped.run = Odd()
+        app.register_task(Wrapped())
+    """).start("-c", "1", CHARD_PYTHON=str(ROOT / ".run/apps-venv/bin/python"))
+    assert proj.call("odd", 7) == 7
+
+
+def test_a_task_may_have_annotations_that_only_type_checkers_can_resolve(proj):
+    """Python 3.14 evaluates them when they are read."""
+    proj.write("""
+        Name = "Missing" if sys.version_info < (3, 14) else None
+        exec(f"def total(key, amounts: {Name!r} if Name else Missing = ()): return sum(amounts)")
+        app.task(name="total", chard={"concurrency": {"limit": 1, "key": "key"}})(total)
+    """).start("-c", "1")
+    assert proj.call("total", "a", [1, 2]) == 3
+
+
+CLEANUP = """
+from concurrent.futures import ThreadPoolExecutor
+uploads, journal = ThreadPoolExecutor(1), open("journal", "a")
+
+@signals.worker_shutdown.connect
+def upload(**_):
+    note("uploading")
+    gate("receiver")
+    uploads.submit(lambda: (gate("thread"), note("uploaded")))
+    journal.write("complete")
+"""
+
+
+def test_a_warm_shutdown_waits_for_receivers_threads_and_files(proj):
+    worker = proj.write(CLEANUP).start("-P", "threads", "-c", "1")
+    worker.signal(signal.SIGTERM)
+    worker.wait_for_log("still waiting for the app's bootsteps and shutdown receivers")
+    proj.open("receiver"), proj.open("thread")
+    assert worker.wait() == 0
+    assert proj.notes("uploaded") and (proj.folder / "journal").read_text() == "complete"
+
+
+def test_cleanup_that_outlasts_the_grace_period_is_logged(proj):
+    worker = proj.write(CLEANUP).configure(worker={"grace_period": "1s"}).start("-c", "1")
+    proj.open("receiver")
+    worker.stop()
+    assert "cutting off the app's threads and exit handlers" in worker.log()
+
+
+@pytest.mark.parametrize(("number", "how", "status"), [("SIGINT", "Warm", 1), ("SIGQUIT", "Cold", 1)])
+def test_a_signal_to_both_processes_counts_once(proj, number, how, status):
+    worker = proj.write("""
+        @signals.worker_shutting_down.connect
+        def stopping(sig, how, exitcode, **_):
+            note("stopping", sig, how, exitcode)
+
+        @signals.worker_shutdown.connect
+        def stopped(**_):
+            gate()
+    """).start("-c", "1")
+    main = descendants(worker.pid)[0]
+    os.kill(main, getattr(signal, number))
+    worker.signal(getattr(signal, number))
+    proj.noted("stopping")
+    proj.open()
+    assert worker.wait() == status and "exiting immediately" not in worker.log()
+    assert proj.notes("stopping") == [[number, how, status]]
+
+
+def test_the_apps_own_term_handler_is_called(proj):
+    proj.write("""
+        @signals.worker_ready.connect
+        def ready(**_):
+            before = signal.signal(signal.SIGTERM, lambda *given: (note("term"), before(*given)))
+    """).start("-c", "1").stop()
+    assert proj.notes("term") == [[]]
+
+
+@pytest.mark.parametrize(("pool", "target"), [("prefork", "getppid"), ("solo", "getpid")])
+def test_a_task_stops_the_worker_with_term(proj, pool, target):
+    worker = proj.write(f"""
+        @app.task(name="retire")
+        def retire():
+            os.kill(os.{target}(), signal.SIGTERM)
+            return "sent"
+    """).start("-P", pool, "-c", "1")
+    assert proj.call("retire") == "sent" and worker.wait() == 0
+
+
+def test_usr1_to_a_child_is_a_soft_time_limit(proj):
+    proj.write().start("-c", "1")
+    result = proj.send("held")
+    os.kill(proj.noted("held")[0][1], signal.SIGUSR1)
+    assert type(ended(result).result).__name__ == "SoftTimeLimitExceeded"
+
+
+@pytest.mark.parametrize("pool", ["prefork", "threads"])
+def test_a_tasks_subprocess_dies_with_the_worker(proj, pool):
+    worker = proj.write("""
+        import subprocess
+
+        @app.task(name="convert")
+        def convert(waits):
+            tool = subprocess.Popen(["sleep", "120"])
+            note("tool", tool.pid)
+            waits and tool.wait()
+    """).start("-P", pool, "-c", "1", "--max-tasks-per-child", "1")
+    proj.call("convert", False)
+    proj.send("convert", True)
+    tools = [pid for [pid] in proj.noted("tool", 2)]
+    assert all(map(is_alive, tools))
+    worker.kill()
+    eventually(lambda: not any(map(is_alive, tools)))
+
+
+BLOCKING = """
+from celery.worker.control import control_command
+
+@control_command()
+def block(state, is_deaf=False):
+    note("blocked")
+    while not is_open("unblock"):
+        try:
+            time.sleep(0.01)
+        except Exception:
+            if not is_deaf:
+                raise
+"""
+
+
+def test_a_child_is_killed_and_its_exit_noticed_while_the_main_process_is_blocked(proj):
+    worker = proj.write(BLOCKING).start("-c", "2")
+    stopped = proj.send("held", "never")
+    proj.send("held", "never")
+    children = [pid for _, pid in proj.noted("held", 2)]
+    proj.client.control.broadcast("block")
+    proj.noted("blocked")
+    stopped.revoke(terminate=True, signal="SIGKILL")
+    [left] = eventually(lambda: len(alive := list(filter(is_alive, children))) == 1 and alive)
+    os.kill(left, signal.SIGUSR2)
+    worker.wait_for_log(f"pid:{left} exited with 'signal 12 (SIGUSR2)'")
+    proj.open("unblock")
+    assert ended(stopped).state == "REVOKED" and proj.call("add", 1, 2) == 3
+
+
+@pytest.mark.slow
+@pytest.mark.limit(240)
+@pytest.mark.parametrize("is_deaf", [False, True])
+def test_a_handler_that_hangs_is_interrupted_or_its_process_replaced(proj, is_deaf):
+    worker = proj.write(BLOCKING).start("-c", "1")
+    main, running = descendants(worker.pid)[0], proj.send("held")
+    proj.noted("held")
+    proj.client.control.broadcast("block", {"is_deaf": is_deaf})
+    worker.wait_for_log("replacing it" if is_deaf else "HandlerTimeout", timeout=100)
+    assert proj.client.control.inspect(limit=1, timeout=WAIT).conf()
+    proj.open()
+    assert ended(running).state == "SUCCESS" and proj.call("add", 1, 2) == 3
+    eventually(lambda: is_alive(main) != is_deaf)
+
+
+def test_a_reload_runs_the_old_shutdown_before_the_new_startup(proj):
+    source = """
+        signals.worker_shutdown.connect(lambda **_: note("life", "shutdown", {0!r}), weak=False)
+        signals.worker_ready.connect(lambda **_: note("life", "ready", {0!r}), weak=False)
+        signals.task_prerun.connect(lambda **_: note("life", "task", {0!r}), weak=False)
+    """
+    worker = proj.write(source.format("old")).start("-c", "2")
+    old, running = descendants(worker.pid), proj.send("held")
+    proj.noted("held")
+    proj.write(source.format("new"))
+    worker.signal(signal.SIGHUP)
+    proj.noted("life", 3)
+    assert proj.call("add", 1, 2) == 3
+    expected = [["ready", "old"], ["task", "old"], ["shutdown", "old"], ["ready", "new"], ["task", "new"]]
+    assert proj.notes("life") == expected
+    proj.open()
+    assert running.get(timeout=WAIT) in old
+    eventually(lambda: not any(map(is_alive, old)))
+
+
+def test_a_new_child_does_not_use_the_main_processs_backend_client(proj):
+    proj.write("""
+        @signals.worker_ready.connect
+        def ready(**_):
+            app.backend.client.of_main = True
+
+        @app.task(name="shares")
+        def shares():
+            return hasattr(app.backend.client, "of_main")
+    """).start("-c", "1", "--max-tasks-per-child", "1")
+    assert [proj.call("shares") for _ in range(2)] == [False, False]
+
+
+def test_a_datetime_in_a_header_is_naive(proj):
+    proj.write("""
+        @app.task(name="look", bind=True)
+        def look(self):
+            return self.request.headers["at"].isoformat(), self.request.headers["all"][0].isoformat()
+    """).start("-c", "1")
+    moment = datetime(2030, 1, 2, 3, 4, 5)
+    assert proj.call("look", headers={"at": moment, "all": [moment]}) == [moment.isoformat()] * 2

@@ -1,0 +1,79 @@
+"""Starts and reaps the children of the prefork pool. The worker sends them its signals directly."""
+
+import gc
+import os
+import signal
+import sys
+import traceback
+from collections.abc import Callable
+from multiprocessing.process import AuthenticationString  # type: ignore[attr-defined]
+from typing import Any
+
+import billiard
+from celery import signals
+
+from . import children, django_connections
+from .channel import Channel, Role
+from .children import Setup
+from .loader import Loader
+from .main_loop import MainLoop
+
+
+class Forks:
+    """Create it when the pool starts."""
+
+    def __init__(self, setup: Setup, loader: Loader, loop: MainLoop, leave_main: Callable[[], None]) -> None:
+        self._setup = setup
+        self._loader = loader
+        self._leave_main = leave_main
+        self._processes: dict[int, Any] = {}
+        self._backend = setup.worker.app.backend
+        self._unused_backend = dict(vars(self._backend))
+        loop.on_turn = self._reap
+        signal.signal(signal.SIGCHLD, lambda *_: loop.wake())
+        signal.siginterrupt(signal.SIGCHLD, False)
+        # The collector would otherwise write to every object, and so copy the app's memory into each child.
+        gc.collect()
+        gc.freeze()
+
+    def start(self, number: int, role: Role, index: int, descriptor: int) -> None:
+        try:
+            self._processes[number] = process = self._fork(role, index, descriptor)
+        except OSError:
+            traceback.print_exc(file=sys.__stderr__)
+            self._loader.report_exit(number, 1)
+        else:
+            self._loader.report_fork(number, process.pid)
+        os.close(descriptor)
+
+    def _fork(self, role: Role, index: int, descriptor: int) -> Any:
+        """Through billiard, which resets the connection pools of Celery and kombu, and names the process for logs."""
+        parent = os.getpid()
+
+        def become_child() -> None:
+            os.setpgid(0, 0)
+            children.die_with_parent(parent)
+            signal.set_wakeup_fd(-1)
+            signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+            # billiard's process stands in for multiprocessing's here, and "spawn" can pickle only its own type of key.
+            process._config["authkey"] = AuthenticationString(process.authkey)
+            self._leave_main()
+            # Drops the clients that the backend has made in the main process. They stay referenced, because closing
+            # one could end its session there.
+            self._used_backend, self._backend.__dict__ = vars(self._backend), self._unused_backend
+            children.run_forked(self._setup, role, Channel(descriptor))
+
+        name = "ForkPoolWorker" if role is Role.TASKS else "AsyncWorker"
+        process = billiard.get_context("fork").Process(target=become_child, name=f"{name}-{index + 1}")
+        process.index = index
+        signals.worker_before_create_process.send(sender=self._setup.worker.pool)
+        django_connections.close_all()
+        process.start()
+        return process
+
+    def _reap(self) -> None:
+        for number, process in list(self._processes.items()):
+            if process.exitcode is not None:
+                del self._processes[number]
+                self._loader.report_exit(number, process.exitcode)
+                process._popen.close()

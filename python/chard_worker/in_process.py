@@ -1,0 +1,81 @@
+"""Runs tasks in the main process: the solo, threads and gevent pools."""
+
+import os
+import sys
+import threading
+import traceback
+from typing import Any
+
+from celery.app import trace
+
+from . import async_tasks, children, request_stacks
+from .channel import Channel, Role
+from .children import Setup
+from .execution import Executor
+from .loader import Loader
+from .main_loop import MainLoop
+from .pools.exclusive import ExclusivePool
+
+
+class InProcess:
+    """Create it when the pool starts. A role ends with the process, because its tasks may run until then."""
+
+    def __init__(self, setup: Setup, loader: Loader, loop: MainLoop) -> None:
+        self._setup = setup
+        self._loader = loader
+        self._loop = loop
+        app = setup.worker.app
+        request_stacks.install(app)
+        async_tasks.prepare_wrapped(app)
+        async_tasks.prepare(app, setup.async_tasks)
+        build_tracers(setup.worker)
+        self._executor = Executor(app, setup.worker.hostname)
+
+    def start(self, number: int, role: Role, index: int, descriptor: int) -> None:
+        self._loader.report_fork(number, os.getpid())
+        channel = Channel(descriptor)
+        if role is Role.TASKS and self._setup.pool == "solo":
+            self._start_solo(channel)
+        else:
+            threading.Thread(target=self._serve, args=(number, role, channel), daemon=True).start()
+
+    def _start_solo(self, channel: Channel) -> None:
+        """As in Celery, a task runs on the main thread, and timers wait for it."""
+        pool = ExclusivePool(channel, self._executor)
+        is_first = True
+
+        def run() -> None:
+            nonlocal is_first
+            if is_first:
+                # Now, because a `worker_ready` receiver may have installed a handler for the whole worker.
+                pool.remember_handlers()
+                is_first = False
+            while pool.run_next():
+                if not channel.buffer:
+                    return
+            self._loop.unwatch(channel.socket.fileno())
+
+        pool.begin()
+        self._loop.watch(channel.socket.fileno(), run)
+
+    def _serve(self, number: int, role: Role, channel: Channel) -> None:
+        try:
+            if role is Role.ASYNC_TASKS:
+                children.serve_async_tasks(channel, self._executor, children.new_event_loop())
+            elif self._setup.pool == "gevent":
+                from .pools.green import GeventPool
+
+                GeventPool(channel, self._executor).serve()
+            else:
+                from .pools.threads import ThreadPool
+
+                ThreadPool(channel, self._executor).serve()
+        except Exception:
+            traceback.print_exc(file=sys.__stderr__)
+            self._loader.report_exit(number, 1)
+
+
+def build_tracers(worker: Any) -> None:
+    app = worker.app
+    for name, task in app.tasks.items():
+        task.__trace__ = trace.build_tracer(name, task, app.loader, worker.hostname, app=app)

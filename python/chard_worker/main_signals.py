@@ -1,0 +1,79 @@
+"""The signal handlers of the main process. The worker decides what a signal means, whichever of the two gets it."""
+
+import os
+import signal
+import traceback
+from types import FrameType
+from typing import Any
+
+from celery import signals
+from celery.worker import state
+
+from .channel import FETCH_NOTICES
+from .job import current_job
+from .main_loop import MainLoop
+from .worker_calls import worker_calls
+
+_FORWARDED = signal.SIGTERM, signal.SIGINT, signal.SIGQUIT, signal.SIGHUP
+#: The functions that call the app's handlers and timers, and that log what those raise.
+_INTERRUPTIBLE = {("chard_worker.helper", "_handle"), ("kombu.asynchronous.hub", "fire_timers")}
+
+
+class HandlerTimeout(Exception):
+    """Raised in a receiver, handler, control command or timer that blocks the main process."""
+
+
+class MainSignals:
+    def __init__(self, worker: Any, loop: MainLoop) -> None:
+        self._worker = worker
+        self._loop = loop
+
+    def install(self) -> None:
+        for number in _FORWARDED:
+            signal.signal(number, _forward)
+        signal.signal(FETCH_NOTICES, lambda _, frame: self.fetch_notices(frame))
+        os.register_at_fork(after_in_child=_reset_in_fork)
+
+    def fetch_notices(self, frame: FrameType | None = None) -> None:
+        notices = worker_calls.ask("notices") or []
+        for notice in notices:
+            if notice["name"] == "stop":
+                self._stop(notice["cold"], notice["number"], notice["exitcode"], frame)
+        if frame and any(notice["name"] == "interrupt" for notice in notices) and _is_interruptible(frame):
+            raise HandlerTimeout("this code has blocked the worker's main process for too long")
+
+    def _stop(self, is_cold: bool, number: int | None, exitcode: int, frame: FrameType | None) -> None:
+        """What Celery's signal handlers do. As there, it runs in the middle of whatever the main thread is doing."""
+        try:
+            if number:
+                # A handler that the app has installed in place of Celery's. A terminal signals this process itself.
+                is_from_terminal = number != signal.SIGTERM and os.getpgrp() != os.getpid()
+                if callable(handler := signal.getsignal(number)) and handler is not _forward and not is_from_terminal:
+                    handler(number, frame)
+                signals.worker_shutting_down.send(
+                    sender=self._worker.hostname,
+                    sig=signal.Signals(number).name,
+                    how="Cold" if is_cold else "Warm",
+                    exitcode=exitcode,
+                )
+        finally:
+            flag = "should_terminate" if is_cold else "should_stop"
+            if number or getattr(state, flag) is None or getattr(state, flag) is False:
+                setattr(state, flag, exitcode)
+            self._loop.wake()
+
+
+def _forward(number: int, _frame: FrameType | None) -> None:
+    worker_calls.ask("signal", number=number)
+
+
+def _reset_in_fork() -> None:
+    """A process that the app forks, as `multiprocessing` does, must end on SIGTERM and is not part of a task."""
+    if signal.getsignal(signal.SIGTERM) is _forward:
+        signal.signal(signal.SIGTERM, signal.SIG_DFL)
+    current_job.set(None)
+
+
+def _is_interruptible(frame: FrameType) -> bool:
+    callers = {(one.f_globals.get("__name__"), one.f_code.co_name) for one, _ in traceback.walk_stack(frame)}
+    return bool(callers & _INTERRUPTIBLE)

@@ -1,0 +1,89 @@
+"""Calls from the main process to the worker. `Sources/ChardEngine/Python/PythonMainProcess.swift` answers them."""
+
+import _thread
+import contextlib
+import itertools
+import json
+import os
+import socket
+import struct
+from typing import Any
+
+_CALL = struct.Struct(">IBII")
+_CALL_KIND = 3
+_REPLY = struct.Struct(">IBIBI")
+#: A `timeval` of 0.1 s.
+_READ_TIMEOUT = struct.pack("ll", 0, 100_000)
+
+
+class WorkerCalls:
+    """Any thread, greenlet or signal handler may call, even while another call is in progress.
+
+    A call never yields to gevent, because a signal handler may run in gevent's hub. The worker answers at once.
+    """
+
+    def __init__(self) -> None:
+        self._descriptor = -1
+        self._owner = 0
+        self._lock = _thread.RLock()
+        self._numbers = itertools.count(1)
+        self._buffer = bytearray()
+        self._replies: dict[int, bytearray] = {}
+
+    def open(self, descriptor: int) -> None:
+        connection = socket.socket(fileno=descriptor)
+        # A signal handler's call may read the reply that the interrupted call is waiting for.
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, _READ_TIMEOUT)
+        connection.detach()
+        os.set_blocking(descriptor, True)
+        os.set_inheritable(descriptor, False)
+        self._descriptor, self._owner = descriptor, os.getpid()
+
+    @property
+    def is_open(self) -> bool:
+        """False before the worker has started, and in forked processes."""
+        return self._owner == os.getpid()
+
+    def close(self) -> None:
+        self._owner = 0
+        os.close(self._descriptor)
+
+    def ask(self, name: str, **arguments: Any) -> Any:
+        """The worker's reply, or None if there is no worker to ask."""
+        if not self.is_open:
+            return None
+        text = json.dumps({"name": name, **arguments}).encode()
+        with self._lock:
+            number = next(self._numbers)
+            frame = _CALL.pack(_CALL.size - 4 + len(text), _CALL_KIND, number, len(text)) + text
+            try:
+                while frame:
+                    frame = frame[os.write(self._descriptor, frame) :]
+                while number not in self._replies:
+                    self._read()
+            except ConnectionError:
+                return None
+            return json.loads(self._replies.pop(number))
+
+    def command(self, method: str, **arguments: Any) -> Any:
+        """Runs one of the worker's control commands, without the broker."""
+        reply = self.ask("command", method=method, arguments=arguments)
+        if isinstance(reply, dict) and "error" in reply:
+            raise ValueError(f"{method}: {reply['error']}")
+        return reply
+
+    def _read(self) -> None:
+        buffer = self._buffer
+        with contextlib.suppress(BlockingIOError):
+            if not (data := os.read(self._descriptor, 1 << 16)):
+                raise ConnectionResetError
+            buffer += data
+        while len(buffer) >= _REPLY.size:
+            length, _, number, _, _ = _REPLY.unpack_from(buffer)
+            if len(buffer) < length + 4:
+                break
+            self._replies[number] = buffer[_REPLY.size : length + 4]
+            del buffer[: length + 4]
+
+
+worker_calls = WorkerCalls()
