@@ -166,24 +166,40 @@ def test_a_task_may_have_annotations_that_only_type_checkers_can_resolve(proj):
 
 CLEANUP = """
 from concurrent.futures import ThreadPoolExecutor
-uploads, journal = ThreadPoolExecutor(1), open("journal", "a")
+uploads = ThreadPoolExecutor(1)
 
 @signals.worker_shutdown.connect
 def upload(**_):
     note("uploading")
     gate("receiver")
     uploads.submit(lambda: (gate("thread"), note("uploaded")))
-    journal.write("complete")
 """
 
 
-def test_a_warm_shutdown_waits_for_receivers_threads_and_files(proj):
+def test_a_warm_shutdown_waits_for_receivers_and_threads(proj):
     worker = proj.write(CLEANUP).start("-P", "threads", "-c", "1")
     worker.signal(signal.SIGTERM)
     worker.wait_for_log("still waiting for the app's bootsteps and shutdown receivers")
     proj.open("receiver"), proj.open("thread")
     assert worker.wait() == 0
-    assert proj.notes("uploaded") and (proj.folder / "journal").read_text() == "complete"
+    assert proj.notes("uploaded")
+
+
+@pytest.mark.parametrize("pool", POOLS)
+def test_the_apps_files_are_closed_at_exit(proj, pool):
+    """Python closes them only if nothing, such as an idle thread, still refers to the app."""
+    asynchronous = "async " * (pool != "gevent")
+    worker = proj.write(f"""
+        journal = open("journal", "a")
+        signals.worker_shutdown.connect(lambda **_: journal.write("complete"), weak=False)
+
+        @app.task(name="other")
+        {asynchronous}def other():
+            return 1
+    """).start("-P", pool, "-c", "1")
+    assert (proj.call("add", 1, 2), proj.call("other")) == (3, 1)
+    worker.stop()
+    assert (proj.folder / "journal").read_text() == "complete"
 
 
 def test_cleanup_that_outlasts_the_grace_period_is_logged(proj):

@@ -2,13 +2,12 @@
 
 import os
 import sys
-import threading
 import traceback
 from typing import Any
 
 from celery.app import trace
 
-from . import async_tasks, children, request_stacks
+from . import async_tasks, children, own_threads, request_stacks
 from .channel import Channel, Role
 from .children import Setup
 from .execution import Executor
@@ -37,7 +36,7 @@ class InProcess:
         if role is Role.TASKS and self._setup.pool == "solo":
             self._start_solo(channel)
         else:
-            threading.Thread(target=self._serve, args=(number, role, channel), daemon=True).start()
+            own_threads.start(self._serve, number, role, channel)
 
     def _start_solo(self, channel: Channel) -> None:
         """As in Celery, a task runs on the main thread, and timers wait for it."""

@@ -6,9 +6,10 @@ for the worker's orders. `Sources/ChardEngine/Python/PythonMainProcess.swift` is
 
 import contextlib
 import functools
+import gc
 import os
 import signal
-import threading
+import socket
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -18,7 +19,7 @@ from celery.utils.log import get_logger
 from celery.worker import state
 from celery.worker.worker import WorkController
 
-from . import children, compatibility, loader, stand_ins, worker_state
+from . import children, compatibility, loader, own_threads, stand_ins, worker_state
 from .channel import Channel, Role
 from .children import Setup
 from .consumer import ConsumerSteps
@@ -96,6 +97,12 @@ class MainProcess:
             self._announce(is_cold=False)
             worker_calls.ask("stopped")
             self._wait_while_stopping(lambda: False)
+        # At exit, Python closes the app's files only if it can collect them.
+        if self._requests:
+            with contextlib.suppress(OSError):
+                self._requests.socket.shutdown(socket.SHUT_RD)
+        own_threads.join()
+        gc.unfreeze()
 
     def _announcing(self, method: Callable[..., None], is_cold: bool) -> Callable[..., None]:
         @functools.wraps(method)
@@ -179,7 +186,7 @@ class MainProcess:
         channel.send_ready()
         if self._setup and self._setup.pool == "solo":
             # The main thread may be in a task for hours.
-            threading.Thread(target=serve_all, daemon=True).start()
+            own_threads.start(serve_all)
         else:
             self._loop.watch(descriptor, serve_one)
 

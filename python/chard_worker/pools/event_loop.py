@@ -13,6 +13,7 @@ import threading
 from collections.abc import Callable, Coroutine
 from typing import Any
 
+from .. import own_threads
 from ..async_orm import AsyncORM
 from ..channel import STOP, Channel
 from ..execution import Executor
@@ -25,7 +26,8 @@ except ImportError:
     greenlet = None
 
 _TRACER_THREADS = 4
-_Inbox = queue.SimpleQueue[Callable[[], object]]
+#: None ends the thread.
+_Inbox = queue.SimpleQueue[Callable[[], object] | None]
 
 
 class EventLoopPool(SharedPool):
@@ -34,7 +36,8 @@ class EventLoopPool(SharedPool):
         self._loop = loop
         self._orm = AsyncORM()
         self._thread = threading.local()
-        self._inboxes = itertools.cycle([self._start_thread() for _ in range(_TRACER_THREADS if greenlet else 0)])
+        self._all_inboxes = [self._start_thread() for _ in range(_TRACER_THREADS if greenlet else 0)]
+        self._inboxes = itertools.cycle(self._all_inboxes)
 
     def serve(self) -> None:
         def read() -> None:
@@ -42,9 +45,11 @@ class EventLoopPool(SharedPool):
                 SharedPool.serve(self)
             finally:
                 self._loop.call_soon_threadsafe(self._loop.stop)
+                for inbox in self._all_inboxes:
+                    inbox.put(None)
 
         asyncio.set_event_loop(self._loop)
-        threading.Thread(target=read, daemon=True).start()
+        own_threads.start(read)
         while True:
             # A task's subtask that calls `sys.exit` must not end the other tasks.
             with contextlib.suppress(SystemExit, KeyboardInterrupt):
@@ -53,11 +58,12 @@ class EventLoopPool(SharedPool):
     def _start_thread(self) -> _Inbox:
         def work() -> None:
             self._thread.inbox = inbox
-            while True:
-                inbox.get()()
+            while step := inbox.get():
+                step()
+                del step
 
         inbox = _Inbox()
-        threading.Thread(target=work, daemon=True).start()
+        own_threads.start(work)
         return inbox
 
     def start(self, job: Job) -> None:

@@ -4,10 +4,14 @@ import ctypes
 import queue
 import threading
 
+from .. import own_threads
 from ..channel import Channel
 from ..execution import Executor
 from ..job import Job
 from .shared import SharedPool, exception_type
+
+#: None ends the thread.
+_Inbox = queue.SimpleQueue[Job | None]
 
 
 class ThreadPool(SharedPool):
@@ -15,20 +19,24 @@ class ThreadPool(SharedPool):
 
     def __init__(self, channel: Channel, executor: Executor) -> None:
         super().__init__(channel, executor)
-        self._idle: list[queue.SimpleQueue[Job]] = []
+        self._idle: list[_Inbox] = []
         self._interrupting = threading.Lock()
+
+    def serve(self) -> None:
+        super().serve()
+        for inbox in self._idle:
+            inbox.put(None)
 
     def start(self, job: Job) -> None:
         if self._idle:
             inbox = self._idle.pop()
         else:
-            inbox = queue.SimpleQueue()
-            threading.Thread(target=self._work, args=(inbox,), daemon=True).start()
+            inbox = _Inbox()
+            own_threads.start(self._work, inbox)
         inbox.put(job)
 
-    def _work(self, inbox: queue.SimpleQueue[Job]) -> None:
-        while True:
-            job = inbox.get()
+    def _work(self, inbox: _Inbox) -> None:
+        while job := inbox.get():
             end = self._executor.run(job)
             # Before the worker can send the next job.
             self._idle.append(inbox)

@@ -1,0 +1,23 @@
+"""The threads that this package starts. They are daemons, so that a task that hangs cannot keep the process alive."""
+
+import threading
+import time
+import weakref
+from collections.abc import Callable
+from typing import Any
+
+_JOIN_SECONDS = 1.0
+_threads: "weakref.WeakSet[threading.Thread]" = weakref.WeakSet()
+
+
+def start(target: Callable[..., object], *args: Any) -> None:
+    thread = threading.Thread(target=target, args=args, daemon=True)
+    thread.start()
+    _threads.add(thread)
+
+
+def join() -> None:
+    """Gives the threads a moment to end, after their sockets have been closed."""
+    end = time.monotonic() + _JOIN_SECONDS
+    for thread in list(_threads):
+        thread.join(max(0, end - time.monotonic()))
