@@ -232,3 +232,48 @@ except patches.IncompatibleLibrary as error:
 """
     release(tmp_path, "celery", ("events/dispatcher.py", r"self\._publish\(", "self._send("))
     assert "EventDispatcher.publish no longer uses _publish" in run(ALL_ENTRIES + source, path=[tmp_path])
+
+
+@pytest.mark.chard
+def test_every_function_that_a_worker_has_replaced_is_in_the_list(proj, chard, listed):
+    """Finds the patches that are applied to a class which is known only at run time."""
+    source = f"""
+        from chard_worker import encryption, outbox
+        encryption.setup(app, FOLDER + "/keys", write=False)
+
+        @app.task(name="patched")
+        def patched():
+            modules = [module for name, module in list(sys.modules.items()) if name.partition(".")[0] in {LIBRARIES}]
+            classes = [one for module in modules for one in vars(module).values() if issubclass(type(one), type)]
+            return sorted({{
+                name for owner in modules + classes for name, value in vars(owner).items()
+                if type(value) is type(note) and "/chard_worker/" in value.__code__.co_filename
+            }})
+    """
+    chard("encryption", "add-key", "--key-file", "keys")
+    proj.write(source).start("-c", "1")
+    patched = set(proj.call("patched"))
+    assert {"mark_as_done", "basic_publish"} <= patched
+    assert not patched - listed, "add these names to python/chard_worker/patches/declared.py"
+
+
+@pytest.mark.chard
+@pytest.mark.parametrize(
+    ("edit", "text"),
+    [CHANGES[0], CHANGES[2], (("backends/redis.py", r"\b_set\b(?=[,(])", "_store"), "RedisBackend._set is missing")],
+    ids=["tracer", "imported name", "backend"],
+)
+def test_a_worker_runs_nothing_with_a_changed_celery(proj, tmp_path, edit, text):
+    proj.write().send("held")
+    done = proj.run("worker", PYTHONPATH=str(release(tmp_path / "newer", "celery", edit)), CHARD_PYTHON=sys.executable)
+    assert done.returncode != 0 and "Traceback" not in done.stderr
+    assert "cannot work with celery 9.0.0" in done.stderr and text in done.stderr
+    assert proj.bare.ready("celery") == 1 and not proj.notes("held")
+
+
+@pytest.mark.chard
+def test_a_worker_warns_of_an_untested_celery_and_runs(proj, tmp_path):
+    newer = release(tmp_path / "newer", "celery")
+    worker = proj.write().start("-c", "1", PYTHONPATH=str(newer), CHARD_PYTHON=sys.executable)
+    assert proj.call("add", 1, 2) == 3
+    assert len(re.findall(r"WARNING.* celery 9\.0\.0 is not tested", worker.log())) == 1
