@@ -110,6 +110,7 @@ _CHILDREN = (
 )
 
 _STEPS = "run the app's bootsteps"
+_CONTROL = "let the app control the worker"
 _STATE = "show the worker's state"
 
 _MAIN_PROCESS = (
@@ -135,6 +136,20 @@ _MAIN_PROCESS = (
     Entry("celery.worker.consumer.consumer:Consumer.connection_for_read", _STEPS, "self heartbeat"),
     Entry("celery.worker.consumer.consumer:Consumer.perform_pending_operations", _STEPS, "self"),
     Entry("celery.concurrency.prefork:TaskPool.on_start", "reject the use of Celery's pool", uses="_pool"),
+    Entry("celery.worker.worker:WorkController.stop", "stop the worker", "self"),
+    Entry("celery.worker.worker:WorkController.terminate", "stop the worker", "self"),
+    Entry("celery.worker.worker:WorkController.stats", _STATE, "self", exact=True),
+    Entry("celery.worker.consumer.consumer:Consumer.start", _STEPS, "self", exact=True, uses="restart_count"),
+    Entry("celery.worker.consumer.consumer:Consumer.add_task_queue", _CONTROL, "self queue", uses="task_consumer"),
+    Entry("celery.worker.consumer.consumer:Consumer.cancel_task_queue", _CONTROL, "self queue", exact=True),
+    Entry("celery.concurrency.prefork:TaskPool.on_start", _CONTROL, uses="grow shrink"),
+    Entry("celery.concurrency.prefork:TaskPool.restart", _CONTROL, "self", exact=True),
+    Entry("celery.concurrency.prefork:TaskPool.terminate_job", _CONTROL, "self pid signal", exact=True),
+    Entry("celery.concurrency.prefork:TaskPool.info", _STATE),
+    Entry("celery.concurrency.prefork:TaskPool.num_processes", _STATE),
+    Entry("celery.worker.request:Request.terminate", _CONTROL, "self pool signal", exact=True),
+    Entry("celery.utils.collections:LimitedSet.__init__", _STATE, "self maxlen expires data"),
+    Entry("celery.utils.collections:LimitedSet.add", _STATE, "self item now", exact=True),
     Entry("celery.worker.heartbeat:Heart.__init__", "send heartbeat_sent", "self timer eventer interval"),
     Entry("kombu.asynchronous:Hub.create_loop", _STEPS, "self"),
     Entry("kombu.asynchronous:Hub.fire_timers", "interrupt a timer that hangs", "self", frame=True),
