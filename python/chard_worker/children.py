@@ -9,6 +9,7 @@ import traceback
 from dataclasses import dataclass
 from typing import Any, NoReturn
 
+from celery import platforms
 from celery.concurrency import prefork
 
 from . import async_tasks, request_stacks
@@ -58,7 +59,10 @@ def _run_tasks(setup: Setup, role: Role, channel: Channel) -> None:
     else:
         async_tasks.prepare_wrapped(app)
     inherited = {number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGHUP)}
+    # Done already. Celery's way imports cffi if it is installed, which costs each child several megabytes.
+    set_pdeathsig, platforms.set_pdeathsig = platforms.set_pdeathsig, lambda _: None
     prefork.process_initializer(app, hostname)
+    platforms.set_pdeathsig = set_pdeathsig
     for number, handler in inherited.items():
         if signal.getsignal(number) is signal.SIG_DFL:
             signal.signal(number, handler)
