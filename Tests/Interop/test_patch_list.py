@@ -24,8 +24,8 @@ DOCUMENTED = set(
     kombu.utils.encoding kombu.utils.json kombu.utils.url
     """.split()
 )
-#: Private names of the standard library, and those that the package gives to objects of its own.
-NOT_BORROWED = {"_replace", "_items"}
+#: Private names of the standard library and Sentry, and those that the package gives to objects of its own.
+NOT_BORROWED = {"_replace", "_items", "_worker", "_queue"}
 ALL_ENTRIES = """
 from chard_worker import patches
 from chard_worker.patches import declared

@@ -104,7 +104,8 @@ def test_6036_a_replacement_inherits_no_connection(proj):
     proj.send("held")
     [[_, child]] = proj.noted("held")
     links = [os.readlink(path) for path in Path(f"/proc/{child}/fd").iterdir()]
-    assert sum(link.startswith("socket:") for link in links) == 1, "only its socket to the worker"
+    tcp = {f"socket:[{line.split()[9]}]" for line in Path("/proc/net/tcp").read_text().splitlines()[1:]}
+    assert tcp and not tcp & set(links)
 
 
 def test_6500_two_long_tasks_start_together_on_two_workers(proj):

@@ -1,6 +1,7 @@
 """The life of a child of the prefork pool."""
 
 import atexit
+import contextlib
 import ctypes
 import os
 import signal
@@ -39,6 +40,7 @@ def die_with_parent(parent: int) -> None:
 def run_forked(setup: Setup, role: Role, channel: Channel) -> NoReturn:
     # The main process runs the handlers that were registered before the fork.
     atexit._clear()
+    _forget_sentry_events()
     status = 0
     try:
         _run_tasks(setup, role, channel)
@@ -46,6 +48,14 @@ def run_forked(setup: Setup, role: Role, channel: Channel) -> NoReturn:
         traceback.print_exc(file=sys.__stderr__)
         status = 1
     exit_process(status)
+
+
+def _forget_sentry_events() -> None:
+    """The main process sends its own. A child would wait at its exit for one that was being sent during the fork."""
+    if sentry := sys.modules.get("sentry_sdk"):
+        with contextlib.suppress(AttributeError):
+            sender = sentry.get_client().transport._worker
+            sender._queue = type(sender._queue)(sender._queue.maxsize)
 
 
 def _run_tasks(setup: Setup, role: Role, channel: Channel) -> None:

@@ -12,7 +12,7 @@ from typing import Any
 import billiard
 from celery import signals
 
-from . import children, django_connections
+from . import children, django_connections, inherited_sockets
 from .channel import Channel, Role
 from .children import Setup
 from .loader import Loader
@@ -29,6 +29,7 @@ class Forks:
         self._processes: dict[int, Any] = {}
         self._backend = setup.worker.app.backend
         self._unused_backend = dict(vars(self._backend))
+        self._first_sockets = set(inherited_sockets.open_sockets().values())
         loop.on_turn = self._reap
         signal.signal(signal.SIGCHLD, lambda *_: loop.wake())
         signal.siginterrupt(signal.SIGCHLD, False)
@@ -58,8 +59,8 @@ class Forks:
             # billiard's process stands in for multiprocessing's here, and "spawn" can pickle only its own type of key.
             process._config["authkey"] = AuthenticationString(process.authkey)
             self._leave_main()
-            # Drops the clients that the backend has made in the main process. They stay referenced, because closing
-            # one could end its session there.
+            inherited_sockets.disconnect(keep=self._first_sockets)
+            # Forgets the clients that the backend has made in the main process, without running their finalizers.
             self._used_backend, self._backend.__dict__ = vars(self._backend), self._unused_backend
             children.run_forked(self._setup, role, Channel(descriptor))
 
