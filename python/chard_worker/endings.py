@@ -1,4 +1,4 @@
-"""The helper's part for tasks that no child has ended: their state, errbacks, handlers and signals."""
+"""The main process's part for tasks that no child has ended: their state, errbacks, handlers and signals."""
 
 import contextlib
 import importlib
@@ -9,15 +9,16 @@ from typing import Any
 from billiard.einfo import ExceptionInfo
 from celery import signals, states
 from celery.app.trace import Context, task_has_custom
-from celery.exceptions import TimeLimitExceeded
+from celery.exceptions import InvalidTaskError, TimeLimitExceeded
 from celery.utils.log import get_logger
 from celery.worker.request import Request
-from kombu.exceptions import EncodeError
+from kombu.exceptions import DecodeError, EncodeError
 from kombu.utils.encoding import safe_repr
 
 from . import channel, chords
 from .celery_request import RecordedRequest
 from .channel import End
+from .compatibility import pool_name
 from .message import Message
 
 #: Whether this version of Celery runs a task's failure handlers after a hard time limit.
@@ -34,7 +35,9 @@ class Endings:
         get_logger("celery.worker.consumer.consumer").error("%s", line)
 
     def received(self, message: Message) -> None:
-        signals.task_received.send(sender=self._worker.consumer, request=self._request(message).request)
+        # The task of a message that cannot be decoded never starts.
+        if self._unpack(message):
+            signals.task_received.send(sender=self._worker.consumer, request=self._recorded(message, False).request)
 
     def soft_limit(self, message: Message, limit: float) -> None:
         self._request(message).request.on_timeout(True, limit)
@@ -51,6 +54,8 @@ class Endings:
     def lost(self, message: Message, exception: dict[str, Any], late: bool, requeues: bool) -> End:
         recorded = self._request(message, late)
         request, error = recorded.request, _exception(exception)
+        # Without children, Celery's whole worker is lost, so the broker delivers its unacknowledged messages again.
+        requeues = requeues or pool_name(self._worker) != "prefork"
         with _running(request, acks_late=late, reject_on_worker_lost=requeues):
             request.on_failure(_info(error))
             if "task-succeeded" in recorded.events:
@@ -91,12 +96,19 @@ class Endings:
                 backend.mark_as_revoked(task_id, reason="revoked")
 
     def unknown(self, message: Message, exception: dict[str, Any], task_id: str, stores: bool) -> None:
-        error = self._refuse(message, exception, task_id, stores)
+        self._refuse(message, exception, task_id, stores)
         name = message.headers.get("task")
+        # Celery stores `NotRegistered`, but sends the error of its lookup.
+        error = KeyError(name)
         signals.task_unknown.send(sender=self._worker.consumer, message=message, exc=error, name=name, id=task_id)
 
     def invalid(self, message: Message, exception: dict[str, Any] | None, task_id: str | None, stores: bool) -> None:
         error = self._refuse(message, exception, task_id, stores) if exception else None
+        # Celery sends no signal for a broken body, and no exception for a message that is not a task.
+        if isinstance(error, DecodeError):
+            return
+        if isinstance(error, InvalidTaskError) and "task" not in message.headers:
+            error = None
         signals.task_rejected.send(sender=self._worker.consumer, message=message, exc=error)
 
     def errback(self, task: str, args: list[Any], kwargs: dict[str, Any]) -> End:
@@ -114,13 +126,19 @@ class Endings:
             self._app.backend.mark_as_failure(task_id, error, request=request)
         return error
 
-    def _unpack(self, message: Message) -> None:
+    def _unpack(self, message: Message) -> bool:
         # A message whose body is broken still has a caller to notify.
-        with contextlib.suppress(Exception):
+        try:
             message.unpack(self._accept)
+        except Exception:
+            return False
+        return True
 
     def _request(self, message: Message, late: bool = False) -> RecordedRequest:
         self._unpack(message)
+        return self._recorded(message, late)
+
+    def _recorded(self, message: Message, late: bool) -> RecordedRequest:
         return RecordedRequest(self._app.tasks[message.headers["task"]], message, self._worker.hostname, late)
 
 

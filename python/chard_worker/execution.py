@@ -11,9 +11,11 @@ from typing import Any
 from billiard.einfo import ExceptionInfo
 from celery import signals, states
 from celery.app import trace
-from celery.exceptions import Reject
+from celery.exceptions import InvalidTaskError, Reject, WorkerShutdown, WorkerTerminate
 from celery.utils.log import get_logger
+from celery.worker import state
 from kombu import Exchange, Queue
+from kombu.exceptions import ContentDisallowed
 from kombu.serialization import prepare_accept_content
 from kombu.utils.encoding import safe_repr
 
@@ -32,8 +34,10 @@ _KINDS = {states.RETRY: channel.RETRIED, states.REJECTED: channel.REJECTED, stat
 class Executor:
     """Create it once per process, after the tracers have been built."""
 
-    def __init__(self, app: Any, hostname: str) -> None:
+    def __init__(self, app: Any, hostname: str, tasks_stop_worker: bool = False) -> None:
         self._app = app
+        #: Whether a task can raise `WorkerShutdown`, as in Celery's solo and gevent pools.
+        self._tasks_stop_worker = tasks_stop_worker
         self._hostname = hostname
         self._tasks = app.tasks
         self._queues = app.amqp.queues
@@ -75,6 +79,8 @@ class Executor:
             return End(channel.UNSTORED, text=safe_repr(error), traceback=traceback.format_exc())
         except (SystemExit, KeyboardInterrupt) as error:
             code = getattr(error, "code", 1)
+            if self._tasks_stop_worker and isinstance(error, (WorkerShutdown, WorkerTerminate)):
+                setattr(state, "should_stop" if isinstance(error, WorkerShutdown) else "should_terminate", code or 0)
             return End(channel.EXITED, text=f"exitcode {code if isinstance(code, int) else int(code is not None)}")
         except BaseException as error:
             # Such as `asyncio.CancelledError`. Celery's pool reports these to the request, not the tracer.
@@ -124,7 +130,8 @@ class Executor:
                 backend.mark_as_failure(task_id, error, request=trace.Context(message.request(self._hostname)))
         except Exception as failure:
             return End(channel.UNSTORED, text=safe_repr(failure))
-        signals.task_rejected.send(sender=None, message=message, exc=error)
+        if isinstance(error, (ContentDisallowed, InvalidTaskError)):
+            signals.task_rejected.send(sender=None, message=message, exc=error)
         return End(channel.UNDECODABLE, channel.REJECT, safe_repr(error))
 
 

@@ -28,7 +28,7 @@ class InProcess:
         async_tasks.prepare_wrapped(app)
         async_tasks.prepare(app, setup.async_tasks)
         build_tracers(setup.worker)
-        self._executor = Executor(app, setup.worker.hostname)
+        self._executor = Executor(app, setup.worker.hostname, tasks_stop_worker=setup.pool != "threads")
 
     def start(self, number: int, role: Role, index: int, descriptor: int) -> None:
         self._loader.report_fork(number, os.getpid())
