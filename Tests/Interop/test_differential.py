@@ -71,5 +71,5 @@ def test_every_allowed_difference_is_looked_for():
     for row, entries in allowed.ROWS.items():
         assert entries, row
         for entry in entries:
-            assert entry.subjects and entry.patterns, row
-            assert set(CASES) & set(product([entry.scenario], entry.pools, entry.celery)), row
+            assert entry.subjects and entry.patterns and set(entry.scenarios) <= set(SCENARIOS), row
+            assert set(CASES) & set(product(entry.scenarios, entry.pools, entry.celery)), row

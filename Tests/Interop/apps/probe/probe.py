@@ -283,6 +283,9 @@ class Actions:
         os.kill(os.getppid(), signal.SIGTERM)
         wait_for_gate(task)
 
+    def raise_shutdown(task):
+        raise WorkerShutdown(5)
+
     def set_should_stop(task):
         state.should_stop = 4
 

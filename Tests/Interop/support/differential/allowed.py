@@ -3,11 +3,11 @@
 from fnmatch import fnmatchcase
 from typing import NamedTuple
 
-from .scenarios import POOLS, VERSIONS
+from .scenarios import POOLS, SCENARIOS, VERSIONS
 
 
 class Allowed(NamedTuple):
-    scenario: str
+    scenarios: list[str]
     #: As in `Difference`.
     subjects: list[str]
     #: Texts of differences, in which * stands for anything.
@@ -17,8 +17,14 @@ class Allowed(NamedTuple):
     celery: tuple[str, ...] = VERSIONS
 
 
+def only_in_chard(*lines):
+    return [f"+ main {event}" for line in lines for event in line.split()]
+
+
 PREFORK, WITHOUT_CHILDREN = ("prefork",), ("solo", "threads", "gevent")
 OLDEST, NEWEST = ("5.3",), ("5.7",)
+ENDINGS, COLD = ["endings"], ["cold_shutdown"]
+FORKING = [name for name in SCENARIOS if name not in ("import_fails", "setup_receiver_exits")]
 INVALID = ["undecodable", "disallowed content", "not a task"]
 
 FAILURE_HANDLERS = ["+ main on_failure", "+ main after_return"]
@@ -28,10 +34,27 @@ FAILURE_STORED = [
     "final result.result: null -> *",
     "final result.children: null -> []",
 ]
+FAILED = FAILURE_HANDLERS + FAILURE_REPORTS + FAILURE_STORED
+SECOND_STARTUP = only_in_chard(
+    "import import_modules celeryd_init worker_init after_setup_logger after_setup_task_logger celeryd_after_setup",
+    "TimerStep.init TimerStep.create TimerStep.start PoolStep.init PoolStep.create PoolStep.start",
+    "ConsumerStep.init ConsumerStep.create ConsumerStep.start worker_ready",
+)
+WARM_SHUTDOWN = only_in_chard(
+    "worker_shutting_down TimerStep.close PoolStep.close ConsumerStep.close",
+    "ConsumerStep.stop PoolStep.stop TimerStep.stop ConsumerStep.shutdown worker_shutdown atexit",
+)
+SECOND_RUN = [
+    *only_in_chard("task_received task_prerun before_start run on_success task_success after_return task_postrun"),
+    "- final queued",
+    'final result.status: "PENDING" -> "SUCCESS"',
+    "final result.children: null -> []",
+]
 #: Celery lets the task run to its end.
-INTERRUPTED = ["+ main raised", "- main on_success", "- main task_success"]
+NO_SUCCESS = ["- main on_success", "- main task_success"]
 TERMINATED = [
-    *INTERRUPTED,
+    *NO_SUCCESS,
+    "+ main raised",
     "- main after_return",
     'main task_postrun.state: "SUCCESS" -> null',
     "+ main task_revoked",
@@ -42,7 +65,7 @@ TERMINATED = [
 
 def timed_out(error):
     return [
-        *INTERRUPTED,
+        *NO_SUCCESS,
         *FAILURE_REPORTS,
         "+ main on_failure",
         'main after_return.status: "SUCCESS" -> "FAILURE"',
@@ -60,40 +83,47 @@ def moved_to_child(*events):
 #: The keys are the first column of the table.
 ROWS = {
     "A message is rejected, invalid or for an unknown task": [
-        Allowed("endings", ["reject", "late reject", "unknown task", *INVALID], ["+ final dead-lettered"]),
+        Allowed(ENDINGS, ["reject", "late reject", "unknown task", *INVALID], ["+ final dead-lettered"]),
     ],
     "The caller of an invalid message or an unknown task": [
-        Allowed("endings", INVALID, FAILURE_STORED),
-        Allowed("endings", ["unknown task"], ["+ main errback"]),
-        Allowed("endings", ["undecodable"], ["+ main task_rejected"]),
+        Allowed(ENDINGS, INVALID, FAILURE_STORED),
+        Allowed(ENDINGS, ["unknown task"], ["+ main errback"]),
     ],
     "A child crashes, or a task calls `sys.exit()`": [
-        Allowed("endings", ["crash", "late crash", "sys.exit"], FAILURE_HANDLERS, PREFORK),
-        Allowed("endings", ["sys.exit"], FAILURE_HANDLERS + FAILURE_REPORTS, WITHOUT_CHILDREN),
+        Allowed(ENDINGS, ["crash", "late crash", "sys.exit"], FAILURE_HANDLERS, PREFORK),
+        Allowed(ENDINGS, ["sys.exit"], FAILED, ("threads", "gevent")),
+        Allowed(["exit_without_child"], ["sys.exit"], FAILED),
+        Allowed(["exit_without_child"], ["worker"], ["+ main worker_shutting_down", "final exit.status: 1 -> 0"]),
+    ],
+    "The main process crashes": [
+        Allowed(["crash_without_child"], ["worker"], [*SECOND_STARTUP, *WARM_SHUTDOWN, "final exit.status: -9 -> 0"]),
+        Allowed(["crash_without_child"], ["crash"], SECOND_RUN),
     ],
     "Handlers after a hard time limit": [
-        Allowed("endings", ["hard limit"], ["- main errback", "- main task_failure"], PREFORK, NEWEST),
+        Allowed(ENDINGS, ["hard limit"], ["- main errback", "- main task_failure"], PREFORK, NEWEST),
         Allowed(
-            "endings",
+            ENDINGS,
             ["hard limit"],
             [f'main {handler}.current: null -> "hard limit"' for handler in ("on_failure", "after_return")],
             ("prefork", "gevent"),
             NEWEST,
         ),
         Allowed(
-            "endings",
+            ENDINGS,
             ["hard limit"],
             [*FAILURE_HANDLERS, "- main errback", 'main task_failure.traceback: "<text>" -> "<traceback>"'],
             PREFORK,
             OLDEST,
         ),
+        Allowed(ENDINGS, ["hard limit"], [*FAILURE_HANDLERS, "+ main task_failure"], ("gevent",), OLDEST),
     ],
     "Time limits outside the prefork pool": [
         Allowed(
-            "endings",
+            ENDINGS,
             ["soft limit"],
             [
                 *timed_out("SoftTimeLimitExceeded"),
+                "+ main raised",
                 'main task_postrun.retval: null -> "SoftTimeLimitExceeded()"',
                 'main task_postrun.state: "SUCCESS" -> "FAILURE"',
                 "final result.traceback: false -> true",
@@ -101,29 +131,58 @@ ROWS = {
             WITHOUT_CHILDREN,
         ),
         Allowed(
-            "endings",
+            ENDINGS,
             ["hard limit"],
-            [*timed_out("TimeLimitExceeded"), 'main task_postrun.state: "SUCCESS" -> null'],
+            [*timed_out("TimeLimitExceeded"), "+ main raised", 'main task_postrun.state: "SUCCESS" -> null'],
             ("threads",),
         ),
+        Allowed(ENDINGS, ["hard limit"], ['main raised.error: "Timeout" -> "SystemExit"'], ("gevent",)),
+        Allowed(["hard_limit_without_child"], ["hard limit"], [*timed_out("TimeLimitExceeded"), "- main task_postrun"]),
+        Allowed(["hard_limit_without_child"], ["worker"], [*SECOND_STARTUP, "+ main worker_process_init"]),
     ],
     "`revoke(terminate=True)` outside the prefork pool": [
-        Allowed("endings", ["terminated"], TERMINATED, ("solo", "threads")),
-        Allowed("endings", ["terminated"], TERMINATED, ("gevent",), OLDEST),
+        Allowed(ENDINGS, ["terminated"], TERMINATED, ("solo", "threads")),
+        Allowed(ENDINGS, ["terminated"], TERMINATED, ("gevent",), OLDEST),
+        Allowed(ENDINGS, ["terminated"], ['main raised.error: "GreenletExit" -> "SystemExit"'], ("gevent",), NEWEST),
+    ],
+    "A cold shutdown stops a task that has no `acks_late`": [
+        Allowed(COLD, ["cancelled"], FAILED, celery=OLDEST),
+        Allowed(
+            COLD,
+            ["cancelled"],
+            [
+                *FAILURE_HANDLERS,
+                *FAILURE_REPORTS,
+                "- main on_retry",
+                "- main task_retry",
+                'final result.status: "RETRY" -> "FAILURE"',
+                'final result.result: *"Retry"* -> *"WorkerLostError"*',
+            ],
+            celery=NEWEST,
+        ),
+    ],
+    "The exit status after a cold shutdown": [
+        Allowed([*COLD, "soft_shutdown", "remapped_term"], ["worker"], ["final exit.status: 0 -> 1"]),
+    ],
+    "The exit status if the app cannot be imported": [
+        Allowed(["import_fails"], ["worker"], ["final exit.status: 2 -> 1"]),
     ],
     "A custom `Request` class": [
-        Allowed("endings", ["own request", "own request failure"], ["+ main Request.on_success"], WITHOUT_CHILDREN),
+        Allowed(ENDINGS, ["own request", "own request failure"], ["+ main Request.on_success"], WITHOUT_CHILDREN),
         Allowed(
-            "endings",
+            ENDINGS,
             ["own request", "own request failure"],
             ["+ child Request.on_success", *moved_to_child("Request.on_accepted")],
             PREFORK,
         ),
-        Allowed("endings", ["own request failure"], moved_to_child("Request.on_failure"), PREFORK),
-        Allowed("endings", ["reject", "late reject"], moved_to_child("errback", "task_failure"), PREFORK, NEWEST),
+        Allowed(ENDINGS, ["own request failure"], moved_to_child("Request.on_failure"), PREFORK),
+        Allowed(ENDINGS, ["reject", "late reject"], moved_to_child("errback", "task_failure"), PREFORK, NEWEST),
     ],
     "`task_received`": [
-        Allowed("endings", ["prefetched at shutdown"], ["- main task_received"], PREFORK),
+        Allowed(ENDINGS, ["prefetched at shutdown"], ["- main task_received"], PREFORK),
+    ],
+    "The sender of `worker_before_create_process`": [
+        Allowed(FORKING, ["worker"], ['main *_create_process.sender: "<AsynPool>" -> "<TaskPool>"'], PREFORK),
     ],
 }
 
@@ -133,7 +192,7 @@ def check(differences, scenario, pool, celery):
     unexplained, missing = list(differences), []
     for row, entries in ROWS.items():
         for entry in entries:
-            if entry.scenario == scenario and pool in entry.pools and celery in entry.celery:
+            if scenario in entry.scenarios and pool in entry.pools and celery in entry.celery:
                 for subject in entry.subjects:
                     for pattern in entry.patterns:
                         found = next((one for one in unexplained if matches(one, subject, pattern)), None)

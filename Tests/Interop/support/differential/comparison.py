@@ -92,10 +92,14 @@ def compare(expected, actual):
             yield from ((f"- {name}", json.dumps(details)) for name, details in old)
             yield from ((f"+ {name}", json.dumps(details)) for name, details in new)
             continue
-        for (name, before), (_, after) in zip(old, new, strict=True):
-            for key in {**before, **after}:
-                if shown(before, key) != shown(after, key):
-                    yield f"{name}.{key}: {shown(before, key)} -> {shown(after, key)}", ""
+        changes = [
+            f"{name}.{key}: {shown(before, key)} -> {shown(after, key)}"
+            for (name, before), (_, after) in zip(old, new, strict=True)
+            for key in {**before, **after}
+            if shown(before, key) != shown(after, key)
+        ]
+        # An event may repeat, with the same change each time.
+        yield from ((change, "") for change in dict.fromkeys(changes))
 
 
 def shown(details, key):

@@ -181,6 +181,8 @@ def shut_down_while_running(run):
 def exit_without_child(run):
     """Celery's worker stops by itself, with a TypeError."""
     start(run)
+    # Celery ignores errors in the first 0.1 s of consuming.
+    run_to_end(run, "first")
     exit_in_main_process(run)
     if run.kind == "chard":
         run.wait_for_state("sys.exit", "FAILURE")
@@ -190,10 +192,14 @@ def exit_without_child(run):
 
 @scenario("threads", celery=["5.7"])
 def crash_without_child(run):
+    """Celery's worker dies with the task."""
     start(run)
     hold(run, "crash", "late", "crash")
     run.open("crash")
-    run.finish(queued=1)
+    if run.kind == "chard":
+        run.wait_for_state("crash", "SUCCESS")
+        run.signal(SIGTERM)
+    run.finish(queued=int(run.kind == "celery"))
 
 
 @scenario("solo", celery=["5.7"])
@@ -325,6 +331,13 @@ def task_sets_should_stop(run):
     start(run)
     run.send("stopping", "set_should_stop")
     run.finish()
+
+
+@scenario("solo", "gevent", celery=["5.7"])
+def task_raises_shutdown(run):
+    start(run)
+    run.send("stopping", "raise_shutdown", "late")
+    run.finish(queued=1)
 
 
 @scenario("solo")
