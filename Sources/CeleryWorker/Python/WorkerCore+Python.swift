@@ -33,7 +33,10 @@ extension WorkerCore {
         guard !shutdown.hasBegun else { return false }
         pool.connected()
         let reminder = Task { [logger] in
-            try await Task.sleep(for: .seconds(60))
+            // The app may take any time, but systemd would kill the worker after 90 s.
+            try await Task.sleep(for: .seconds(10))
+            ServiceManager.tellReady()
+            try await Task.sleep(for: .seconds(50))
             logger.warning("taking no tasks yet: the app's bootsteps and worker_ready receivers have run for 60 s")
         }
         defer { reminder.cancel() }

@@ -35,7 +35,10 @@ extension PythonPool {
         let (finished, unused) = state.withLock { state in
             let finished = PythonRole.allCases.flatMap { state[$0].takeFinished() }
             for role in PythonRole.allCases { startMissing(role, &state) }
-            let used = state.crews.flatMap(\.children).map(\.main)
+            // A blocked main process would never start, or end, anything but the children that already run.
+            let running = (state[.tasks].children + state[.asyncTasks].children).filter { $0.fork.pid != nil }
+            let served = state.crews.flatMap(\.children).filter { !$0.main.state.withLock(\.isStuck) }
+            let used = (running + served).map(\.main)
             return (finished, state.oldMains.filter { old in !used.contains { $0 === old } })
         }
         for main in unused { close(main) }
