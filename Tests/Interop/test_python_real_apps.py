@@ -20,7 +20,7 @@ from support.services import ROOT
 from support.waiting import eventually
 
 APPS = Path(__file__).resolve().parent / "apps"
-VENV = ROOT / ".run" / "apps-venv"
+VENV = (ROOT / ".run" / "apps-venv").resolve()
 PYTHON = str(VENV / "bin" / "python")
 PROGRAMS = {"celery": str(VENV / "bin" / "celery"), "chard": CHARD}
 ENVELOPES = "/api/1/envelope/"

@@ -1,5 +1,6 @@
 """Starts and reaps the children of the prefork pool. The worker sends them its signals directly."""
 
+import contextlib
 import gc
 import os
 import signal
@@ -70,6 +71,9 @@ class Forks:
         signals.worker_before_create_process.send(sender=self._setup.worker.pool)
         django_connections.close_all()
         process.start()
+        # Here too, because the worker stops guarding a group that it finds empty.
+        with contextlib.suppress(OSError):
+            os.setpgid(process.pid, process.pid)
         return process
 
     def _reap(self) -> None:
