@@ -223,6 +223,7 @@ public final class Worker: Service {
         }
         _ = await waitUntil(.seconds(2)) { core.broker.movingCount.load(ordering: .acquiring) == 0 }
         _ = await waitUntil(.seconds(10)) { core.outbox.isEmpty && core.broker.isSettled.load(ordering: .acquiring) }
+        _ = await waitUntil(Receipt.confirmationTime) { core.broker.hasCleanedUp }
         _ = await waitUntil(.seconds(1)) { core.celery.results?.echoes.isEmpty ?? true }
         report.abandoned = core.runs.running.count + core.runs.totals.interrupted.load(ordering: .relaxed)
         report.finished = core.runs.totals.finished

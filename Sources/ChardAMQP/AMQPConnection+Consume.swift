@@ -42,6 +42,16 @@ extension AMQPConnection {
         try check(channel, "cancelling consumer \(consumerTag)")
     }
 
+    /// Asks for the event `pong`, which shows that the broker has handled everything sent on the channel so far.
+    ///
+    /// AMQP has no reply to an acknowledgement. `channel.flow` has one, changes nothing, and is not used elsewhere.
+    package func ping(channel: UInt16) throws(AMQPError) {
+        try flushAcknowledgements()
+        var flow = amqp_channel_flow_t(active: 1)
+        let status = amqp_send_method(state, channel, UInt32(AMQP_CHANNEL_FLOW_METHOD), &flow)
+        try check(status: status, "confirming acknowledgements")
+    }
+
     /// Gives a delivery back to its queue, or to its dead-letter exchange when `requeue` is false.
     package func reject(_ deliveryTag: UInt64, requeue: Bool, channel: UInt16) throws(AMQPError) {
         try flushAcknowledgements()

@@ -67,6 +67,8 @@ extension AMQPConnection {
             receiver.append(.blocked(reason: reason))
         case UInt32(AMQP_CONNECTION_UNBLOCKED_METHOD):
             receiver.append(.unblocked)
+        case UInt32(AMQP_CHANNEL_FLOW_OK_METHOD):
+            receiver.append(.pong(channel: channel))
         case UInt32(AMQP_CHANNEL_CLOSE_METHOD):
             try channelClosed(method, channel: channel)
         case UInt32(AMQP_CONNECTION_CLOSE_METHOD):

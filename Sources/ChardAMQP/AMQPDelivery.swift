@@ -30,6 +30,8 @@ package enum AMQPEvent: Sendable {
     case channelClosed(channel: UInt16, AMQPError)
     case blocked(reason: String)
     case unblocked
+    /// The reply to ``AMQPConnection/ping(channel:)``.
+    case pong(channel: UInt16)
     /// A publish was taken over by the broker (or, with `multiple`, all up to it).
     case confirmed(channel: UInt16, tag: UInt64, multiple: Bool)
     case nacked(channel: UInt16, tag: UInt64, multiple: Bool)

@@ -314,7 +314,7 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
             logger.info("the broker has unblocked publishing")
         case .channelClosed(channel.number, let error):
             try reopen(connection, after: error)
-        case .confirmed, .nacked, .returned, .channelClosed, .consumerCancelled:
+        case .confirmed, .nacked, .returned, .channelClosed, .consumerCancelled, .pong:
             break
         }
     }

@@ -14,6 +14,10 @@ package final class Engine: Sendable {
         package var started: @Sendable (String) -> Void = { _ in }
         /// Called when an attempt has been settled.
         package var ended: @Sendable (String, Outcome) -> Void = { _, _ in }
+        /// Whether the engine gets a single message, so that a partition has no order to keep.
+        package var hasOneMessage = false
+        /// Stands in for the processes of a Python app.
+        var python: (any PythonHost & PythonExecutor)?
 
         package init() {}
     }
@@ -30,11 +34,15 @@ package final class Engine: Sendable {
         package let lane: Int
         package let tag: UInt64
         package let requeues: Bool
+        /// To be removed, and to be called, when the broker has the answer.
+        package let receipt: UInt64?
+        package let cleanup: Cleanup?
     }
 
     package struct Output: Sendable {
         /// To be stored before the answers are sent.
         package var documents: [ResultDocument] = []
+        package var receipts: [UInt64] = []
         package var answers: [Answer] = []
     }
 
@@ -132,13 +140,26 @@ package final class Engine: Sendable {
             output.documents = batch.documents
             items += batch.ready + batch.items
         }
+        output.receipts = items.compactMap(\.receipt)
         output.answers = items.compactMap { item in
             guard item.answer != .none, core.pool.lanes[item.lane].epoch.load(ordering: .relaxed) == item.epoch else {
+                cleanUp(item.cleanup, isConfirmed: false)
                 return nil
             }
-            return Answer(lane: item.lane, tag: item.tag, requeues: item.answer == .requeue)
+            let requeues = item.answer == .requeue
+            return Answer(
+                lane: item.lane,
+                tag: item.tag,
+                requeues: requeues,
+                receipt: item.receipt,
+                cleanup: item.cleanup
+            )
         }
         return output
+    }
+
+    package func cleanUp(_ cleanup: Cleanup?, isConfirmed: Bool) {
+        if let cleanup { core.broker.inBackground(core.clock) { await cleanup(isConfirmed) } }
     }
 
     /// The broker has requeued everything that was not acknowledged.
@@ -159,6 +180,9 @@ package final class Engine: Sendable {
         await core.flow.keep()
     }
 
+    /// Renews leases and returns those of dead workers, until it is cancelled.
+    package func keepLeases() async { await core.leases.keep() }
+
     /// Whether it has no message, and nothing left to release.
     package var isIdle: Bool {
         let counts = core.pool.runners.counts
@@ -166,6 +190,9 @@ package final class Engine: Sendable {
             && core.broker.movingCount.load(ordering: .acquiring) == 0
             && core.postponement.heldCount.load(ordering: .relaxed) == 0
     }
+
+    /// Whether a task is running, or holds something until its code has stopped.
+    package var hasRuns: Bool { core.runs.running.count > 0 }
 
     package func revoke(_ ids: [String], terminate: Bool) {
         core.revocations.revoke(ids)

@@ -8,7 +8,7 @@ package final class TaskServices: WorkerPart {
     let log: RunLog
     let events: EventSink
     let results: (any ResultStore)?
-    let leases: LeaseStore?
+    let leases: (any LeaseLedger)?
     let documents: ResultDocuments
     /// Where states are kept; nil for nowhere.
     let backend: (any ResultBackend)?
@@ -29,7 +29,7 @@ package final class TaskServices: WorkerPart {
         log: RunLog,
         events: EventSink,
         roster: Roster,
-        leases: LeaseStore?,
+        leases: (any LeaseLedger)?,
         rpc: RPCResults?,
         runs: Runs,
         broker: BrokerSide,
@@ -64,7 +64,7 @@ package final class TaskServices: WorkerPart {
         guard let hold = run.delivery.hold, let leases else {
             return try await backend.store(document, for: run.message)
         }
-        guard try await leases.store(document, hold) else {
+        guard try await leases.store(document, hold.lease) else {
             runs.loseLease(run)
             throw LeaseLost()
         }
@@ -84,9 +84,13 @@ package final class TaskServices: WorkerPart {
     /// Another start of the task has taken its place: nothing of this run counts any more.
     func isSuperseded(_ run: TaskRun) { runs.loseLease(run) }
 
-    /// A task that has succeeded needs no checkpoint any more.
-    func dropCheckpoint(of run: TaskRun) {
+    /// A task that has succeeded needs no checkpoint any more. After a failure, a later message with its ID may resume from it.
+    func releaseCheckpoint(of run: TaskRun, after outcome: Outcome) {
         guard run.hasCheckpoint.load(ordering: .relaxed), let checkpoints else { return }
-        clock.spawn { try? await checkpoints.drop(run.message.id) }
+        if outcome.isSuccess {
+            clock.spawn { try? await checkpoints.drop(run.message.id) }
+        } else if !outcome.returnsMessage, outcome.retryDelay == nil {
+            clock.spawn { try? await checkpoints.unfence(run.message.id) }
+        }
     }
 }

@@ -13,6 +13,10 @@ struct MemoryCheckpoints: CheckpointLedger {
 
     func drop(_ id: String) async throws { try await results.perform { state, _ in state.dropCheckpoint(of: id) } }
 
+    func unfence(_ id: String) async throws {
+        try await results.perform { state, _ in state.checkpoints[id]?.fence = 0 }
+    }
+
     private func fenced(_ id: String, _ writer: CheckpointWriter, _ new: [UInt8]?) async throws -> [UInt8]? {
         let reply: [UInt8]?? = try await results.perform { state, _ in
             let stored = state.checkpoints[id]

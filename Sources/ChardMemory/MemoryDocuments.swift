@@ -8,6 +8,7 @@ struct MemoryDocuments: DocumentStorage {
 
         func contains(_ write: TaskWrite.Identity) -> Bool {
             entries.contains(write.id + "r") || write.delivery != .first && entries.contains(write.id + "f")
+                || write.delivery == .stale && entries.contains(write.id + "d")
         }
     }
 
@@ -92,6 +93,16 @@ struct MemoryDocuments: DocumentStorage {
             if outcome == .missing { log.entries.insert(id + "m") }
             contents.logs[key] = log
             return outcome
+        }
+    }
+
+    func retire(_ writes: [TaskWrite.Identity], of name: String) throws(StateError) {
+        let key = try key(name)
+        state.perform { contents in
+            for write in writes {
+                contents.logs[key]?.entries.subtract([write.id + "f", write.id + "r"])
+                contents.logs[key]?.entries.insert(write.id + "d")
+            }
         }
     }
 

@@ -17,7 +17,10 @@ package struct MemoryResults: ResultStore {
         /// The states that each task has stored while it ran.
         package var progress: [String: [ResultDocument]] = [:]
         package var aborted: Set<String> = []
-        var starts: [String: Int] = [:]
+        var starts: [MessageIdentity: [String: Int]] = [:]
+        /// When each was written, in milliseconds.
+        package var receipts: [UInt64: Int] = [:]
+        var leases: [String: MemoryLeases.Record] = [:]
         var retried: Set<String> = []
         var groups: [String: [UInt8]] = [:]
         var chords: [String: Chord] = [:]
@@ -47,6 +50,8 @@ package struct MemoryResults: ResultStore {
     private static let pollInterval = Duration.milliseconds(10)
 
     let link: MemoryLink
+    /// Without them, a leased task is delivered like any other.
+    var hasLeases = false
 
     func perform<Value: Sendable>(_ body: (inout State, _ now: Int) -> Value) async throws -> Value {
         try await link.redis { servers in servers.results { body(&$0, servers.now) } }
@@ -113,30 +118,55 @@ package struct MemoryResults: ResultStore {
 
     // MARK: Starts
 
-    package func countStart(id: String, retries: Int) async throws -> Int {
+    package func countStart(_ start: String, of message: MessageIdentity, unlessFinished: Bool) async throws -> Int {
         try await perform { state, _ in
-            let attempt = "\(id).\(retries)"
-            if TaskID.isUnique(id) {
-                if state.documents[id]?.status == .success { return 0 }
-                if state.retried.contains(attempt) { return -1 }
+            if unlessFinished {
+                if state.documents[message.taskID]?.status == .success { return 0 }
+                if state.retried.contains(Self.attempt(of: message)) { return -1 }
             }
-            state.starts[attempt, default: 0] += 1
-            return state.starts[attempt, default: 0] + 1
+            state.starts[message, default: [:]][start] = 1
+            return state.starts[message, default: [:]].values.reduce(1, +)
         }
     }
 
-    package func uncountStart(id: String, retries: Int) async throws {
-        try await perform { state, _ in
-            state.starts["\(id).\(retries)"] = max(-1, state.starts["\(id).\(retries)", default: 0] - 1)
+    package func uncountStart(_ start: String?, of message: MessageIdentity) async throws {
+        try await perform { state, _ in state.starts[message, default: [:]][start ?? "first"] = start == nil ? -1 : nil
         }
     }
 
-    package func forgetStarts(id: String, retries: Int) async throws {
-        try await perform { state, _ in state.starts["\(id).\(retries)"] = nil }
+    package func forgetStarts(of message: MessageIdentity) async throws {
+        try await perform { state, _ in state.starts[message] = nil }
     }
 
-    package func markRetried(id: String, retries: Int) async throws {
-        try await perform { state, _ in _ = state.retried.insert("\(id).\(retries)") }
+    package func markRetried(_ message: MessageIdentity) async throws {
+        try await perform { state, _ in _ = state.retried.insert(Self.attempt(of: message)) }
+    }
+
+    package func wasRetried(_ message: MessageIdentity) async throws -> Bool {
+        try await perform { state, _ in state.retried.contains(Self.attempt(of: message)) }
+    }
+
+    private static func attempt(of message: MessageIdentity) -> String { "\(message.taskID).\(message.retries)" }
+
+    // MARK: Receipts
+
+    package func addReceipt(of message: MessageIdentity) async throws {
+        try await perform { state, now in state.receipts[message.digest] = now }
+    }
+
+    package func hasReceipt(of message: MessageIdentity) async throws -> Bool {
+        try await perform { state, _ in state.receipts[message.digest] != nil }
+    }
+
+    package func takeReceipt(of message: MessageIdentity, olderThan age: Duration) async throws -> Receipt {
+        try await perform { state, now in
+            guard let time = state.receipts[message.digest], now - time < Receipt.lifetime * 1000 else {
+                return .missing
+            }
+            guard .milliseconds(now - time) >= age else { return .recent }
+            state.receipts[message.digest] = nil
+            return .taken
+        }
     }
 
     // MARK: Groups and chords
@@ -213,4 +243,8 @@ package struct MemoryResults: ResultStore {
     }
 
     package var onceLedger: any OnceLedger { MemoryOnce(results: self) }
+
+    package func leases(_ configuration: WorkerConfiguration) -> (any LeaseLedger)? {
+        hasLeases ? MemoryLeases(results: self, duration: configuration.worker.leaseDuration) : nil
+    }
 }

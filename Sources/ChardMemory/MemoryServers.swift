@@ -55,12 +55,12 @@ package final class MemoryLink: Sendable {
         set { target.withLock { $0 = newValue } }
     }
 
-    package func stores(withHolds: Bool = true) -> Stores {
+    package func stores(withHolds: Bool = true, withLeases: Bool = false) -> Stores {
         let publisher = MemoryPublisher(link: self)
         return Stores(
             publisher: publisher,
             holdingQueues: publisher,
-            results: MemoryResults(link: self),
+            results: MemoryResults(link: self, hasLeases: withLeases),
             holds: withHolds ? MemoryHolds(link: self) : nil,
             clock: servers.clock
         )

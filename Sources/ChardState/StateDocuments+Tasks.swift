@@ -6,7 +6,7 @@ extension StateDocuments {
         let reply = try await evaluateWithLog(
             StateScripts.load,
             key,
-            [write?.id ?? "", write?.delivery.rawValue ?? ""]
+            [write?.id ?? "", write?.delivery.rawValue ?? "", write?.formerID ?? ""]
         )
         guard let parts = reply.array, parts.count == 3, let milliseconds = parts[1].integer else {
             throw .wrongData(key: key, reason: "the script's reply does not have three parts")
@@ -35,7 +35,7 @@ extension StateDocuments {
             }
         let arguments: [any RedisArgument] = [
             action, content, milliseconds(write.ttl), expected, write.identity.id, write.identity.delivery.rawValue,
-            write.fence,
+            write.fence, write.identity.formerID,
         ]
         let reply = try await evaluateWithLog(StateScripts.commit, key, arguments)
         let numbers = reply.array?.compactMap(\.integer) ?? []
@@ -46,6 +46,15 @@ extension StateDocuments {
         case .refused(let version): return .refused(version: version)
         case .missing: return .missing
         }
+    }
+
+    package func retire(_ writes: [TaskWrite.Identity], of name: String) async throws(StateError) {
+        guard !writes.isEmpty else { return }
+        _ = try await evaluateWithLog(
+            StateScripts.retire,
+            try key(name),
+            writes.suffix(StateScripts.loggedWrites).map(\.id)
+        )
     }
 
     /// The hash tag puts the log into the document's cluster slot, and the prefix keeps it within the same ACL pattern.

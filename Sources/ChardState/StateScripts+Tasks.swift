@@ -8,6 +8,9 @@ import ChardRedis
 ///
 /// `delivery` is `repeat` for a redelivery, `resent` for a first delivery that sends a write again after a lost reply, and
 /// otherwise `first`. A first delivery ignores `f` entries, because they are from another message with the same task ID.
+///
+/// When a message has finished and cannot come again, its entries get the letter `d`. They then count only for a `stale` run,
+/// whose message has gone to another worker meanwhile, and not for an identical message that is sent later.
 extension StateScripts {
     /// How many entries a write log keeps.
     static let loggedWrites = 1_000
@@ -15,20 +18,22 @@ extension StateScripts {
     private static let isApplied = """
         local function applied(id, delivery)
           return redis.call('LPOS', KEYS[2], id .. 'r') or delivery ~= 'first' and redis.call('LPOS', KEYS[2], id .. 'f')
+            or delivery == 'stale' and redis.call('LPOS', KEYS[2], id .. 'd')
         end
 
         """
 
-    /// `ARGV`: a write's ID or an empty string, delivery. Returns the value, its time to live, and 1 if the write is applied.
+    /// `ARGV`: a write's ID or an empty string, delivery, its former ID. Returns the value, its time to live, and 1 if the write
+    /// is applied.
     static let load = RedisScript(
         isApplied + """
-            local done = ARGV[1] ~= '' and applied(ARGV[1], ARGV[2])
+            local done = ARGV[1] ~= '' and applied(ARGV[1], ARGV[2]) or ARGV[3] ~= '' and applied(ARGV[3], ARGV[2])
             return {redis.call('GET', KEYS[1]), redis.call('PTTL', KEYS[1]), done and 1 or 0}
             """
     )
 
     /// `ARGV`: `write`, `delete` or `expire`; tail; time to live; the expected version, `any` or `none`; the write's ID;
-    /// delivery; fence, 0 for none.
+    /// delivery; fence, 0 for none; the write's former ID.
     ///
     /// Returns a ``StateReply``, or `{2, version}` if the write was applied before, or `{3, fence}` if the fence is stale.
     /// The log outlives the document by a day, so that a redelivery cannot restore a deleted document.
@@ -46,6 +51,7 @@ extension StateScripts {
             local version = string.match(redis.call('GETRANGE', KEYS[1], 0, 63), '^(%d+) %l+ %x+\\n')
             local exists = version or redis.call('EXISTS', KEYS[1]) == 1
             local number = tonumber(version or '0')
+            if highest and (ARGV[8] or '') ~= '' and applied(ARGV[8], delivery) then id = ARGV[8] end
             if highest and applied(id, delivery) then
               if expected == 'none' and not redis.call('LPOS', KEYS[2], id .. 'c') then return {0, number} end
               if action ~= 'write' and redis.call('LPOS', KEYS[2], id .. 'm') then return {-1, 0} end
@@ -94,6 +100,17 @@ extension StateScripts {
             end
             return {1, number}
             """
+    )
+
+    /// `ARGV`: the IDs of a finished message's writes.
+    static let retire = RedisScript(
+        """
+        for _, id in ipairs(ARGV) do
+          local place = redis.call('LPOS', KEYS[2], id .. 'f') or redis.call('LPOS', KEYS[2], id .. 'r')
+          if place then redis.call('LSET', KEYS[2], place, id .. 'd') end
+        end
+        return 1
+        """
     )
 
     /// For clients; `KEYS` is only the document. `ARGV`: the time to live.

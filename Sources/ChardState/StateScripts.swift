@@ -5,7 +5,7 @@ import ChardRedis
 /// Arguments are texts; a time to live is in milliseconds, `0` for none and `keep` for what it has. All answer
 /// `{status, version}`, the status as in ``StateReply``.
 enum StateScripts {
-    static let all = [create, put, update, delete, expire, load, commit]
+    static let all = [create, put, update, delete, expire, load, commit, retire]
 
     /// What a script needs to know of the stored document: `version` and `writer`, nil where there is no document.
     private static let read = """

@@ -39,6 +39,8 @@ package protocol DocumentStorage: Sendable {
     func load(_ name: String, checking write: TaskWrite.Identity?) async throws(StateError) -> LoadedDocument
     /// Applies a task's write, unless it was applied before or its fence is stale. It is safe to repeat.
     func commit(_ name: String, _ write: TaskWrite) async throws(StateError) -> TaskWrite.Outcome
+    /// The message that made these writes has finished, and will not be delivered again.
+    func retire(_ writes: [TaskWrite.Identity], of name: String) async throws(StateError)
 }
 
 /// Model weights.

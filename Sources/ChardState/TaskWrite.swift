@@ -17,12 +17,14 @@ package struct TaskWrite: Sendable {
 
     /// See ``StateScripts/commit``.
     package enum Delivery: String, Sendable {
-        case first, resent, `repeat`
+        case first, resent, `repeat`, stale
     }
 
     /// The same in every delivery of a message.
     package struct Identity: Sendable {
         package let id: String
+        /// Its ID in format 3; empty if no earlier release can have made the write.
+        package let formerID: String
         package var delivery: Delivery
 
         /// - Parameters:
@@ -30,8 +32,11 @@ package struct TaskWrite: Sendable {
         ///   - step: A name that the task chose.
         ///   - number: How many writes with that name the run has made to the document.
         ///   - isRepeat: Whether the message may have run before.
-        package init(writer: String, step: String, number: Int, isRepeat: Bool) {
-            id = Digest.hex(Array(Digest.md5(Array("\(writer)\n\(step)\n\(number)".utf8)).prefix(8)))
+        package init(writer: String, step: String, number: Int, isRepeat: Bool, formerWriter: String? = nil) {
+            func name(_ writer: String) -> String {
+                Digest.hex(Array(Digest.md5(Array("\(writer)\n\(step)\n\(number)".utf8)).prefix(8)))
+            }
+            (id, formerID) = (name(writer), formerWriter.map(name) ?? "")
             delivery = isRepeat ? .repeat : .first
         }
     }

@@ -60,7 +60,8 @@ extension Attempt.Ending {
             case .rejected(let rejected): .rejected(rejected)
             case .ignored: .ignored
             case .replaced(let signature): .replaced(signature)
-            case .revoked, .cancelled, .interrupted, .python: .interrupted
+            case .crashed(let reason): .rejected(TaskRejected(reason, requeue: true))
+            case .revoked, .cancelled, .interrupted, .notStarted: .interrupted
             }
     }
 }

@@ -18,6 +18,7 @@ final class TaskTrial: Sendable {
         let (outcomes, ended) = AsyncStream.makeStream(of: Outcome.self)
         let (started, begun) = AsyncStream.makeStream(of: Void.self)
         var options = Engine.Options()
+        options.hasOneMessage = true
         options.started = { _ in begun.yield() }
         options.ended = { ended.yield($1) }
         let engine = try Engine(celery, queues: [queue], options: options)

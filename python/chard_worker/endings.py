@@ -65,7 +65,7 @@ class Endings:
             if "task-retried" in recorded.events:
                 return End(channel.RETRIED, text=safe_repr(error), delay=int(request.task.default_retry_delay))
             if recorded.answer == channel.REQUEUE:
-                return End(channel.REJECTED, channel.REQUEUE, safe_repr(error))
+                return End(channel.FAILED, channel.REQUEUE, safe_repr(error))
             _run_handlers(request, error, sends_signal=False)
         return End(channel.FAILED, recorded.answer, safe_repr(error))
 

@@ -37,7 +37,7 @@ extension ControlLoop: AMQPSessionDelegate {
             lost(part, "\(error)")
         case .blocked: isBlocked = true
         case .unblocked: isBlocked = false
-        case .confirmed, .nacked, .returned: break
+        case .confirmed, .nacked, .returned, .pong: break
         }
     }
 

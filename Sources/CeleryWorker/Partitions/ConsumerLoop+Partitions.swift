@@ -48,6 +48,8 @@ extension ConsumerLoop {
             guard trackers[index].unanswered == releases.setAside(of: index),
                 parts.pool.runners.running(lane: index) == 0
             else { continue }
+            // The next owner must not find receipts of this one.
+            guard confirmations[index]?.isEmpty != false else { continue }
             session.connection?.closeChannel(lane.channel)
             endRelease(lane)
         }

@@ -78,6 +78,8 @@ extension ConsumerLoop: AMQPSessionDelegate {
             logger.warning("the broker is blocking publishers: \(reason)")
         case .unblocked:
             logger.info("the broker is accepting messages again")
+        case .pong(let channel):
+            confirmed(channel)
         case .confirmed, .nacked, .returned:
             break
         }

@@ -46,7 +46,7 @@ final class ConsumerLoop: ReactorSource {
 
     let parts: Parts
     let logger: Logger
-    private let results: RedisResults?
+    let results: RedisResults?
     let session: AMQPSession
     let redis: (any RedisLink)?
     var trackers: [DeliveryTracker]
@@ -60,6 +60,11 @@ final class ConsumerLoop: ReactorSource {
     var isDraining = false
     var releases = PartitionReleases()
     var absent = AbsentQueues()
+    /// By lane.
+    var confirmations: [Int: Confirmations] = [:]
+    /// Receipts whose acknowledgements are confirmed, and those whose removal Redis has not answered yet.
+    var unremoved: [UInt64] = []
+    var removing: [UInt64: [UInt64]] = [:]
     private var storing: [UInt64: Outbox.Batch] = [:]
     /// Bytes of all batches that Redis has not taken yet.
     private var unstored = 0
@@ -106,7 +111,9 @@ final class ConsumerLoop: ReactorSource {
         let hasSent = send(now)
         answer()
         if releases.isBusy { deadline = min(deadline, handOver(now)) }
+        deadline = min(deadline, confirmAcknowledgements(now))
         parts.broker.isSettled.store(storing.isEmpty && again.isEmpty, ordering: .releasing)
+        parts.broker.isConfirming.store(isConfirming, ordering: .releasing)
         deadline = min(deadline, watch.turn(now, self), autoscale.turn(now, parts.pool), lookForAbsent(now))
         deadline = min(deadline, turns.turn(now, self))
         return min(deadline, lookAfterRunners(now, isBusy: hasSent || ready.contains(.read)))
@@ -123,8 +130,10 @@ final class ConsumerLoop: ReactorSource {
         if now >= againAt { sendAgain() }
         parts.broker.isSettled.store(false, ordering: .releasing)
         guard let batch = parts.outbox.take() else { return false }
+        addReceipts(of: batch.ready)
         note(batch.ready)
         guard let redis, !batch.items.isEmpty else {
+            redis?.flush()
             parts.outbox.recycle(batch)
             return true
         }
@@ -136,14 +145,19 @@ final class ConsumerLoop: ReactorSource {
     }
 
     private func store(_ batch: Outbox.Batch, _ redis: any RedisLink) {
-        let token = nextToken
-        nextToken += 1
+        let token = takeToken()
         storing[token] = batch
+        addReceipts(of: batch.items)
         redis.append(batch.commands, replies: batch.replies, token: token)
     }
 
+    func takeToken() -> UInt64 {
+        defer { nextToken += 1 }
+        return nextToken
+    }
+
     private func stored(_ reply: RedisBatchReply) {
-        guard let batch = storing.removeValue(forKey: reply.token) else { return }
+        guard let batch = storing.removeValue(forKey: reply.token) else { return removedReceipts(reply) }
         switch reply.outcome {
         case .lost:
             // Storing twice does no harm, so nothing needs to be known of what arrived.
@@ -195,8 +209,7 @@ final class ConsumerLoop: ReactorSource {
 
     /// A Python worker has compressed what is there, which no script can read.
     private func storeUnpacked(_ batch: Outbox.Batch) {
-        let token = nextToken
-        nextToken += 1
+        let token = takeToken()
         storing[token] = batch
         Task { [results, broker = parts.broker, commands = batch.commands] in
             await results?.storeAsText(before: commands)
@@ -226,7 +239,10 @@ final class ConsumerLoop: ReactorSource {
     private func note(_ items: [Outbox.Item]) {
         guard !items.isEmpty else { return }
         let lanes = parts.pool.lanes.all
-        for item in items where lanes[item.lane].epoch.load(ordering: .relaxed) == item.epoch {
+        for item in items {
+            let isCurrent = lanes[item.lane].epoch.load(ordering: .relaxed) == item.epoch
+            if item.receipt != nil || item.cleanup != nil { awaitConfirmation(of: item, isCurrent: isCurrent) }
+            guard isCurrent else { continue }
             switch item.answer {
             case .acknowledge: trackers[item.lane].done(item.tag)
             case .requeue, .reject: reject(item.tag, lane: item.lane, requeue: item.answer == .requeue)

@@ -72,6 +72,10 @@ package struct CheckpointStore: CheckpointLedger {
         _ = try await client.send(RedisCommand("DEL", key: key(id)))
     }
 
+    package func unfence(_ id: String) async throws {
+        _ = try await client.send(RedisCommand("HDEL", key: key(id), "fence"))
+    }
+
     private func keys(_ id: String, _ writer: Writer) -> [any RedisArgument] {
         writer.leaseKey.map { [key(id), $0] } ?? [key(id)]
     }

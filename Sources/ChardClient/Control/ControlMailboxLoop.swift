@@ -211,7 +211,7 @@ extension ControlMailboxLoop: AMQPSessionDelegate {
                 attempt: "sending a control command",
                 reason: "the reply queue was deleted"
             )
-        case .confirmed, .nacked, .blocked, .unblocked, .returned: break
+        case .confirmed, .nacked, .blocked, .unblocked, .returned, .pong: break
         }
     }
 

@@ -108,7 +108,7 @@ final class EventReceiver: ReactorSource, AMQPSessionDelegate {
         case .channelClosed(_, let error): throw error
         case .consumerCancelled:
             throw AMQPError(.connectionLost(0), attempt: "listening to events", reason: "the queue was deleted")
-        case .blocked, .unblocked, .confirmed, .nacked, .returned: break
+        case .blocked, .unblocked, .confirmed, .nacked, .returned, .pong: break
         }
     }
 

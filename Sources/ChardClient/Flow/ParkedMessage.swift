@@ -60,7 +60,10 @@ package struct ParkedMessage {
         var properties = properties
         properties?.headers?[Self.turnHeader] = token.map { .string($0) }
         properties?.headers?[Self.lineHeader] = line.map { .string($0.text) }
-        if isRedelivered { properties?.headers?[TaskMessage.againHeader] = true }
+        if isRedelivered, var headers = properties?.headers {
+            TaskMessage.markAsRedelivered(&headers)
+            properties?.headers = headers
+        }
         let encoded = try? properties?.forTheSameQueue.encoded()
         return AMQPMessage(exchange: "", routingKey: queue, properties: encoded ?? bytes, body: body)
     }

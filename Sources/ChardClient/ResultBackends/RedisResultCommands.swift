@@ -153,11 +153,11 @@ package struct RedisResultCommands: Sendable {
         """
     )
 
-    /// Answers whether a message that was delivered before may be run: the number of this start, counted from 2;
-    /// 0 when the task has succeeded, and -1 when its next try was sent. Both say nothing where another call may have had
-    /// the same id, and are not asked for then.
+    /// Counts a start of a message that was delivered before; see ``ResultStore/countStart(_:of:unlessFinished:)``. The first
+    /// delivery is not counted, so the numbers begin at 2.
     ///
-    /// Keys: result, starts, retried. Arguments: seconds that starts are kept, whether the id is this task's alone (1).
+    /// Keys: result, starts, retried, starts in format 3. Arguments: seconds that starts are kept, `unlessFinished` (1), the start.
+    /// The starts are a hash, whose values add up to the count.
     static let startScript = RedisScript(
         """
         if ARGV[2] == '1' then
@@ -166,15 +166,27 @@ package struct RedisResultCommands: Sendable {
           if stored and string.sub(stored, 1, 20) == '{"status": "SUCCESS"' then return 0 end
           if redis.call('EXISTS', KEYS[3]) == 1 then return -1 end
         end
-        local starts = redis.call('INCR', KEYS[2])
+        local former = redis.call('GET', KEYS[4])
+        if former then
+          redis.call('HSET', KEYS[2], 'former', former)
+          redis.call('DEL', KEYS[4])
+        end
+        redis.call('HSET', KEYS[2], ARGV[3], 1)
+        local starts = 0
+        for _, count in ipairs(redis.call('HVALS', KEYS[2])) do starts = starts + count end
         redis.call('EXPIRE', KEYS[2], ARGV[1])
         return starts + 1
         """
     )
 
-    func startsKey(id: String, retries: Int) -> String { "\(environmentPrefix)chard-starts-\(name(of: id)).\(retries)" }
-    package func retriedKey(id: String, retries: Int) -> String {
-        "\(environmentPrefix)chard-retried-\(name(of: id)).\(retries)"
+    func startsKey(of message: MessageIdentity) -> String { "\(formerStartsKey(of: message)).\(message.digestText)" }
+
+    func formerStartsKey(of message: MessageIdentity) -> String {
+        "\(environmentPrefix)chard-starts-\(name(of: message.taskID)).\(message.retries)"
+    }
+
+    package func retriedKey(of message: MessageIdentity) -> String {
+        "\(environmentPrefix)chard-retried-\(name(of: message.taskID)).\(message.retries)"
     }
 
     /// What a task is called in keys that are used together with that of its result.

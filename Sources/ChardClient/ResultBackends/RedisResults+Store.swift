@@ -1,18 +1,23 @@
 import CeleryProtocol
+import ChardAMQP
 import ChardRedis
 
 extension RedisResults: ResultStore {
     package func isAborted(_ id: String) async throws -> Bool { try await meta(of: id)?.status == .aborted }
 
-    package func uncountStart(id: String, retries: Int) async throws {
-        _ = try await client.evaluate(Self.uncountScript, keys: [commands.startsKey(id: id, retries: retries)])
+    package func uncountStart(_ start: String?, of message: MessageIdentity) async throws {
+        _ = try await client.evaluate(
+            Self.uncountScript,
+            keys: [commands.startsKey(of: message)],
+            arguments: [start ?? ""]
+        )
     }
 
-    /// The first start is not counted, so the lowest value is -1.
     private static let uncountScript = RedisScript(
         """
-        local starts = tonumber(redis.call('GET', KEYS[1]) or '0')
-        return redis.call('SETEX', KEYS[1], 86400, math.max(-1, starts - 1))
+        if ARGV[1] ~= '' then return redis.call('HDEL', KEYS[1], ARGV[1]) end
+        redis.call('HSET', KEYS[1], 'first', -1)
+        return redis.call('EXPIRE', KEYS[1], 86400)
         """
     )
 
@@ -26,6 +31,15 @@ extension RedisResults: ResultStore {
     }
 
     package var onceLedger: any OnceLedger { OnceStore(client: client, results: commands) }
+
+    package func leases(_ configuration: WorkerConfiguration) -> (any LeaseLedger)? {
+        LeaseStore(
+            client: client,
+            results: commands,
+            duration: configuration.worker.leaseDuration,
+            virtualHost: configuration.broker.urls.first?.virtualHost ?? "/"
+        )
+    }
 
     // MARK: Groups and chords
 

@@ -53,26 +53,28 @@ package final class RedisResults: ResultReader {
     }
 
     /// Counts a start of a message that was delivered before; see `RedisResultCommands.startScript`.
-    package func countStart(id: String, retries: Int) async throws -> Int {
+    package func countStart(_ start: String, of message: MessageIdentity, unlessFinished: Bool) async throws -> Int {
         let reply = try await client.evaluateState(
             RedisResultCommands.startScript,
             keys: [
-                commands.key(of: id), commands.startsKey(id: id, retries: retries),
-                commands.retriedKey(id: id, retries: retries),
+                commands.key(of: message.taskID), commands.startsKey(of: message), commands.retriedKey(of: message),
+                commands.formerStartsKey(of: message),
             ],
-            arguments: ["86400", TaskID.isUnique(id) ? "1" : "0"]
+            arguments: ["86400", unlessFinished ? "1" : "0", start]
         )
         return reply.integer ?? 1
     }
 
-    package func forgetStarts(id: String, retries: Int) async throws {
-        _ = try await client.send(RedisCommand("DEL", key: commands.startsKey(id: id, retries: retries)))
+    package func forgetStarts(of message: MessageIdentity) async throws {
+        _ = try await client.send(RedisCommand("DEL", key: commands.startsKey(of: message)))
     }
 
-    package func markRetried(id: String, retries: Int) async throws {
-        _ = try await client.send(
-            RedisCommand("SETEX", key: commands.retriedKey(id: id, retries: retries), "3600", "1")
-        )
+    package func markRetried(_ message: MessageIdentity) async throws {
+        _ = try await client.send(RedisCommand("SETEX", key: commands.retriedKey(of: message), "3600", "1"))
+    }
+
+    package func wasRetried(_ message: MessageIdentity) async throws -> Bool {
+        try await client.send(RedisCommand("EXISTS", key: commands.retriedKey(of: message))).integer == 1
     }
 
     package func meta(of id: String) async throws -> ResultMeta? { try await meta(of: id, maxBytes: .max) }

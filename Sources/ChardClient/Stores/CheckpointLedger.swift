@@ -5,6 +5,8 @@ package protocol CheckpointLedger: Sendable {
     /// From now on, writes of earlier starts are rejected.
     func read(of id: String, by writer: CheckpointWriter) async throws -> [UInt8]?
     func drop(_ id: String) async throws
+    /// Keeps the checkpoint, and lets any later message with this ID use it.
+    func unfence(_ id: String) async throws
 }
 
 package struct CheckpointWriter: Sendable, Hashable {

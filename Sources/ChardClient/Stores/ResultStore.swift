@@ -9,12 +9,23 @@ package protocol ResultStore: ResultBackend, ResultReader {
 
     /// Counts a start of a redelivered message.
     ///
-    /// - Returns: The number of this start; 0 if the task has succeeded, -1 if this attempt has sent its retry.
-    func countStart(id: String, retries: Int) async throws -> Int
-    /// Takes back a start that the worker itself interrupted.
-    func uncountStart(id: String, retries: Int) async throws
-    func forgetStarts(id: String, retries: Int) async throws
-    func markRetried(id: String, retries: Int) async throws
+    /// - Parameters:
+    ///   - start: Identifies the start, so that repeating a request changes nothing.
+    ///   - unlessFinished: Whether to count nothing if some message with its ID has finished.
+    /// - Returns: The number of this start; 0 if a SUCCESS is stored under its ID, -1 if that attempt has sent a retry.
+    func countStart(_ start: String, of message: MessageIdentity, unlessFinished: Bool) async throws -> Int
+    /// Takes back a start that did not end in a crash. Nil stands for the first delivery, which counts implicitly.
+    func uncountStart(_ start: String?, of message: MessageIdentity) async throws
+    func forgetStarts(of message: MessageIdentity) async throws
+    func markRetried(_ message: MessageIdentity) async throws
+    /// Whether an attempt with the message's ID and retry count has sent a retry.
+    func wasRetried(_ message: MessageIdentity) async throws -> Bool
+
+    /// See ``Receipt``. Most are added and removed in batches, on the worker's own connection.
+    func addReceipt(of message: MessageIdentity) async throws
+    func hasReceipt(of message: MessageIdentity) async throws -> Bool
+    /// Removes the message's receipt, unless it is younger than `age`.
+    func takeReceipt(of message: MessageIdentity, olderThan age: Duration) async throws -> Receipt
 
     /// Saves groups and sets the sizes of chords, before their tasks are published.
     func prepare(groups: [ResultTuple], chords: [(group: String, size: Int)]) async throws
@@ -35,6 +46,7 @@ package protocol ResultStore: ResultBackend, ResultReader {
 
     func checkpoints(_ settings: WorkerSettings) -> any CheckpointLedger
     var onceLedger: any OnceLedger { get }
+    func leases(_ configuration: WorkerConfiguration) -> (any LeaseLedger)?
 }
 
 extension ResultStore {

@@ -70,9 +70,11 @@ extension TaskContext {
     /// A later try comes after all starts of the one before it.
     private var checkpointWriter: CheckpointStore.Writer {
         if let hold = run.delivery.hold, hold.fence > 0 {
-            return CheckpointStore.Writer(fence: hold.fence, leaseKey: services.leases?.key(hold.taskID, hold.retries))
+            return CheckpointStore.Writer(fence: hold.fence, leaseKey: services.leases?.key(hold.lease.taskID, hold.lease.retries))
         }
         let starts = run.state.withLock { $0.starts }
-        return CheckpointStore.Writer(fence: run.message.retries * 1_000_000 + starts, leaseKey: nil)
+        // A replacement counts its retries from zero.
+        let attempt = min(run.message.replacedTaskNesting, 9000) * 1_000_000 + min(run.message.retries, 999_999)
+        return CheckpointStore.Writer(fence: attempt * 1_000_000 + starts, leaseKey: nil)
     }
 }

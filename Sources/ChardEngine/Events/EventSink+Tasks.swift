@@ -90,7 +90,7 @@ extension EventSink {
     func ended(_ run: TaskRun, _ outcome: Outcome) {
         guard isEnabled, run.known.rules.sendsEvents else { return }
         switch outcome {
-        case .python(let end): ended(run, end)
+        case .crashed: rejected(run, requeue: true)
         case .succeeded(let result): succeeded(run, result: result)
         case .failed(let exception, let traceback): failed(run, exception, traceback: traceback)
         case .retry(_, let exception, let traceback): retried(run, exception, traceback: traceback)
@@ -104,8 +104,24 @@ extension EventSink {
             let signal: CeleryValue = if case .terminated(let number) = stop { .int(Int(number)) } else { .null }
             revoked(run.message.id, terminated: true, signum: signal, expired: false)
         case .cancelled: cancelled(run)
-        case .ignored, .replaced, .interrupted: break
+        case .ignored, .replaced, .interrupted, .notStarted: break
         }
+    }
+
+    /// The same, with the text of a runner that has recorded the outcome.
+    func ended(_ run: TaskRun, _ report: RunReport) {
+        guard isEnabled, run.known.rules.sendsEvents else { return }
+        guard let record = report.record, !report.outcome.returnsMessage else { return ended(run, report.outcome) }
+        let id = run.message.id
+        switch report.outcome {
+        case .succeeded: add(id, .succeeded(result: record.text, runtime: Double(run.elapsed(at: .now)) / 1e9))
+        case .retry: add(id, .retried(exception: record.text, traceback: record.traceback))
+        case .failed, .rejected:
+            add(id, .failed(exception: record.text, traceback: record.traceback))
+            reportIfMasked(run.message)
+        default: ended(run, report.outcome)
+        }
+        if record.deadLetter != nil { rejected(run, requeue: false) }
     }
 
     /// A message that is not run. Of those that can't be read nothing is told, as by Celery.

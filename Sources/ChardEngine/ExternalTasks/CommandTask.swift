@@ -180,7 +180,7 @@ package struct CommandTask: Sendable {
         let text = "Worker exited prematurely: \(status) Job: \(pid)."
         let rules = context.run.known.rules
         if rules.rejectOnWorkerLost == true, rules.delivery == .atLeastOnce {
-            return TaskRejected(text, requeue: true)
+            return TaskCrashed(reason: text)
         }
         return ExceptionRecord.workerLost(text)
     }

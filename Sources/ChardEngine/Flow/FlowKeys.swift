@@ -5,10 +5,10 @@ import Synchronization
 /// Computes the keys under which a task is limited, deduplicated or debounced.
 final class FlowKeys: WorkerPart {
     let site: WorkerSite
-    private let python: PythonHelper?
+    private let python: (any PythonHost)?
     private let warned = Mutex<Set<String>>([])
 
-    init(_ site: WorkerSite, python: PythonHelper?) {
+    init(_ site: WorkerSite, python: (any PythonHost)?) {
         self.site = site
         self.python = python
     }

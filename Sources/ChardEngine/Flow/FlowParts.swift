@@ -13,7 +13,7 @@ struct FlowParts: Sendable {
         outbox: Outbox,
         events: EventSink,
         troubles: Troubles,
-        python: PythonHelper?
+        python: (any PythonHost)?
     ) {
         state = FlowState(site.celery)
         keys = FlowKeys(site, python: python)

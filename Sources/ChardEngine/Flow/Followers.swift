@@ -38,9 +38,9 @@ final class Followers: WorkerPart {
     let site: WorkerSite
     private let flow: FlowState
     private let results: (any ResultStore)?
-    private let python: PythonHelper?
+    private let python: (any PythonHost)?
 
-    init(_ site: WorkerSite, _ flow: FlowState, python: PythonHelper?) {
+    init(_ site: WorkerSite, _ flow: FlowState, python: (any PythonHost)?) {
         self.site = site
         self.flow = flow
         self.python = python
@@ -121,8 +121,10 @@ final class Followers: WorkerPart {
         return .document(document)
     }
 
+    /// Whether this very message has succeeded, so that it will be discarded.
     func hasSucceeded(repeat run: TaskRun) async throws -> Bool {
         guard run.isRepeat, TaskID.isUnique(run.message.id) else { return false }
+        if !run.message.isResent, try await results?.hasReceipt(of: run.identity) != true { return false }
         return try await stored(run.message.id, run.known)?.succeeded == true
     }
 

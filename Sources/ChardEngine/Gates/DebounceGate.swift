@@ -20,8 +20,8 @@ struct DebounceGate: Gate {
         guard let store = flow.store, let rule = run.holds?.rules.debounce, let key = try await keys.burst(of: run)
         else { return .pass }
         let (id, delivery) = (run.message.id, run.delivery)
-        let (round, name) =
-            Self.membership(of: run.message) ?? (0, TaskID.isUnique(id) ? id : "\(id)\t\(TaskID.make())")
+        let suffix = TaskID.isUnique(id) ? run.identity.digestText : TaskID.make()
+        let (round, name) = Self.membership(of: run.message) ?? (0, "\(id)\t\(suffix)")
         let channel = "\(flow.worker) \(delivery.epoch) \(delivery.frame.channel)"
         let member = BurstMember(name: name, round: round, channel: channel, place: delivery.frame.deliveryTag)
         // A task that would expire while it waits must not displace those before it.

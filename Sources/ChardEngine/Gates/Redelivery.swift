@@ -40,12 +40,13 @@ final class Redelivery: WorkerPart, Gate {
         run.isRepeat && run.delivery.hold == nil && run.delivery.lane.queue.broadcast == nil
     }
 
-    /// Starts are counted in Redis per task and attempt, and only those of redelivered messages, when they start and
+    /// Starts are counted in Redis per message, and only those of redelivered messages, when they start and
     /// not when they arrive: messages that merely waited at a worker that died are innocent.
     func check(_ run: TaskRun) async -> Verdict {
-        await waitForTwin(of: run)
-        guard let count = await countStart(run) else { return .abandon }
+        let isOrphan = await waitForTwin(of: run)
+        guard let count = await countStart(run, isOrphan: isOrphan) else { return .abandon }
         run.state.withLock { $0.starts = count }
+        starts.forgetAfterAcknowledgement(run)
         switch count {
         case 0, -1:
             logger.info("Task \(run.message.label) was redelivered after it had finished; skipping it")
@@ -62,31 +63,63 @@ final class Redelivery: WorkerPart, Gate {
     }
 
     /// The same message may still be running here, when the connection was lost under it: its end decides.
-    private func waitForTwin(of run: TaskRun) async {
-        guard runs.running.twin(of: run) != nil else {
-            // With one slot it can only come here when the other has ended, which may not be stored yet either.
-            if runs.running.takeOrphan(run) { await outboxSettled() }
-            return
-        }
+    ///
+    /// - Returns: Whether it has ended here, and could not be acknowledged.
+    private func waitForTwin(of run: TaskRun) async -> Bool {
+        var hasWaited = false
         while let twin = runs.running.twin(of: run) {
+            hasWaited = true
             while runs.running.contains(twin) {
                 // The copy itself may go back to the broker meanwhile, and the next one would take another slot.
-                guard run.delivery.isCurrent else { return }
+                guard run.delivery.isCurrent else { return false }
                 try? await clock.sleep(for: .milliseconds(20))
             }
         }
+        let isOrphan = runs.running.takeOrphan(run)
         // Its result may not be stored yet; what is stored by this worker goes over one connection, in order, but the
         // count below goes over another.
-        await outboxSettled()
+        if hasWaited || isOrphan { await outboxSettled() }
+        return isOrphan
+    }
+
+    /// A result under the task's ID may be that of another message. So the message is skipped only if its sender says that it
+    /// is a repeat, or if it has a ``Receipt``.
+    private func countStart(_ run: TaskRun, in results: any ResultStore, isOrphan: Bool) async throws -> Int {
+        let (identity, start) = (run.identity, run.state.withLock(\.startToken) ?? TaskID.make())
+        run.state.withLock { $0.startToken = start }
+        let count = try await results.countStart(start, of: identity, unlessFinished: TaskID.isUnique(identity.taskID))
+        guard count <= 0, !run.message.isResent else { return count }
+        if try await takeReceipt(of: identity, in: results, isOrphan: isOrphan) {
+            run.state.withLock { $0.hasTakenReceipt = true }
+            return count
+        }
+        run.state.withLock { $0.isIDReused = true }
+        return try await results.countStart(start, of: identity, unlessFinished: false)
+    }
+
+    /// A recent receipt may be that of an identical message, which its worker is about to remove.
+    private func takeReceipt(
+        of identity: MessageIdentity,
+        in results: any ResultStore,
+        isOrphan: Bool
+    ) async throws -> Bool {
+        // Counted here too, because the other worker's clock may be ahead.
+        let end = clock.now.advanced(by: isOrphan ? .zero : Receipt.confirmationTime)
+        while true {
+            let age = clock.now < end ? Receipt.confirmationTime : .zero
+            let receipt = try await results.takeReceipt(of: identity, olderThan: age)
+            guard receipt == .recent else { return receipt == .taken }
+            try? await clock.sleep(for: .milliseconds(50))
+        }
     }
 
     /// The number of this start; nil when the message is no longer ours.
-    private func countStart(_ run: TaskRun) async -> Int? {
+    private func countStart(_ run: TaskRun, isOrphan: Bool) async -> Int? {
         guard let results = celery.resultStore else { return await starts.countAtBroker(run) }
         var delays = Backoff(from: .milliseconds(50), to: .seconds(5))
         while run.delivery.isCurrent {
             do {
-                return try await results.countStart(id: run.message.id, retries: run.message.retries)
+                return try await countStart(run, in: results, isOrphan: isOrphan)
             } catch {
                 // Redis will not count for this user, whose other tasks run: the broker does.
                 if ErrorKind(error).isMending, !isWriteRefused(error) {

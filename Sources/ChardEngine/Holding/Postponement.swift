@@ -117,15 +117,18 @@ package final class Postponement: WorkerPart {
 
     /// - Parameters:
     ///   - reservation: When the task may start, where its rate is limited.
+    ///   - keepsPlace: Whether it has kept its slot, and goes on before the others.
     ///   - ended: Called when the wait is over.
     func hold(
         _ delivery: Delivery,
         for wait: Duration,
         reservation: RateReservation? = nil,
+        keepsPlace: Bool = false,
         ended: @escaping @Sendable () -> Void = {}
     ) {
         heldCount.add(1, ordering: .relaxed)
         clock.spawn { [self] in
+            defer { if keepsPlace { pool.runners.finished(lane: delivery.lane.index) } }
             try? await clock.sleep(for: max(wait, .zero))
             heldCount.subtract(1, ordering: .relaxed)
             ended()
@@ -137,6 +140,7 @@ package final class Postponement: WorkerPart {
                 entry.isAnnounced = delivery.isAnnounced
                 entry.reservation = reservation
                 entry.receivedAt = delivery.receivedAt
+                entry.goesFirst = keepsPlace
                 pool.runners.push(entry, lane: delivery.lane.index)
                 // It would wait behind tasks with leases, for hours perhaps, while others have slots.
                 if pool.isHeldUp(delivery.lane) { broker.submit(.adjust(delivery.lane)) }

@@ -32,7 +32,7 @@ struct LeaseHeader: Sendable, Hashable {
     var text: String { "\(fence)/\(starts)" }
 }
 
-extension LeaseStore.Message {
+extension Lease.Message {
     /// The message of a run, as it came but for what must not come twice.
     init(_ run: TaskRun, _ signing: SigningSettings?) throws {
         let (delivery, bytes) = (run.delivery, run.delivery.batch.bytes)
@@ -55,7 +55,7 @@ extension LeaseStore.Message {
     func publication(queue: String, _ header: LeaseHeader) throws -> TaskPublication {
         var properties = try BasicProperties(decoding: self.properties)
         var headers = properties.headers ?? [:]
-        headers[TaskMessage.againHeader] = true
+        TaskMessage.markAsRedelivered(&headers)
         headers[LeaseHeader.name] = .string(header.text)
         properties.headers = headers
         properties.deliveryMode = 2

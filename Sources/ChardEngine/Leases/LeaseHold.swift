@@ -13,11 +13,7 @@ package final class LeaseHold: Sendable {
         case over
     }
 
-    /// Attempts of a task have leases of their own.
-    let taskID: String
-    let retries: Int
-    /// The queue that the message goes back to.
-    let queue: String
+    private let unfenced: Lease
     /// Says whose lease it is, should the answer to taking it be lost.
     let token = TaskID.make()
     private let phase = Atomic<UInt8>(Phase.waiting.rawValue)
@@ -26,11 +22,9 @@ package final class LeaseHold: Sendable {
     /// Whether the run is among those that its lane counts as leased.
     let isCounted = Atomic<Bool>(false)
 
-    init(taskID: String, retries: Int, queue: String) {
-        self.taskID = taskID
-        self.retries = retries
-        self.queue = queue
-    }
+    init(_ lease: Lease) { unfenced = lease }
+
+    var lease: Lease { unfenced.with(fence: fence) }
 
     /// Grows with every holder; what comes with a smaller number is refused. 0 before the lease is taken.
     var fence: Int { fenceNumber.load(ordering: .acquiring) }

@@ -27,7 +27,7 @@ extension TaskLeases {
 
     private func warnOfMissingLeases() {
         let names = Set(pool.lanes.all.flatMap { $0.tasks.values.filter(\.rules.isLeased).map(\.task.name) }).sorted()
-        guard !names.isEmpty else { return }
+        guard !names.isEmpty, celery.stores == nil else { return }
         logger.warning(
             "leases need Redis as the result backend; without it the messages of \(names.joined(separator: ", ")) stay unacknowledged while they run"
         )
@@ -35,7 +35,7 @@ extension TaskLeases {
 
     // MARK: Renewing
 
-    private func renewAll(_ leases: LeaseStore) async throws {
+    private func renewAll(_ leases: any LeaseLedger) async throws {
         let runs = runs.running.all.filter { $0.delivery.hold?.isHeld == true }
         try await withThrowingTaskGroup { group in
             for run in runs {
@@ -47,15 +47,17 @@ extension TaskLeases {
     }
 
     /// A Redis that does not answer is no reason to stop: while it is away, nobody can take the lease.
-    private func renew(_ hold: LeaseHold, _ run: TaskRun, _ leases: LeaseStore) async throws {
-        switch try await leases.renew(hold) {
+    private func renew(_ hold: LeaseHold, _ run: TaskRun, _ leases: any LeaseLedger) async throws {
+        switch try await leases.renew(hold.lease) {
         case .renewed: return
         case .lost: runs.loseLease(run)
         case .unknown:
             logger.warning("Redis has lost the lease of \(run.message.label); restoring it")
             guard hold.isHeld else { return }
-            let message = try LeaseStore.Message(run, celery.envelopes?.signing)
-            if try await !leases.restore(hold, message, worker: nodename) { runs.loseLease(run) }
+            let isIDReused = run.state.withLock { $0.isIDReused }
+            if try await !leases.restore(request(hold, run), starts: hold.starts, isIDReused: isIDReused) {
+                runs.loseLease(run)
+            }
         }
     }
 
@@ -65,15 +67,15 @@ extension TaskLeases {
     ///
     /// - Parameter patience: Until then nothing is taken away: Redis was gone, so nobody could renew, and every lease
     ///   would seem to have lapsed. Its holders get the time of one lease to come back.
-    private func moveLapsed(_ leases: LeaseStore, _ patience: inout MonotonicTime) async throws {
+    private func moveLapsed(_ leases: any LeaseLedger, _ patience: inout MonotonicTime) async throws {
         var failure: (any Error)?
         // Others see to it; this worker's publisher is about to close.
         guard !broker.isDraining.load(ordering: .relaxed) else { return }
         for lane in pool.consumed where lane.hasLeases {
-            let (queue, asked) = (lane.queue.name, MonotonicTime.now)
+            let (queue, asked) = (lane.queue.name, clock.now)
             do {
                 let entries = try await leases.due(queue)
-                let now = MonotonicTime.now
+                let now = clock.now
                 // The client waits for a Redis that is away; so long an answer took only then.
                 if now.nanoseconds(since: asked) > min(leases.duration / 4, .seconds(1)).nanoseconds {
                     patience = now.advanced(by: leases.duration)
@@ -81,26 +83,26 @@ extension TaskLeases {
                 guard now >= patience else { continue }
                 for entry in entries { try await move(entry, queue, leases) }
             } catch {
-                patience = MonotonicTime.now.advanced(by: leases.duration)
+                patience = clock.now.advanced(by: leases.duration)
                 failure = error
             }
         }
         if let failure { throw failure }
     }
 
-    private func move(_ entry: LeaseStore.Entry, _ queue: String, _ leases: LeaseStore) async throws {
+    private func move(_ entry: Lease, _ queue: String, _ leases: any LeaseLedger) async throws {
         let claim = try await leases.claimLapsed(entry)
         switch claim {
         case .claimed(_, let starts, _, let worker):
-            try await requeue(claim, entry, queue, leases)
+            try await requeue(claim, entry, leases)
             logger.warning(
                 """
                 the lease of task \(entry.taskID) has expired (\(worker), start \(starts)); returning its message to \
                 queue \(queue)
                 """
             )
-        case .notLapsed(let expiry): try await leases.postpone(entry, queue, until: expiry)
-        case .nothing: try await leases.unlist(entry, queue)
+        case .notLapsed(let expiry): try await leases.postpone(entry, until: expiry)
+        case .nothing: try await leases.unlist(entry)
         }
     }
 }

@@ -9,7 +9,7 @@ import Synchronization
 package final class TaskLeases: WorkerPart {
     package let site: WorkerSite
     /// Nil without Redis; tasks that ask for a lease are then delivered like all others.
-    let store: LeaseStore?
+    let store: (any LeaseLedger)?
     let runs: Runs
     let pool: WorkerPool
     let broker: BrokerSide
@@ -21,7 +21,7 @@ package final class TaskLeases: WorkerPart {
 
     init(
         _ site: WorkerSite,
-        _ store: LeaseStore?,
+        _ store: (any LeaseLedger)?,
         _ runs: Runs,
         _ pool: WorkerPool,
         _ broker: BrokerSide,
@@ -44,18 +44,18 @@ package final class TaskLeases: WorkerPart {
     /// The delivery with a lease to be taken; as it is when there is no Redis to keep it.
     func leasable(_ delivery: Delivery, _ message: TaskMessage) -> Delivery {
         guard store != nil else { return delivery }
-        return Delivery(
-            delivery,
-            hold: LeaseHold(taskID: message.id, retries: message.retries, queue: delivery.lane.queue.name)
-        )
+        let lease = Lease(taskID: message.id, retries: message.retries, queue: delivery.lane.queue.name)
+        return Delivery(delivery, hold: LeaseHold(lease))
     }
 
     /// Takes the lease of a run, and answers the broker once the message is safe in Redis.
     func take(_ hold: LeaseHold, _ run: TaskRun) async -> Verdict {
         guard let leases = store, let taking = await taking(of: hold, run, leases) else { return .abandon }
         switch taking {
-        case .taken(let fence, let starts):
-            let answer = Outbox.Item(run.delivery, .acknowledge)
+        case .taken(let fence, let starts, let isIDReused):
+            run.state.withLock { $0.isIDReused = isIDReused }
+            confirmAfterAcknowledgement(hold, run, leases)
+            let answer = Outbox.Item(run, .acknowledge)
             hold.take(fence: fence, starts: starts)
             run.delivery.lane.leased.add(1, ordering: .relaxed)
             hold.isCounted.store(true, ordering: .releasing)
@@ -70,31 +70,53 @@ package final class TaskLeases: WorkerPart {
             return await workflow.finishChord(run) ? .discard : .abandon
         case .isDuplicate:
             logger.info("Task \(run.message.label) is running elsewhere or has finished; dropping this copy")
+            confirmAfterAcknowledgement(hold, run, leases)
             return .discard
+        case .isBusy:
+            logger.debug("Task \(run.message.label) waits for another message with the same ID")
+            return .wait(.inBroker(.seconds(1)))
         case .tooManyStarts(let starts):
             return .refuse(.tooManyDeliveries(run.message, starts: starts))
         }
     }
 
+    /// A copy has no receipt, because its fence identifies it.
+    private func confirmAfterAcknowledgement(_ hold: LeaseHold, _ run: TaskRun, _ leases: any LeaseLedger) {
+        guard LeaseHeader(run.message) == nil else { return }
+        let (lease, identity) = (hold.lease, run.identity)
+        run.afterAcknowledgement { [self] isConfirmed in
+            guard isConfirmed else { return }
+            await repeater.briefly("removing the receipt of a lease") { try await leases.confirm(lease, of: identity) }
+        }
+    }
+
+    func request(_ hold: LeaseHold, _ run: TaskRun) throws -> Lease.Request {
+        var request = Lease.Request(
+            hold.lease,
+            token: hold.token,
+            identity: run.identity,
+            message: try Lease.Message(run, celery.envelopes?.signing),
+            worker: nodename
+        )
+        request.mostStarts = run.known.rules.maxDeliveries
+        if let copy = LeaseHeader(run.message) {
+            request.origin = .copy(fence: copy.fence, starts: copy.starts)
+        } else if run.isRepeat {
+            request.origin = run.message.isResent ? .resent : .redelivered
+        }
+        return request
+    }
+
     /// Asks Redis for the lease until it answers; nil when the message is no longer ours.
-    private func taking(of hold: LeaseHold, _ run: TaskRun, _ leases: LeaseStore) async -> LeaseStore.Taking? {
+    private func taking(of hold: LeaseHold, _ run: TaskRun, _ leases: any LeaseLedger) async -> Lease.Taking? {
         var delays = Backoff(from: .milliseconds(50), to: .seconds(5))
         while run.delivery.isCurrent {
             do {
-                let copy = LeaseHeader(run.message)
-                if copy != nil || run.isRepeat, let results,
-                    try await results.wasRetried(id: hold.taskID, retries: hold.retries)
-                {
+                let request = try request(hold, run)
+                if request.origin == .resent, try await celery.resultStore?.wasRetried(run.identity) == true {
                     return .isDuplicate
                 }
-                return try await leases.take(
-                    hold,
-                    LeaseStore.Message(run, celery.envelopes?.signing),
-                    worker: nodename,
-                    copy: copy,
-                    mostStarts: run.known.rules.maxDeliveries,
-                    isRepeat: run.message.deliveryInfo.redelivered
-                )
+                return try await leases.take(request)
             } catch {
                 logger.log(
                     level: delays.pause > .seconds(2) ? .warning : .debug,
@@ -130,12 +152,8 @@ package final class TaskLeases: WorkerPart {
     /// Stores what became of a run with a lease, tells its workflow, and ends the lease, in this order. False when the
     /// run has lost its lease before: then nothing of it counts.
     func settled(_ hold: LeaseHold, _ run: TaskRun, _ outcome: Outcome, _ plan: SettlementPlan) async -> Bool {
-        if case .interrupted = outcome {
-            await handBack(hold, run, counts: false)
-            return true
-        }
-        if plan.answer == .requeue {
-            await handBack(hold, run, counts: true)
+        if outcome.returnsMessage {
+            await handBack(hold, run, counts: outcome.isCrash)
             return true
         }
         guard await stored(hold, run, plan), await told(plan, run) else {
@@ -153,7 +171,7 @@ package final class TaskLeases: WorkerPart {
         let isStored = Mutex(false)
         let isDone = await pool.runners.uncancelled {
             await self.repeater.untilDone(run.delivery, false, "storing the result of \(run.message.label)") {
-                let isTaken = try await leases.store(document, hold)
+                let isTaken = try await leases.store(document, hold.lease)
                 if isTaken, document.endsFollower { self.results?.echoes.add([document.taskID]) }
                 isStored.withLock { $0 = isTaken }
             }
@@ -161,11 +179,11 @@ package final class TaskLeases: WorkerPart {
         return isDone && isStored.withLock { $0 }
     }
 
-    private func isStillHeld(_ hold: LeaseHold, _ run: TaskRun, _ leases: LeaseStore) async -> Bool {
+    private func isStillHeld(_ hold: LeaseHold, _ run: TaskRun, _ leases: any LeaseLedger) async -> Bool {
         let isLost = Mutex(false)
         let isDone = await pool.runners.uncancelled {
             await self.repeater.untilDone(run.delivery, false, "finishing \(run.message.label)") {
-                let renewal = try await leases.renew(hold)
+                let renewal = try await leases.renew(hold.lease)
                 isLost.withLock { $0 = renewal == .lost }
             }
         }
@@ -187,7 +205,7 @@ package final class TaskLeases: WorkerPart {
         guard let leases = store else { return }
         _ = await pool.runners.uncancelled {
             await self.repeater.untilDone(run.delivery, false, "ending the lease of \(run.message.label)") {
-                try await leases.end(hold, success: success)
+                try await leases.end(hold.lease, success: success)
             }
         }
         hold.end()
@@ -198,10 +216,10 @@ package final class TaskLeases: WorkerPart {
     /// - Parameter counts: Whether the start counts among those that `max_deliveries` allows.
     private func handBack(_ hold: LeaseHold, _ run: TaskRun, counts: Bool) async {
         guard let leases = store else { return }
-        let claim = Mutex(LeaseStore.Claim.nothing)
+        let claim = Mutex(Lease.Claim.nothing)
         _ = await pool.runners.uncancelled {
             await self.repeater.untilDone(run.delivery, false, "releasing the lease of \(run.message.label)") {
-                let answer = try await leases.claim(hold, counts: counts)
+                let answer = try await leases.claim(hold.lease, counts: counts)
                 claim.withLock { $0 = answer }
             }
         }
@@ -211,21 +229,21 @@ package final class TaskLeases: WorkerPart {
 
     /// Publishes what was claimed; what cannot be published now, a watcher does when the claim has lapsed.
     private func publishMoved(
-        _ claim: LeaseStore.Claim,
+        _ claim: Lease.Claim,
         _ hold: LeaseHold,
         _ run: TaskRun,
-        _ leases: LeaseStore
+        _ leases: any LeaseLedger
     ) async {
         for delay in [Duration.milliseconds(200), .seconds(1), .zero] {
             do {
-                try await requeue(claim, LeaseStore.Entry(hold), hold.queue, leases)
+                try await requeue(claim, hold.lease, leases)
                 return logger.info(
-                    "Task \(run.message.label) was returned to queue \(hold.queue); another worker will resume it"
+                    "Task \(run.message.label) was returned to queue \(hold.lease.queue); another worker will resume it"
                 )
             } catch {
-                logger.warning("sending \(run.message.label) back to queue \(hold.queue): \(error)")
+                logger.warning("sending \(run.message.label) back to queue \(hold.lease.queue): \(error)")
             }
-            try? await Task.sleep(for: delay)
+            try? await clock.sleep(for: delay)
         }
         logger.error(
             "Task \(run.message.label) could not be requeued; another worker will requeue it when its lease expires"
@@ -234,39 +252,15 @@ package final class TaskLeases: WorkerPart {
 
     /// Publishes a message whose lease was taken away; returns when the broker has confirmed it.
     func requeue(
-        _ claim: LeaseStore.Claim,
-        _ entry: LeaseStore.Entry,
-        _ queue: String,
-        _ leases: LeaseStore
+        _ claim: Lease.Claim,
+        _ lease: Lease,
+        _ leases: any LeaseLedger
     ) async throws {
         guard case .claimed(let fence, let starts, let message, _) = claim else { return }
         let header = LeaseHeader(fence: fence, starts: starts)
-        var copy = AMQPMessage(try message.publication(queue: queue, header))
+        var copy = AMQPMessage(try message.publication(queue: lease.queue, header))
         try celery.envelopes?.signing?.renewHeaders(of: &copy)
         try await celery.publish(TaskPublication(copy))
-        try await leases.markQueued(entry, fence: fence, queue: queue)
-    }
-}
-
-extension LeaseStore.Entry {
-    init(_ hold: LeaseHold) { self.init(taskID: hold.taskID, retries: hold.retries, fence: hold.fence) }
-}
-
-extension RedisResults {
-    /// Whether an attempt of a task has sent its successor.
-    func wasRetried(id: String, retries: Int) async throws -> Bool {
-        let key = commands.retriedKey(id: id, retries: retries)
-        return try await client.send(RedisCommand("EXISTS", key: key)).integer == 1
-    }
-}
-
-extension LeaseStore {
-    init(_ results: RedisResults, _ configuration: WorkerConfiguration) {
-        self.init(
-            client: results.client,
-            results: results.commands,
-            duration: configuration.worker.leaseDuration,
-            virtualHost: configuration.broker.urls.first?.virtualHost ?? "/"
-        )
+        try await leases.markQueued(lease, fence: fence)
     }
 }

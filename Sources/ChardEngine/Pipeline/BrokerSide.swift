@@ -44,6 +44,8 @@ package final class BrokerSide: Sendable {
     package let isDraining = Atomic<Bool>(false)
     /// Whether all that left the outbox has been stored and answered; kept by the thread.
     package let isSettled = Atomic<Bool>(true)
+    /// Whether acknowledgements wait for the broker's confirmation, or receipts for their removal; kept by the thread.
+    package let isConfirming = Atomic<Bool>(false)
     /// Messages on their way to another queue: they have no slot any more, and are not acknowledged yet.
     package let movingCount = Atomic<Int>(0)
     /// Messages that have gone back to their queues, not having begun, since the worker began to end.
@@ -65,8 +67,13 @@ package final class BrokerSide: Sendable {
         }
     }
 
+    /// Whether nothing is left in the stores of messages that were acknowledged.
+    package var hasCleanedUp: Bool {
+        !isConfirming.load(ordering: .acquiring) && movingCount.load(ordering: .acquiring) == 0
+    }
+
     /// Starts work that a shutdown waits for.
-    func inBackground(_ clock: any EngineClock, _ work: @escaping @Sendable () async -> Void) {
+    package func inBackground(_ clock: any EngineClock, _ work: @escaping @Sendable () async -> Void) {
         movingCount.add(1, ordering: .relaxed)
         clock.spawn {
             await work()

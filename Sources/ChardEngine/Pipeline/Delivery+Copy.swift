@@ -13,8 +13,11 @@ extension Delivery {
     ) throws -> TaskPublication {
         var properties = try BasicProperties(decoding: batch.bytes, range: frame.properties).forTheSameQueue
         var headers = headers
-        // The copy is not marked as delivered before; that it may have been started before must not be forgotten.
-        if frame.redelivered { headers[TaskMessage.againHeader] = true }
+        if frame.redelivered {
+            var own = properties.headers ?? [:]
+            TaskMessage.markAsRedelivered(&own)
+            properties.headers = own
+        }
         // A Python task sees its exchange and routing key, and its retries use them.
         if lane.hasPythonTasks, let route = PythonMessage.originalRoute(of: self) {
             headers[PythonMessage.routeHeader] = [.string(route.exchange), .string(route.routingKey)]

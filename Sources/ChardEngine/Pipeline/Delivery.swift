@@ -46,6 +46,23 @@ package struct Delivery: Sendable {
 
     var frame: AMQPDelivery { batch.deliveries[index] }
 
+    /// The same delivery once more, marked as the broker would mark it, to run before all that wait.
+    var redelivery: PriorityDispatch.Entry {
+        let batch = AMQPDeliveryBatch.single(
+            bytes: batch.bytes,
+            redelivered: true,
+            exchange: frame.exchange,
+            routingKey: frame.routingKey,
+            properties: frame.properties,
+            body: frame.body,
+            channel: frame.channel,
+            tag: frame.deliveryTag
+        )
+        var entry = PriorityDispatch.Entry(batch: batch, index: 0, epoch: epoch, receivedAt: receivedAt)
+        entry.goesFirst = true
+        return entry
+    }
+
     /// Whether the message is ours: an acknowledgement would still reach the broker, or its lease holds.
     var isCurrent: Bool {
         if let hold, !hold.isWaiting { return hold.isHeld }

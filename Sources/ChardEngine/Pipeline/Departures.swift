@@ -12,7 +12,6 @@ struct Departures: WorkerPart {
     let refusals: Refusals
     let postponement: Postponement
     let parking: Parking
-    let starts: StartCounter
     let outbox: Outbox
 
     /// For a message that names no task of this worker, or whose connection is gone.
@@ -27,13 +26,16 @@ struct Departures: WorkerPart {
         broker.movingCount.add(1, ordering: .relaxed)
         defer { broker.movingCount.subtract(1, ordering: .releasing) }
         await whileHolding(run, verdict)
-        runs.stuck.ended(run)
+        // A partition's next message must not start while this one waits.
+        var keepsPlace = false
+        if case .wait(.here) = verdict, run.delivery.lane.isPartition { keepsPlace = true }
+        if keepsPlace { runs.pool.runners.resumed(lane: run.delivery.lane.index) }
         // A run that was terminated meanwhile is finished by its settlement.
-        if run.claimSettlement() { runs.finish(run) }
+        if run.claimSettlement() { runs.finish(run) } else { runs.codeStopped(of: run) }
         guard case .wait(let wait) = verdict else { return }
         switch wait {
         case .here(let time, let reservation, let ended):
-            postponement.hold(run.delivery, for: time, reservation: reservation, ended: ended)
+            postponement.hold(run.delivery, for: time, reservation: reservation, keepsPlace: keepsPlace, ended: ended)
         case .inBroker(let time, let headers):
             let headers = headers.merging(run.waitingHeaders(clock)) { own, _ in own }
             await postponement.putOff(run.delivery, run.message, adding: headers, for: time, isFine: true)
@@ -59,10 +61,11 @@ struct Departures: WorkerPart {
         case .pass, .abandon, .wait: break
         case .refuse(let refusal):
             await refusals.refuse(run.delivery, refusal, run: run)
-            starts.forget(run, isDeadLetter: refusal.reason == .maxDeliveries)
         case .discard:
             runs.totals.duplicates.add(1, ordering: .relaxed)
-            if await release.settle(run, as: .discarded) { outbox.append(run.delivery, .acknowledge) }
+            guard await release.settle(run, as: .discarded) else { return }
+            // This acknowledgement may be lost too.
+            outbox.append(Outbox.Item(run, .acknowledge, hasReceipt: run.state.withLock { $0.hasTakenReceipt }))
         }
     }
 }

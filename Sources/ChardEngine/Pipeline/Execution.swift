@@ -27,6 +27,7 @@ package enum Execution {
         let stop = run.state.withLock { $0.stop }
         switch error {
         case _ where stop == .shutdown: return .interrupted
+        case let crash as TaskCrashed: return .crashed(crash.reason)
         case let rejected as TaskRejected: return .rejected(rejected)
         case let error as SharedStateError where error.kind == .staleOwner && run.known.rules.delivery != .atMostOnce:
             return .rejected(TaskRejected(error.description, requeue: true))

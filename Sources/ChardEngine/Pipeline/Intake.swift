@@ -23,11 +23,8 @@ package final class Intake: WorkerPart {
         let departures: Departures
         let runs: Runs
         let events: EventSink
-        let log: RunLog
-        let outbox: Outbox
-        let services: TaskServices
+        let runners: TaskRunners
         let settlement: Settlement
-        let python: PythonRunner?
         let embedding: Engine.Options?
     }
 
@@ -130,33 +127,14 @@ package final class Intake: WorkerPart {
         let (runs, settlement) = (parts.runs, parts.settlement)
         parts.embedding?.started(run.message.id)
         if runs.isTraced { runs.beginSpan(of: run) }
-        if run.known.rules.isPython { return await processInPython(run) }
-        parts.events.started(run, traceID: runs.isTraced ? run.span?.traceID : nil)
-        // Celery's early acknowledgement: the message is gone before the task begins.
-        if run.known.rules.delivery == .atMostOnce { parts.outbox.answer(run.delivery, .acknowledge) }
-        parts.log.received(run)
-        if site.configuration.worker.trackStarted { await parts.services.storeStarted(run) }
         guard runs.isTraced else { return await settlement.settle(run, await execute(run)) }
         await runs.inTrace(of: run) { await settlement.settle(run, await execute(run)) }
     }
 
-    /// The task counts as started, and is acknowledged early, only when a child has it.
-    @inline(never)
-    private func processInPython(_ run: TaskRun) async {
-        guard let python = parts.python else { return }
-        let outcome = await python.execute(run)
-        parts.runs.stuck.ended(run)
-        await parts.settlement.settle(run, outcome)
-    }
-
     @inline(__always)
-    private func execute(_ run: TaskRun) async -> Outcome {
-        let outcome =
-            run.known.rules.pool == .processes && parts.embedding == nil
-            ? await parts.pool.processes.execute(run)
-            : await Execution.execute(run, TaskContext(run: run, services: parts.services))
-        parts.runs.stuck.ended(run)
-        return outcome
+    private func execute(_ run: TaskRun) async -> RunReport {
+        if let runner = parts.runners.other(for: run.known.rules) { return await runner.execute(run) }
+        return await parts.runners.threads.execute(run)
     }
 
     /// Tells monitors of messages that wait for a slot, once they have waited for a moment: most never do, and are

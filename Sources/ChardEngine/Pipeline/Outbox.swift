@@ -13,6 +13,9 @@ package final class Outbox: Sendable {
         package var epoch: Int
         package var tag: UInt64
         package var answer: SettlementPlan.Answer
+        /// The digest of the ``Receipt`` that is written with the result.
+        package var receipt: UInt64?
+        package var cleanup: Cleanup?
     }
 
     package struct Batch: Sendable {

@@ -1,6 +1,6 @@
 package import CeleryProtocol
 
-/// How a run ended; the only thing that leaves `Execution`.
+/// How a run ended; every ``TaskRunner`` reports one of these.
 package enum Outcome: Sendable {
     /// The value as JSON text.
     case succeeded([UInt8])
@@ -16,6 +16,37 @@ package enum Outcome: Sendable {
     case cancelled
     /// The worker ends and the task has not: its message stays unanswered, so that the broker delivers it again.
     case interrupted
-    /// Python has handled the end of one of its tasks.
-    indirect case python(PythonEnd)
+    /// Its process died, and its message goes back to the queue. Of all ways back, only this counts against `max_deliveries`.
+    case crashed(String)
+    /// The worker stopped before a child had the task.
+    case notStarted
+}
+
+/// Thrown by a body whose own process has died, to end as ``Outcome/crashed(_:)``.
+struct TaskCrashed: Error {
+    let reason: String
+}
+
+extension Outcome {
+    var isSuccess: Bool { if case .succeeded = self { true } else { false } }
+    var isCrash: Bool { if case .crashed = self { true } else { false } }
+
+    /// Nil unless the task is retried.
+    var retryDelay: Duration? { if case .retry(let delay, _, _) = self { delay } else { nil } }
+
+    /// Whether the message runs again, unless it was acknowledged early.
+    var returnsMessage: Bool {
+        switch self {
+        case .cancelled, .interrupted, .crashed, .notStarted: true
+        case .rejected(let rejected): rejected.requeue
+        case .succeeded, .failed, .retry, .ignored, .replaced, .revoked: false
+        }
+    }
+
+    var isFailure: Bool {
+        switch self {
+        case .failed, .retry, .rejected, .cancelled, .interrupted, .revoked, .crashed: true
+        case .succeeded, .ignored, .replaced, .notStarted: false
+        }
+    }
 }

@@ -51,7 +51,7 @@ package final class Pipeline: WorkerPart {
         let site = try WorkerSite(celery: celery, configuration: configuration, nodename: nodename, logger: logger)
         let results = celery.results
         let rpc = configuration.resultBackend.isRPC ? RPCResults(celery, configuration.resultBackend) : nil
-        let leaseStore = results.map { LeaseStore($0, configuration) }
+        let leaseStore = celery.resultStore?.leases(configuration)
         self.site = site
 
         events = EventSink(
@@ -65,6 +65,7 @@ package final class Pipeline: WorkerPart {
         troubles = celery.troubles
         pool = WorkerPool(site, broker, events: events, hasThreads: embedding?.isStepped != true)
         python = pool.python.map { PythonHelper($0, site) }
+        let host: (any PythonHost)? = embedding?.python ?? python
         outbox = Outbox(results: results?.commands, keepsDocuments: embedding != nil, waker: broker.waker)
 
         let repeater = Repeater(pool: pool, troubles: troubles)
@@ -75,10 +76,10 @@ package final class Pipeline: WorkerPart {
             outbox: outbox,
             events: events,
             troubles: troubles,
-            python: python
+            python: host
         )
         let release = HoldRelease(site, pool, broker, flowParts, repeater)
-        runs = Runs(site, release)
+        runs = Runs(site, pool, broker, release)
         flow = FlowKeeper(site, flowParts, pool, broker, runs, release)
         services = TaskServices(
             site,
@@ -92,9 +93,17 @@ package final class Pipeline: WorkerPart {
             repeater: repeater,
             python: python
         )
-        let endings = python.map { [outbox, pool] in
-            PythonEndings(site: site, helper: $0, outbox: outbox, pool: pool, repeater: repeater)
+        let endings = host.map { [outbox, pool] in
+            PythonEndings(site: site, host: $0, outbox: outbox, pool: pool, repeater: repeater)
         }
+        let start = RunStart(site: site, runs: runs, events: events, outbox: outbox, log: log, services: services)
+        let executor: (any PythonExecutor)? =
+            embedding?.python ?? python.map { [pool, services] in PythonPoolExecutor($0, pool, services: services) }
+        let runners = TaskRunners(
+            threads: ThreadRunner(start),
+            processes: embedding == nil ? ProcessRunner(start: start, pool: pool.processes) : nil,
+            python: executor.flatMap { executor in endings.map { PythonRunner(executor, $0, start) } }
+        )
         let messages = ResultMessages(rpc: rpc, repeater: repeater)
         let deadLetters = DeadLetters(site: site, repeater: repeater)
         let starts = StartCounter(site: site)
@@ -125,15 +134,12 @@ package final class Pipeline: WorkerPart {
             postponement: postponement,
             deadLetters: deadLetters,
             starts: starts,
-            python: endings,
+            taskRunners: runners,
             observer: embedding
         )
 
         revocations = Revocations(configuration.worker, results: results, running: runs.running, logger: logger)
         rateLimits = RateLimits(results: results, logger: logger, clock: site.clock)
-        let runner = python.map { [pool, runs, outbox, events, services] in
-            PythonRunner(site, $0, pool, runs: runs, outbox: outbox, events: events, services: services)
-        }
         let gates = Gates(
             replay: ReplayGate(site),
             attempt: AttemptGate(results: results, logger: logger),
@@ -170,7 +176,6 @@ package final class Pipeline: WorkerPart {
             refusals: refusals,
             postponement: postponement,
             parking: flowParts.parking,
-            starts: starts,
             outbox: outbox
         )
         intake = Intake(
@@ -185,11 +190,8 @@ package final class Pipeline: WorkerPart {
                 departures: departures,
                 runs: runs,
                 events: events,
-                log: log,
-                outbox: outbox,
-                services: services,
+                runners: runners,
                 settlement: settlement,
-                python: runner,
                 embedding: embedding
             )
         )

@@ -21,7 +21,7 @@ struct Refusals: WorkerPart {
         runs.totals.turnedAway.add(1, ordering: .relaxed)
         let line = refusal.line(isKept: isKept)
         // The app's log handlers, such as Sentry's, get errors as they do under Celery.
-        if await refusal.reason == nil ? true : python?.helper.logError(line) != true {
+        if await refusal.reason == nil ? true : python?.host.logError(line) != true {
             logger.log(
                 level: refusal.reason == nil ? .info : .error,
                 "\(line)",
@@ -55,6 +55,7 @@ struct Refusals: WorkerPart {
         }
         if case .nothing = plan.storing { document = nil }
         if python?.stores(refusal, delivery) == true { (plan.report, document) = (nil, nil) }
-        _ = await settlement.record(plan, document, delivery, refusal.message, isFirst: false)
+        let answer = run.map { Outbox.Item($0, plan.answer) } ?? Outbox.Item(delivery, plan.answer)
+        _ = await settlement.record(plan, document, answer, delivery, refusal.message, isFirst: false)
     }
 }

@@ -50,6 +50,19 @@ struct Repeater: Sendable {
         }
     }
 
+    /// Repeats `body` for a few seconds. It is for cleanup, which expires by itself after a longer outage.
+    func briefly(_ what: String, _ body: @Sendable () async throws -> Void) async {
+        var delays = Backoff(from: .milliseconds(100), to: .seconds(1))
+        for _ in 0..<6 {
+            do {
+                return try await body()
+            } catch {
+                troubles.note(what, error, isBypassed: true)
+            }
+            await delays.sleep(pool.clock)
+        }
+    }
+
     private func lendSlot(of delivery: Delivery) {
         pool.runners.finished(lane: delivery.lane.index)
         pool.keeps(1, delivery.lane)

@@ -78,7 +78,8 @@ package final class RunLog: WorkerPart {
             logger.info("\(task) replaced by \(signature.task)", metadata: details)
         case .revoked(let reason):
             logger.info("\(task) revoked: \(reason)", metadata: details)
-        case .python: break  // The app's own loggers have written it.
+        case .crashed(let reason): log(run, .rejected(TaskRejected(reason, requeue: true)))
+        case .notStarted: break
         case .cancelled:
             logger.warning(
                 "\(task) was cancelled because the connection was lost; the broker will redeliver it",

@@ -9,8 +9,8 @@ package final class RunningTasks: Sendable {
         var free: [Int] = []
         var count = 0
         var lastNumber = 0
-        /// Ids of runs that outlived the connection that brought them, the oldest first: their messages come again.
-        var orphans: OrderedSet<String> = []
+        /// Digests of runs that outlived the connection that brought them, the oldest first: their messages come again.
+        var orphans: OrderedSet<UInt64> = []
 
         func index(of run: TaskRun) -> Int? {
             let index = run.slot.load(ordering: .relaxed)
@@ -41,34 +41,36 @@ package final class RunningTasks: Sendable {
     }
 
     func remove(_ run: TaskRun) {
+        let orphan = run.delivery.isCurrent ? nil : run.identity.digest
         slots.withLock { slots in
             guard let index = slots.index(of: run) else { return }
             slots.count -= 1
             slots.runs[index] = nil
             slots.free.append(index)
-            guard !run.delivery.isCurrent else { return }
+            guard let orphan else { return }
             if slots.orphans.count == Self.mostOrphans { slots.orphans.removeFirst() }
-            slots.orphans.append(run.message.id)
+            slots.orphans.append(orphan)
         }
     }
 
     /// Whether the task ended here after the connection that brought it was lost. Says so once.
     func takeOrphan(_ run: TaskRun) -> Bool {
-        slots.withLock { $0.orphans.remove(run.message.id) != nil }
+        let digest = run.identity.digest
+        return slots.withLock { $0.orphans.remove(digest) != nil }
     }
 
     package var all: [TaskRun] { slots.withLock { $0.runs.compactMap(\.self) } }
 
-    /// An earlier run of the same attempt of the same task, if one is under way here. Earlier, so that two copies never
+    /// An earlier run of a message with the same identity, if one is under way here. Earlier, so that two copies never
     /// wait for each other.
     func twin(of run: TaskRun) -> TaskRun? {
         let number = run.number.load(ordering: .relaxed)
-        return slots.withLock { slots in
-            slots.runs.lazy.compactMap(\.self).first {
+        let candidates = slots.withLock { slots in
+            slots.runs.compactMap(\.self).filter {
                 $0.number.load(ordering: .relaxed) < number && $0.message.id == run.message.id
-                    && $0.message.retries == run.message.retries
             }
         }
+        return candidates.first { $0.identity == run.identity }
     }
 
     func contains(_ run: TaskRun) -> Bool {

@@ -12,10 +12,14 @@ package final class Runs: WorkerPart {
     package let totals = WorkerTotals()
     /// Whether the program has a tracer; without one no run pays for traces.
     package let isTraced = !(InstrumentationSystem.instrument is NoOpInstrument)
+    let pool: WorkerPool
+    private let broker: BrokerSide
     private let release: HoldRelease
 
-    init(_ site: WorkerSite, _ release: HoldRelease) {
+    init(_ site: WorkerSite, _ pool: WorkerPool, _ broker: BrokerSide, _ release: HoldRelease) {
         self.site = site
+        self.pool = pool
+        self.broker = broker
         self.release = release
         stuck = StuckRuns(logger: site.logger)
     }
@@ -24,12 +28,15 @@ package final class Runs: WorkerPart {
     func finish(_ run: TaskRun) {
         // First: a worker that ends sends its spans as soon as no run is left.
         if isTraced { run.span?.end() }
-        running.remove(run)
-        release.release(run.delivery, run.holds)
-        run.state.withLock { state in
+        let (hasLentSlot, cleanup, isFinal) = run.state.withLock { state in
             state.isSettled = true
             state.handle = nil
+            return (exchange(&state.hasLentSlot, with: false), state.takeCleanup(), state.isFinal)
         }
+        if hasLentSlot { pool.takeBackSlot(of: run.delivery.lane) }
+        if let cleanup { broker.inBackground(clock) { await cleanup(isFinal) } }
+        running.remove(run)
+        release.release(run.delivery, run.holds)
     }
 
     /// Tells the body of a claimed run to stop, and kills its process if it has one.
@@ -53,7 +60,11 @@ package final class Runs: WorkerPart {
         guard run.claimSettlement() else { return }
         totals.interrupted.add(1, ordering: .relaxed)
         stop(run, .leaseLost)
-        finish(run)
+        guard run.excludesOthers else { return finish(run) }
+        Task(executorPreference: pool.runners) { [self] in
+            await waitForCode(of: run)
+            finish(run)
+        }
     }
 
     // MARK: Traces

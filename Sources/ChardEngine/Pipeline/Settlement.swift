@@ -21,7 +21,8 @@ package final class Settlement: WorkerPart {
     private let postponement: Postponement
     private let deadLetters: DeadLetters
     private let starts: StartCounter
-    private let python: PythonEndings?
+    private let taskRunners: TaskRunners
+    private let broker: BrokerSide
     private let observer: Engine.Options?
 
     init(
@@ -39,11 +40,11 @@ package final class Settlement: WorkerPart {
         postponement: Postponement,
         deadLetters: DeadLetters,
         starts: StartCounter,
-        python: PythonEndings?,
+        taskRunners: TaskRunners,
         observer: Engine.Options?
     ) {
         self.observer = observer
-        self.python = python
+        self.taskRunners = taskRunners
         self.site = site
         self.runs = runs
         self.runners = runners
@@ -59,14 +60,15 @@ package final class Settlement: WorkerPart {
         self.deadLetters = deadLetters
         self.starts = starts
         documents = services.documents
+        broker = services.broker
     }
 
     var underWay: [TaskRun] { runs.running.all }
 
-    /// The run's body has ended.
-    func settle(_ run: TaskRun, _ outcome: Outcome) async {
-        guard run.claimSettlement() else { return }
-        if !settlePlainly(run, outcome) { await carryOut(outcome, of: run) }
+    /// The run's code has stopped.
+    func settle(_ run: TaskRun, _ report: RunReport) async {
+        guard run.claimSettlement() else { return runs.codeStopped(of: run) }
+        if !settlePlainly(run, report) { await carryOut(report, of: run, isCodeRunning: false) }
         runs.finish(run)
     }
 
@@ -76,30 +78,31 @@ package final class Settlement: WorkerPart {
         guard run.claimSettlement() else { return }
         runs.stop(run, stop)
         Task(executorPreference: runners) { [self] in
-            await runs.inTrace(of: run) { await self.carryOut(outcome, of: run) }
+            await runs.inTrace(of: run) { await self.carryOut(RunReport(outcome), of: run, isCodeRunning: true) }
+            outbox.flush()
+            await runs.waitForCode(of: run)
             runs.finish(run)
             outbox.flush()
         }
     }
 
     /// `carryOut` for the usual run, which succeeds and has no step to wait for. False for all others.
-    private func settlePlainly(_ run: TaskRun, _ outcome: Outcome) -> Bool {
-        guard case .succeeded(let result) = outcome, run.holds?.isShared != true, run.delivery.hold == nil,
-            messages.rpc == nil, !run.message.body.hasEmbed
+    private func settlePlainly(_ run: TaskRun, _ report: RunReport) -> Bool {
+        guard case .succeeded(let result) = report.outcome, run.holds?.isShared != true, run.delivery.hold == nil,
+            report.record != nil || messages.rpc == nil && !run.message.body.hasEmbed
         else { return false }
-        note(outcome, of: run)
+        note(report, of: run)
         let answer = SettlementPlan.Answer(run.known.rules.delivery)
-        if hasOnlyItsResult(run) {
-            outbox.append(
-                Outbox.Item(run.delivery, answer),
-                success: result,
-                id: run.message.id,
-                now: WallClock.microseconds
-            )
+        let item = Outbox.Item(run, answer, hasReceipt: !run.ignoresResult)
+        if result.isEmpty {
+            outbox.append(item)
+        } else if hasOnlyItsResult(run) {
+            outbox.append(item, success: result, id: run.message.id, now: WallClock.microseconds)
         } else {
-            store(documents.document(plan(outcome, run), run), Outbox.Item(run.delivery, answer), isFirst: isFirst(run))
+            store(documents.document(plan(report, run), run), item, isFirst: isFirst(run))
         }
-        conclude(outcome, answer, of: run)
+        conclude(report, of: run)
+        if answer == .none { noteFinal(run) }
         return true
     }
 
@@ -112,83 +115,143 @@ package final class Settlement: WorkerPart {
     }
 
     /// Does all that the end of a run asks for; the run has been claimed.
-    private func carryOut(_ outcome: Outcome, of run: TaskRun) async {
-        var ending = outcome
-        if run.known.rules.isPython, let python {
-            guard let concluded = await python.conclude(ending, of: run) else { return }
-            ending = concluded
-            if ending.isRetry { await runners.uncancelled { await self.starts.markRetried(run) } }
-        }
-        let (outcome, causes) = workflow.withLinks(ending, run)
-        var plan = plan(outcome, run, causes)
-        if case .python(let end) = outcome { plan.useDeadLetterExchange(of: run.delivery, after: end) }
-        if case .canvas(let causes) = plan.publication {
-            switch await runners.uncancelled({ await self.workflow.publish(causes, of: run) }) {
-            case .confirmed: break
-            case .givenBack: return
-            case .impossible(let exception):
-                return await carryOut(.failed(exception, traceback: exception.traceback(of: run)), of: run)
-            }
-        }
-        note(outcome, of: run)
+    private func carryOut(_ ending: RunReport, of run: TaskRun, isCodeRunning: Bool) async {
+        runs.takeBackSlot(of: run)
+        guard let (report, plan) = await publishFollowUps(ending, of: run) else { return }
+        let outcome = report.outcome
+        note(report, of: run)
         guard await isPublished(plan, run) else { return }
+        // Its caller learns of the end now. The broker and the claim's followers wait, because the next task may start then.
+        let waits =
+            isCodeRunning && run.excludesOthers
+            && (run.holds?.isShared == true || run.delivery.lane.isPartition || plan.answer == .requeue)
+        if waits {
+            await storeEarly(plan, run)
+            conclude(report, of: run)
+            await runs.waitForCode(of: run)
+        }
         let isOnlyCopy = run.known.rules.delivery == .atMostOnce
-        if run.holds?.isShared == true, await !release.settle(run, as: fate(outcome, plan, run), isOnlyCopy: isOnlyCopy)
+        if run.holds?.isShared == true, await !release.settle(run, as: fate(report, plan, run), isOnlyCopy: isOnlyCopy)
         {
             return
         }
-        if run.state.withLock(\.stop) == .shutdown, case .waiting = fate(outcome, plan, run) {
+        if outcome.returnsMessage, !outcome.isCrash, !isOnlyCopy || plan.answer == .requeue {
             await runners.uncancelled { await self.starts.uncount(run) }
         }
-        if let hold = run.delivery.hold, !hold.isWaiting {
-            guard await leases.settled(hold, run, outcome, plan) else { return }
-        } else {
-            let document = documents.document(plan, run)
-            guard await record(plan, document, run.delivery, run.message, isFirst: isFirst(run)) else { return }
-        }
-        conclude(outcome, plan.answer, of: run)
+        guard await finish(plan, outcome, of: run) else { return }
+        if !waits { conclude(report, of: run) }
+        if !outcome.returnsMessage { noteFinal(run) }
     }
 
-    private func fate(_ outcome: Outcome, _ plan: SettlementPlan, _ run: TaskRun) -> HoldRelease.Fate {
-        if let delay = outcome.retryDelay { return .retrying(after: delay) }
+    /// The first steps: the runner records the outcome, or the worker publishes what follows from it. Either may change the outcome.
+    ///
+    /// - Returns: Nil if the message went back to the broker meanwhile.
+    private func publishFollowUps(_ ending: RunReport, of run: TaskRun) async -> (RunReport, SettlementPlan)? {
+        var report = ending
+        if report.record == nil, let runner = taskRunners.other(for: run.known.rules) {
+            guard let recorded = await runner.record(report.outcome, of: run) else { return nil }
+            report = recorded
+        }
+        guard report.record == nil else {
+            if report.outcome.retryDelay != nil { await runners.uncancelled { await self.starts.markRetried(run) } }
+            return (report, plan(report, run))
+        }
+        let (outcome, causes) = workflow.withLinks(report.outcome, run)
+        report.outcome = outcome
+        guard !causes.isEmpty else { return (report, plan(report, run)) }
+        switch await runners.uncancelled({ await self.workflow.publish(causes, of: run) }) {
+        case .confirmed: return (report, plan(report, run, causes))
+        case .givenBack: return nil
+        case .impossible(let exception):
+            report.outcome = .failed(exception, traceback: exception.traceback(of: run))
+            return (report, plan(report, run))
+        }
+    }
+
+    /// The last steps store it again, so a failure changes nothing.
+    private func storeEarly(_ plan: SettlementPlan, _ run: TaskRun) async {
+        guard let document = documents.document(plan, run) else { return }
+        try? await services.store(document, of: run)
+    }
+
+    /// Stores the state, notifies the workflow, and lets go of the message. False if it was no longer this worker's.
+    private func finish(_ plan: SettlementPlan, _ outcome: Outcome, of run: TaskRun) async -> Bool {
+        if let hold = run.delivery.hold, !hold.isWaiting { return await leases.settled(hold, run, outcome, plan) }
+        if plan.answer == .requeue, restartInPlace(run.delivery) { return true }
+        let hasReceipt = outcome.isSuccess && !run.ignoresResult || outcome.retryDelay != nil
+        let answer = Outbox.Item(run, plan.answer, hasReceipt: hasReceipt)
+        // A workflow's state is stored long before the answer's batch leaves.
+        if plan.report != nil, answer.receipt != nil, let results = services.results {
+            await runners.uncancelled { try? await results.addReceipt(of: run.identity) }
+        }
+        let document = documents.document(plan, run)
+        return await record(plan, document, answer, run.delivery, run.message, isFirst: isFirst(run))
+    }
+
+    /// The broker would requeue a partition's message behind those that this worker has prefetched. So it stays here, at the front.
+    private func restartInPlace(_ delivery: Delivery) -> Bool {
+        let lane = delivery.lane
+        guard lane.isPartition, delivery.isCurrent, !broker.isDraining.load(ordering: .relaxed),
+            !runs.pool.isHeldUp(lane), observer?.hasOneMessage != true
+        else { return false }
+        runners.push(delivery.redelivery, lane: lane.index)
+        return true
+    }
+
+    private func fate(_ report: RunReport, _ plan: SettlementPlan, _ run: TaskRun) -> HoldRelease.Fate {
+        if let delay = report.outcome.retryDelay { return .retrying(after: delay) }
         // The broker delivers a message again that is requeued or left unanswered.
-        if run.known.rules.delivery == .atLeastOnce, plan.answer == .requeue || plan.answer == .none { return .waiting }
+        if plan.answer == .requeue || run.known.rules.delivery == .atLeastOnce && plan.answer == .none {
+            return .waiting
+        }
         // Its duplicates may want the result that it ignores.
         let full = SettlementPlan(
-            outcome,
+            report.outcome,
             delivery: run.known.rules.delivery,
             ignoresResult: false,
             keepsRejected: false
         )
-        let document = documents.document(full, run).flatMap { $0.status.isReady ? $0 : nil }
-        return .finished(Followers.Ending(of: run.message.id, run.known, document, succeeded: outcome.isSuccess))
+        let document =
+            report.record != nil ? nil : documents.document(full, run).flatMap { $0.status.isReady ? $0 : nil }
+        return .finished(Followers.Ending(of: run.message.id, run.known, document, succeeded: report.outcome.isSuccess))
     }
 
-    private func plan(_ outcome: Outcome, _ run: TaskRun, _ causes: [CanvasPlan] = []) -> SettlementPlan {
-        SettlementPlan(
-            outcome,
-            delivery: run.known.rules.delivery,
-            ignoresResult: run.ignoresResult,
-            keepsRejected: run.delivery.lane.queue.deadLetter,
-            isInWorkflow: run.message.body.hasEmbed,
-            causes: causes
-        )
+    private func plan(_ report: RunReport, _ run: TaskRun, _ causes: [CanvasPlan] = []) -> SettlementPlan {
+        let (delivery, keepsRejected) = (run.known.rules.delivery, run.delivery.lane.queue.deadLetter)
+        guard let record = report.record else {
+            return SettlementPlan(
+                report.outcome,
+                delivery: delivery,
+                ignoresResult: run.ignoresResult,
+                keepsRejected: keepsRejected,
+                isInWorkflow: run.message.body.hasEmbed,
+                causes: causes
+            )
+        }
+        var plan = SettlementPlan(report.outcome, record, delivery: delivery, keepsRejected: keepsRejected)
+        if record.deadLetter != nil { plan.useDeadLetterExchange(of: run.delivery) }
+        return plan
     }
 
-    private func note(_ outcome: Outcome, of run: TaskRun) {
-        runs.totals.count(outcome)
+    private func note(_ report: RunReport, of run: TaskRun) {
+        runs.totals.count(report.outcome)
         run.known.task.runtimes.add(run.elapsed(at: .now))
-        if runs.isTraced { run.span?.record(outcome) }
+        if runs.isTraced { run.span?.record(report.outcome) }
         // Monitors hear of a retry before the next try begins, of every other end when it is stored.
-        if outcome.isRetry { events.ended(run, outcome) }
-        log.ended(run, outcome)
+        if report.outcome.retryDelay != nil { events.ended(run, report) }
+        if report.record == nil { log.ended(run, report.outcome) }
     }
 
-    private func conclude(_ outcome: Outcome, _ answer: SettlementPlan.Answer, of run: TaskRun) {
-        if outcome.isSuccess { services.dropCheckpoint(of: run) }
-        if answer != .requeue { starts.forget(run) }
-        if !outcome.isRetry { events.ended(run, outcome) }
-        observer?.ended(run.message.id, outcome)
+    private func conclude(_ report: RunReport, of run: TaskRun) {
+        services.releaseCheckpoint(of: run, after: report.outcome)
+        if report.outcome.retryDelay == nil { events.ended(run, report) }
+        observer?.ended(run.message.id, report.outcome)
+    }
+
+    /// For a message that was acknowledged when it started: its cleanup does not wait for the broker.
+    private func noteFinal(_ run: TaskRun) {
+        guard run.delivery.hold != nil || run.delivery.isCurrent else { return }
+        run.state.withLock { $0.isFinal = true }
     }
 
     /// Publishes the next try or a dead letter; false when the message went back to the broker before that was done.
@@ -218,6 +281,7 @@ package final class Settlement: WorkerPart {
     func record(
         _ plan: SettlementPlan,
         _ document: ResultDocument?,
+        _ answer: Outbox.Item,
         _ delivery: Delivery,
         _ message: TaskMessage?,
         isFirst: Bool
@@ -228,16 +292,19 @@ package final class Settlement: WorkerPart {
             let isTold = await runners.uncancelled {
                 await self.workflow.tell(report, of: cause, document: document, isOnlyCopy: isOnlyCopy)
             }
-            if isTold { outbox.append(delivery, plan.answer) }
+            outbox.append(isTold ? answer : answer.withdrawn)
             return isTold
         }
         if messages.rpc != nil {
             let isSent = await runners.uncancelled {
                 await self.messages.send(document, of: message, delivery, isOnlyCopy: isOnlyCopy)
             }
-            guard isSent else { return false }
+            guard isSent else {
+                outbox.append(answer.withdrawn)
+                return false
+            }
         }
-        store(document, Outbox.Item(delivery, plan.answer), isFirst: isFirst)
+        store(document, answer, isFirst: isFirst)
         return true
     }
 
@@ -254,35 +321,9 @@ package final class Settlement: WorkerPart {
     /// The worker exits although these runs have not ended.
     package func abandonRuns() async {
         await withDiscardingTaskGroup { group in
-            for run in underWay { group.addTask { await self.starts.uncount(run) } }
-        }
-    }
-}
-
-extension Outcome {
-    var isSuccess: Bool {
-        switch self {
-        case .succeeded: true
-        case .python(let end): end.kind == .succeeded
-        default: false
-        }
-    }
-
-    fileprivate var isRetry: Bool { retryDelay != nil }
-
-    /// Nil unless the task is retried.
-    var retryDelay: Duration? {
-        switch self {
-        case .retry(let delay, _, _): delay
-        case .python(let end) where end.kind == .retried: end.delay
-        default: nil
-        }
-    }
-
-    var isFailure: Bool {
-        switch self {
-        case .failed, .retry, .rejected, .cancelled, .interrupted, .revoked: true
-        case .succeeded, .ignored, .replaced, .python: false
+            for run in underWay where run.known.rules.delivery == .atLeastOnce {
+                group.addTask { await self.starts.uncount(run) }
+            }
         }
     }
 }

@@ -88,8 +88,11 @@ package struct SettlementPlan: Sendable {
             )
             storing = .state(.retry, result: JSONWriter.bytes(exception.value), traceback: nil)
             answer = .none
-        case .python(let end):
-            follow(end, keepsRejected: keepsRejected)
+        case .crashed:
+            answer = delivery == .atLeastOnce ? .requeue : .none
+        case .notStarted:
+            // Not even an early acknowledgement was sent.
+            answer = .requeue
         case .ignored, .replaced:
             break
         case .interrupted where delivery == .atMostOnce:
@@ -100,6 +103,21 @@ package struct SettlementPlan: Sendable {
             answer = .none
         }
         if ignoresResult { storing = .nothing }
+    }
+
+    /// What is left when the runner has recorded the outcome itself.
+    init(_ outcome: Outcome, _ record: RunReport.Record, delivery: DeliveryMode, keepsRejected: Bool) {
+        answer = outcome.returnsMessage && delivery == .atLeastOnce ? .requeue : Answer(delivery)
+        if case .succeeded(let value) = outcome, !value.isEmpty { storing = .state(.success, result: value, traceback: nil) }
+        if let reason = record.deadLetter, keepsRejected { publication = .deadLetter(reason, record.text) }
+    }
+
+    /// Leaves a rejected message to the queue's own dead-letter exchange, as Celery does, if the broker still has it.
+    mutating func useDeadLetterExchange(of delivery: Delivery) {
+        guard answer == .acknowledge, delivery.hold == nil,
+            delivery.lane.queue.arguments["x-dead-letter-exchange"] != nil
+        else { return }
+        (publication, answer) = (.none, .reject)
     }
 
     private mutating func store(_ exception: ExceptionRecord, traceback: String?, _ isInWorkflow: Bool) {

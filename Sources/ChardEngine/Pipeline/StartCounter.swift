@@ -12,26 +12,25 @@ struct StartQueue: Sendable {
     /// It is gone a day after the last start.
     static let arguments: [String: AMQPArgument] = ["x-expires": .long(86_400_000)]
 
-    init(id: String, retries: Int) { name = QueueNames.fitting("chard.starts.", "\(id).\(retries)") }
+    init(_ message: MessageIdentity) { name = QueueNames.fitting("chard.starts.", message.digestText) }
+
+    /// Has a message if the first delivery, which is never counted, did not end in a crash.
+    var credit: String { name + ".credit" }
 }
 
-/// Counts the starts of tasks that were delivered before.
+/// Counts the starts of messages that were delivered before, to dead-letter one that keeps crashing its worker.
 struct StartCounter: WorkerPart {
     let site: WorkerSite
 
     /// The number of this start of a redelivered message.
     func countAtBroker(_ run: TaskRun) async -> Int {
-        let queue = StartQueue(id: run.message.id, retries: run.message.retries)
+        let queue = StartQueue(run.identity)
         do throws(AMQPError) {
-            let before = try await celery.publisher.perform { (connection, channel) throws(AMQPError) in
-                try connection.declareQueue(queue.name, arguments: StartQueue.arguments, channel: channel).messages
-            }
+            let (starts, credit) = (try await declare(queue.name), try await declare(queue.credit))
             run.state.withLock { $0.startQueue = queue }
-            try await celery.publisher.publish(
-                AMQPMessage(exchange: "", routingKey: queue.name, properties: [], body: [])
-            )
+            try await add(to: queue.name)
             // The first one, of a message that was new, is not counted.
-            return before + 2
+            return starts + 2 - min(credit, 1)
         } catch {
             // Better once too often than never.
             logger.warning("counting the starts of \(run.message.label): \(error); starting it anyway")
@@ -43,39 +42,66 @@ struct StartCounter: WorkerPart {
     func markRetried(_ run: TaskRun) async {
         guard let results = celery.resultStore else { return }
         do {
-            try await results.markRetried(id: run.message.id, retries: run.message.retries)
+            try await results.markRetried(run.identity)
         } catch {
             celery.troubles.note("recording that a task was retried", error, isBypassed: true)
         }
     }
 
-    /// The worker has interrupted the run to shut down, which does not count against `max_deliveries`.
+    /// The message goes back without a crash, which does not count against `max_deliveries`.
     func uncount(_ run: TaskRun) async {
-        guard let results = celery.resultStore, run.known.rules.delivery == .atLeastOnce, run.delivery.hold == nil,
+        guard run.delivery.hold == nil, run.delivery.lane.queue.broadcast == nil,
             !run.state.withLock({ exchange(&$0.isUncounted, with: true) })
         else { return }
         do {
-            try await withTimeout(.seconds(2), "waiting for Redis", clock: clock) {
-                try await results.uncountStart(id: run.message.id, retries: run.message.retries)
+            try await withTimeout(.seconds(2), "waiting for the count of starts", clock: clock) {
+                guard let results = celery.resultStore, run.state.withLock(\.startQueue) == nil else {
+                    return try await uncountAtBroker(run)
+                }
+                while (try? await results.uncountStart(run.state.withLock(\.startToken), of: run.identity)) == nil {
+                    try await clock.sleep(for: .milliseconds(100))
+                }
             }
         } catch {
-            logger.warning("the interrupted start of \(run.message.label) counts against max_deliveries: \(error)")
+            logger.warning("this start of \(run.message.label) counts against max_deliveries: \(error)")
         }
     }
 
-    /// - Parameter isDeadLetter: Whether the same message may be requeued, and then starts from zero.
-    func forget(_ run: TaskRun, isDeadLetter: Bool = false) {
-        let (queue, starts) = run.state.withLock { ($0.startQueue, $0.starts) }
-        let message = run.message
-        // What cannot be deleted now goes by itself.
-        if starts > 1, let results = celery.resultStore, isDeadLetter || !TaskID.isUnique(message.id) {
-            clock.spawn { try? await results.forgetStarts(id: message.id, retries: message.retries) }
-        }
-        guard let queue else { return }
-        Task {
+    /// An identical message, such as a dead letter that is requeued, starts from zero. What cannot be deleted now expires.
+    func forgetAfterAcknowledgement(_ run: TaskRun) {
+        let (identity, queue) = (run.identity, run.state.withLock(\.startQueue))
+        run.afterAcknowledgement { isConfirmed in
+            guard isConfirmed else { return }
+            guard let queue else {
+                try? await celery.resultStore?.forgetStarts(of: identity)
+                return
+            }
             try? await celery.publisher.perform { (connection, channel) throws(AMQPError) in
-                try connection.deleteQueue(queue.name, channel: channel)
+                for name in [queue.name, queue.credit] { try connection.deleteQueue(name, channel: channel) }
             }
         }
+    }
+
+    private func uncountAtBroker(_ run: TaskRun) async throws(AMQPError) {
+        guard let queue = run.state.withLock(\.startQueue) else {
+            let credit = StartQueue(run.identity).credit
+            if try await declare(credit) == 0 { try await add(to: credit) }
+            return
+        }
+        let starts = try await celery.publisher.perform { (connection, channel) throws(AMQPError) in
+            try connection.purgeQueue(queue.name, channel: channel)
+        }
+        for _ in 0..<max(0, starts - 1) { try await add(to: queue.name) }
+    }
+
+    /// Returns how many messages the queue has.
+    private func declare(_ name: String) async throws(AMQPError) -> Int {
+        try await celery.publisher.perform { (connection, channel) throws(AMQPError) in
+            try connection.declareQueue(name, arguments: StartQueue.arguments, channel: channel).messages
+        }
+    }
+
+    private func add(to name: String) async throws(AMQPError) {
+        try await celery.publisher.publish(AMQPMessage(exchange: "", routingKey: name, properties: [], body: []))
     }
 }

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardIO
+import ChardState
 import Synchronization
 
 /// One start of a task: from its admission until it is settled.
@@ -20,14 +21,25 @@ package final class TaskRun: Sendable {
         var isSettled = false
         /// Which start of the task this is, where that was counted.
         var starts = 1
+        /// Identifies this start in the count; nil if it was not counted.
+        var startToken: String?
         /// The queue that counts them, where there is no Redis.
         var startQueue: StartQueue?
         /// Whether a state was stored under the task's id, so that the result is no longer the first.
         package var hasStoredState = false
-        /// Whether an async Python task has returned its slot while it runs.
+        /// Whether it has returned its slot while its code runs.
         var hasLentSlot = false
-        /// Whether this start was taken off the count, after a shutdown.
+        /// Whether this start was taken off the count.
         var isUncounted = false
+        /// Whether an earlier message has finished under its task ID.
+        var isIDReused = false
+        var hasTakenReceipt = false
+        /// Whether its message will not run again. Set at the end of its settlement.
+        var isFinal = false
+        var cleanups: [Cleanup] = []
+        /// See `Runs.waitForCode`.
+        var isCodeAwaited = true
+        var codeWaiter: CheckedContinuation<Void, Never>?
         var stop: Stop?
         var handle: Task<Void, Never>?
         /// Result tuples of the tasks that this one sent.
@@ -42,6 +54,8 @@ package final class TaskRun: Sendable {
         var stateWrites: [String: Int] = [:]
         /// Identifies these writes; nil before the first.
         var stateWriter: String?
+        /// The documents whose write logs have them, by key.
+        var writtenDocuments: [String: (name: String, storage: any DocumentStorage)] = [:]
         /// Nil when nothing is traced.
         var span: RunSpan?
     }
@@ -79,6 +93,9 @@ package final class TaskRun: Sendable {
 
     /// The body has not begun yet: it waits for a process.
     func pause() { began.store(0, ordering: .relaxed) }
+
+    /// Counts its time again, after a pause that began when it had run for this many nanoseconds.
+    func resume(elapsed: Int64) { began.store(MonotonicTime.now.nanoseconds - elapsed, ordering: .relaxed) }
 
     /// Nanoseconds since the body began; 0 before.
     package func elapsed(at now: MonotonicTime) -> Int64 {
@@ -121,5 +138,6 @@ package final class TaskRun: Sendable {
             return state.handle
         }
         handle?.cancel()
+        if reason == .shutdown { stopWaitingForCode() }
     }
 }

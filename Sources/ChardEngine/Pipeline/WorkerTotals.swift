@@ -19,11 +19,11 @@ package final class WorkerTotals: Sendable {
         case .succeeded: succeeded.add(1, ordering: .relaxed)
         case .failed: failed.add(1, ordering: .relaxed)
         case .retry: retried.add(1, ordering: .relaxed)
-        case .rejected: rejected.add(1, ordering: .relaxed)
+        case .rejected, .crashed: rejected.add(1, ordering: .relaxed)
         case .ignored, .replaced: ignored.add(1, ordering: .relaxed)
         case .revoked: revoked.add(1, ordering: .relaxed)
         case .cancelled, .interrupted: interrupted.add(1, ordering: .relaxed)
-        case .python(let end): if end.kind != .notStarted { count(end.counterpart) }
+        case .notStarted: break
         }
     }
 

@@ -19,6 +19,7 @@ package struct PoolAnswer: Sendable {
         case ignored
         case interrupted
         case replaced
+        case crashed
     }
 
     package init(job: UInt32, outcome: Outcome, children: [CeleryValue] = [], hasStoredState: Bool = false) {
@@ -55,7 +56,10 @@ package struct PoolAnswer: Sendable {
             frame.add(Kind.replaced.rawValue)
             frame.add(JSONWriter.bytes(signature.celeryValue))
         // A child has no say in what comes from outside: the parent settles that itself.
-        case .interrupted, .revoked, .cancelled, .python: frame.add(Kind.interrupted.rawValue)
+        case .interrupted, .revoked, .cancelled, .notStarted: frame.add(Kind.interrupted.rawValue)
+        case .crashed(let reason):
+            frame.add(Kind.crashed.rawValue)
+            frame.add(reason)
         }
         return frame.bytes
     }
@@ -91,6 +95,7 @@ package struct PoolAnswer: Sendable {
             return .rejected(TaskRejected(reason, requeue: requeue))
         case .ignored: return .ignored
         case .interrupted: return .interrupted
+        case .crashed: return frame.text().map(Outcome.crashed)
         case .replaced:
             guard let json = frame.content(), let value = try? JSONParser.parse(json) else { return nil }
             return Signature(celeryValue: value).map(Outcome.replaced)

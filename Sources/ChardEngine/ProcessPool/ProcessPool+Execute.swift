@@ -33,7 +33,7 @@ extension ProcessPool {
         if run.state.withLock({ $0.stop == .shutdown }) { return .interrupted }
         let rules = run.known.rules
         if rules.delivery == .atLeastOnce, rules.rejectOnWorkerLost ?? true {
-            return .rejected(TaskRejected(text, requeue: true))
+            return .crashed(text)
         }
         let exception = ExceptionRecord.workerLost(text)
         return .failed(exception, traceback: exception.traceback())

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardIO
 import Logging
 import OrderedCollections
 import Synchronization
@@ -14,6 +15,12 @@ final class PythonCalls: Sendable {
         /// For each open `once`, where the results of its steps arrive.
         var steps: [Int: AsyncStream<CeleryValue>.Continuation] = [:]
         var takeover: SharedStateError?
+        /// How long the task had run when its backend became unavailable.
+        var elapsed: Int64?
+    }
+
+    private struct BackendUnavailable: Error, CustomStringConvertible {
+        let description: String
     }
 
     /// The step raised an exception, which Python raises again.
@@ -34,6 +41,8 @@ final class PythonCalls: Sendable {
             let level = call["level"]?.stringValue.flatMap(Logger.Level.init(rawValue:)) ?? .info
             context.services.events.logged(context.run, level, call["text"]?.stringValue ?? "")
         case "alive": break
+        case "backend_unavailable": pauseForBackend(call["text"]?.stringValue ?? "")
+        case "backend_available": resumeAfterBackend()
         case "step": state.withLock { $0.steps[id] }?.yield(call)
         case let name:
             state.withLock { state in
@@ -61,6 +70,18 @@ final class PythonCalls: Sendable {
     /// The task has ended. A step that is still open is in doubt.
     func end() {
         for task in state.withLock({ $0.tasks.values }) { task.cancel() }
+    }
+
+    /// The child keeps the task's outcome until the app's backend is back. That time does not count against time limits.
+    private func pauseForBackend(_ reason: String) {
+        let run = context.run
+        state.withLock { $0.elapsed = $0.elapsed ?? run.elapsed(at: .now) }
+        run.pause()
+        context.services.celery.troubles.note(PythonEndings.storing, BackendUnavailable(description: reason))
+    }
+
+    private func resumeAfterBackend() {
+        if let elapsed = state.withLock({ $0.elapsed.take() }) { context.run.resume(elapsed: elapsed) }
     }
 
     /// Values travel as JSON text, so that Python's encoding is stored unchanged.

@@ -1,8 +1,7 @@
 import CeleryProtocol
 import ChardIO
 
-/// How a job ended in Python. The child has stored the state, continued the workflow and written the log, except for
-/// a `result` that it hands over.
+/// The frame in which Python reports the end of a job. Outside this folder it is a ``RunReport``.
 package struct PythonEnd: Sendable {
     enum Kind: UInt8 {
         case succeeded = 1
@@ -17,8 +16,6 @@ package struct PythonEnd: Sendable {
         case exited
         /// The outcome could not be stored or published.
         case unstored
-        /// No child has had the message. Never sent by Python.
-        case notStarted
     }
 
     /// What Celery would do with the message.
@@ -55,58 +52,27 @@ package struct PythonEnd: Sendable {
         self.result = result
     }
 
-    /// The outcome of a Swift task that counts the same in metrics and traces.
-    var counterpart: Outcome {
-        let exception = ExceptionRecord(type: String(text.prefix { $0 != "(" }), message: [.string(text)])
+    /// Python has stored the state, continued the workflow and written the log, except for a `result` that it hands over.
+    var report: RunReport {
+        let reason: DeadLetterReason = kind == .undecodable ? .undecodable : .rejected
+        let record = RunReport.Record(text: text, traceback: traceback, deadLetter: answer == .reject ? reason : nil)
+        return RunReport(outcome, record: record)
+    }
+
+    private var outcome: Outcome {
+        var exception: ExceptionRecord {
+            ExceptionRecord(type: String(text.prefix { $0 != "(" }), message: [.string(text)])
+        }
         return switch kind {
-        case .succeeded: .succeeded([])
+        case .rejected where answer == .requeue: .rejected(TaskRejected(text, requeue: true))
+        // Celery requeues only a task whose process was lost or killed.
+        case _ where answer == .requeue: .crashed(text)
+        case .succeeded: .succeeded(result)
+        case .rejected: .rejected(TaskRejected(text, requeue: false))
         case .failed, .undecodable, .exited, .unstored: .failed(exception, traceback: traceback)
         case .retried: .retry(after: delay, exception, traceback: traceback)
-        case .rejected: .rejected(TaskRejected(text, requeue: answer == .requeue))
         case .ignored: .ignored
         case .revoked: .revoked(reason: text)
-        case .notStarted: .interrupted
         }
-    }
-}
-
-extension SettlementPlan {
-    /// - Parameter keepsRejected: Whether the queue has a dead-letter queue.
-    mutating func follow(_ end: PythonEnd, keepsRejected: Bool) {
-        if !end.result.isEmpty { storing = .state(.success, result: end.result, traceback: nil) }
-        switch end.answer {
-        case .acknowledge: break
-        case .requeue: if answer != .none || end.kind == .notStarted { answer = .requeue }
-        case .reject:
-            if keepsRejected {
-                publication = .deadLetter(end.kind == .undecodable ? .undecodable : .rejected, end.text)
-            }
-        }
-    }
-
-    /// Leaves a rejected message to the queue's own dead-letter exchange, as Celery does, if the broker still has it.
-    mutating func useDeadLetterExchange(of delivery: Delivery, after end: PythonEnd) {
-        guard end.answer == .reject, answer == .acknowledge, delivery.hold == nil,
-            delivery.lane.queue.arguments["x-dead-letter-exchange"] != nil
-        else { return }
-        (publication, answer) = (.none, .reject)
-    }
-}
-
-extension EventSink {
-    func ended(_ run: TaskRun, _ end: PythonEnd) {
-        let id = run.message.id
-        switch end.kind {
-        case .succeeded: add(id, .succeeded(result: end.text, runtime: Double(run.elapsed(at: .now)) / 1e9))
-        case .retried: add(id, .retried(exception: end.text, traceback: end.traceback))
-        case .failed, .rejected, .undecodable, .exited, .unstored:
-            guard end.answer != .requeue else { break }
-            add(id, .failed(exception: end.text, traceback: end.traceback))
-            reportIfMasked(run.message)
-        case .revoked: ended(run, .revoked(reason: end.text))
-        case .ignored: break
-        case .notStarted: return
-        }
-        if end.answer != .acknowledge { rejected(run, requeue: end.answer == .requeue) }
     }
 }

@@ -5,30 +5,28 @@ import Synchronization
 
 /// Ends the Python tasks that no child has ended: those that were killed, revoked or refused.
 ///
-/// The helper stores their state through the app's backend and runs their handlers, signals and errbacks.
+/// The app's main process stores their state through the app's backend and runs their handlers, signals and errbacks.
 struct PythonEndings: WorkerPart {
     let site: WorkerSite
-    let helper: PythonHelper
+    let host: any PythonHost
     let outbox: Outbox
     let pool: WorkerPool
     let repeater: Repeater
 
+    static let storing = "storing a task's state in the app's backend"
     /// About five minutes. The backend may reject one message for good, and that must not hold a slot for ever.
     private static let mostAttempts = 35
 
-    /// The outcome after Python has handled it; nil if the message went back to the broker meanwhile.
-    func conclude(_ outcome: Outcome, of run: TaskRun) async -> Outcome? {
-        if run.state.withLock({ exchange(&$0.hasLentSlot, with: false) }) { pool.takeBackSlot(of: run.delivery.lane) }
+    /// See ``TaskRunner/record(_:of:)``.
+    func record(_ outcome: Outcome, of run: TaskRun) async -> RunReport? {
         let isLate = run.known.rules.delivery == .atLeastOnce
         switch outcome {
-        case .python(let cause) where cause.kind == .unstored:
-            guard !isLate else { return .python(PythonEnd(.rejected, answer: .requeue, text: cause.text)) }
-            return await end(run, "failed", ["exception": ExceptionRecord.runtimeError(cause.text).value], as: .failed)
         case .failed(let exception, _) where exception.type == "TimeLimitExceeded":
             return await end(run, "hard_limit", ["limit": exception.message.first ?? .null], as: .failed)
-        case .failed(let exception, _):
+        case .failed(let exception, _) where exception.type == "WorkerLostError":
             let requeues = run.known.rules.rejectOnWorkerLost ?? false
             return await end(run, "lost", ["exception": exception.value, "requeues": .bool(requeues)], as: .failed)
+        case .failed(let exception, _): return await end(run, "failed", ["exception": exception.value], as: .failed)
         case .interrupted where !isLate:
             let exception = ExceptionRecord.workerLost("Worker exited before the task finished")
             return await end(run, "failed", ["exception": exception.value], as: .failed)
@@ -38,23 +36,27 @@ struct PythonEndings: WorkerPart {
             var arguments: CeleryMap = ["reason": .string(reason)]
             if case .terminated(let signal) = run.state.withLock(\.stop) { arguments["signal"] = .int(Int(signal)) }
             return await end(run, "revoked", arguments, as: .revoked)
-        default: return outcome
+        default: return RunReport(outcome)
         }
     }
 
-    private func end(_ run: TaskRun, _ name: String, _ arguments: CeleryMap, as kind: PythonEnd.Kind) async -> Outcome?
-    {
+    private func end(
+        _ run: TaskRun,
+        _ name: String,
+        _ arguments: CeleryMap,
+        as kind: PythonEnd.Kind
+    ) async -> RunReport? {
         let isLate = run.known.rules.delivery == .atLeastOnce
         let arguments = arguments.merging(["late": .bool(isLate)]) { $1 }
         let fallback = PythonEnd(kind, text: name)
-        return await request(name, arguments, run.delivery, run.message, isOnlyCopy: !isLate, fallback: fallback)
-            .map(Outcome.python)
+        return await request(name, arguments, run.delivery, run.message, isOnlyCopy: !isLate, fallback: fallback)?
+            .report
     }
 
     /// Whether the app's backend, not Chard's, holds the state of a message that is not run.
     func stores(_ refusal: Admission.Refusal, _ delivery: Delivery) -> Bool {
         guard refusal.sender != nil else { return false }
-        return refusal.message.flatMap { delivery.lane.tasks[$0.task] }?.rules.isPython ?? !helper.sharesBackend
+        return refusal.message.flatMap { delivery.lane.tasks[$0.task] }?.rules.isPython ?? !host.sharesBackend
     }
 
     /// Sends the signal of a refusal, and stores its state if that is Python's job. Returns false if the message went
@@ -74,7 +76,7 @@ struct PythonEndings: WorkerPart {
         case .signature, .replay, .tooOld: return true
         case .unknownTask, .undecodable, .contentDisallowed, .invalid:
             name = refusal.reason == .unknownTask ? "unknown" : "invalid"
-            guard stores || helper.signals.contains(name == "unknown" ? "task_unknown" : "task_rejected") else {
+            guard stores || host.signals.contains(name == "unknown" ? "task_unknown" : "task_rejected") else {
                 return true
             }
             arguments["task_id"] = refusal.sender.map { .string($0.id) } ?? .null
@@ -94,11 +96,11 @@ struct PythonEndings: WorkerPart {
         fallback: PythonEnd
     ) async -> PythonEnd? {
         let progress = Mutex((attempts: 0, end: fallback))
-        let what = "storing a task's state in the app's backend"
+        let what = Self.storing
         let isDone = await pool.runners.uncancelled {
             await repeater.untilDone(delivery, isOnlyCopy, what) {
                 do throws(PythonHelper.Failure) {
-                    let end = try await helper.request(name, arguments, about: PythonMessage(delivery, message))
+                    let end = try await host.request(name, arguments, about: PythonMessage(delivery, message))
                     progress.withLock { $0.end = end }
                 } catch {
                     let attempts = progress.withLock { progress in

@@ -26,6 +26,8 @@ package struct PriorityDispatch {
         var ticket: Int?
         /// Whether it has a reserved slot of a concurrency limit, which others wait for.
         var isTurn = false
+        /// Whether it starts again before the others of its partition.
+        var goesFirst = false
         /// Kept if it was decoded to announce it.
         var message: TaskMessage?
 
@@ -81,7 +83,7 @@ package struct PriorityDispatch {
 
     mutating func add(_ entry: Entry, lane: Int) {
         waitingCount += 1
-        guard entry.isTurn else { return lanes[lane].waiting.append(entry) }
+        guard entry.isTurn || entry.goesFirst else { return lanes[lane].waiting.append(entry) }
         let place = turns(lane: lane)
         lanes[lane].waiting.insert(entry, at: place)
         lanes[lane].announced = min(lanes[lane].announced, place)

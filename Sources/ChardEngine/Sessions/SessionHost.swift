@@ -19,12 +19,26 @@ package final class SessionHost: Sendable {
     }
 
     private let fences = Mutex<[Int: Int]>([:])
+    /// How many runs write under each name, or have not cleaned up yet.
+    private let writing = Mutex<[String: Int]>([:])
     private let totals = Mutex(Counts())
 
     /// Nil until a task has used a session.
     package var counts: Counts? { totals.withLock { $0 == Counts() ? nil : $0 } }
 
     func count(_ counter: WritableKeyPath<Counts, Int>) { totals.withLock { $0[keyPath: counter] += 1 } }
+
+    /// Returns how many runs were writing under the name already.
+    func beginWriting(_ writer: String) -> Int {
+        writing.withLock { writing in
+            defer { writing[writer, default: 0] += 1 }
+            return writing[writer] ?? 0
+        }
+    }
+
+    func endWriting(_ writer: String) { writing.withLock { $0[writer] = $0[writer].flatMap { $0 > 1 ? $0 - 1 : nil } } }
+
+    func writers(_ writer: String) -> Int { writing.withLock { $0[writer] ?? 0 } }
 
     /// 0 if the worker has never owned the partition. A partition that is being handed over keeps its last fence.
     func fence(ofPartition partition: Int) -> Int { fences.withLock { $0[partition] ?? 0 } }

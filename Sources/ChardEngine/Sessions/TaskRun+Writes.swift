@@ -27,24 +27,38 @@ extension TaskRun {
         }
     }
 
-    /// A task that replaces another has the same ID, so the name is part of the identity. A task with a lease is taken
-    /// over without the broker's redelivery flag.
-    ///
-    /// A custom ID may be reused, so such a run gets an identity of its own: repeating a write is better than dropping one.
-    private func identity(_ step: String, _ number: Int) -> TaskWrite.Identity {
-        let writer = state.withLock { state in
-            let isUnique = TaskID.isUnique(message.id) || delivery.hold != nil
-            let writer =
-                state.stateWriter ?? (isUnique ? "\(message.id) \(message.retries) \(message.name)" : TaskID.make())
-            state.stateWriter = writer
-            return writer
+    /// The writes that the run has made to a document.
+    func writes(to key: String) -> [TaskWrite.Identity] {
+        let prefix = Self.counter(key, "").utf8
+        return state.withLock(\.stateWrites).filter { $0.key.utf8.starts(with: prefix) }.flatMap { counter, count in
+            let step = String(decoding: counter.utf8.dropFirst(prefix.count), as: UTF8.self)
+            return (0..<count).map { identity(step, $0) }
         }
-        return TaskWrite.Identity(
-            writer: writer,
+    }
+
+    /// A custom ID is often reused, so such a run gets a name of its own: repeating a write is better than dropping one.
+    var isWriterNamed: Bool { TaskID.isUnique(message.id) || delivery.hold != nil }
+
+    var stateWriter: String {
+        if let known = state.withLock({ $0.stateWriter }) { return known }
+        let writer = isWriterNamed ? MessageIdentity.portableText(of: message) : TaskID.make()
+        return state.withLock { state in
+            state.stateWriter = state.stateWriter ?? writer
+            return state.stateWriter ?? writer
+        }
+    }
+
+    /// A task with a lease is taken over without the broker's redelivery flag.
+    private func identity(_ step: String, _ number: Int) -> TaskWrite.Identity {
+        var identity = TaskWrite.Identity(
+            writer: stateWriter,
             step: step,
             number: number,
-            isRepeat: isRepeat || delivery.hold != nil
+            isRepeat: isRepeat || delivery.hold != nil,
+            formerWriter: isRepeat && isWriterNamed ? "\(message.id) \(message.retries) \(message.name)" : nil
         )
+        if !delivery.isCurrent { identity.delivery = .stale }
+        return identity
     }
 
     private static func counter(_ key: String, _ step: String) -> String { "\(key)\n\(step)" }

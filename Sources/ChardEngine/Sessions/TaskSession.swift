@@ -146,8 +146,9 @@ public struct TaskSession: Sendable {
     /// Whether an earlier delivery of this message has applied the step's next write. Use it to skip expensive work.
     public func isApplied(step: String = "") async throws -> Bool {
         try await using { access in
+            await context.run.prepareWrite(to: access, context.services)
             let identity = context.run.nextWrite(to: access.key, step: step)
-            guard identity.delivery == .repeat else { return false }
+            guard identity.delivery != .first else { return false }
             return try await access.load(checking: identity).isApplied
         }
     }
@@ -179,7 +180,8 @@ public struct TaskSession: Sendable {
         _ body: (SessionAccess, TaskWrite.Identity) async throws -> Result
     ) async throws -> Result {
         try await using { access in
-            try await context.run.numberingWrite(to: access.key, step: step) { try await body(access, $0) }
+            await context.run.prepareWrite(to: access, context.services)
+            return try await context.run.numberingWrite(to: access.key, step: step) { try await body(access, $0) }
         }
     }
 

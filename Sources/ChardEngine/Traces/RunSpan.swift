@@ -72,7 +72,8 @@ final class RunSpan: Sendable {
             set("REVOKED")
             span.attributes["celery.revoked.reason"] = reason
             fail(reason)
-        case .python(let end): record(end.counterpart)
+        case .crashed(let reason): record(.rejected(TaskRejected(reason, requeue: true)))
+        case .notStarted: fail("the worker stopped before the task started; the broker will redeliver the message")
         case .cancelled: fail("cancelled because the connection was lost; the broker will redeliver the message")
         case .interrupted: fail("stopped by the worker's shutdown; the broker will redeliver the message")
         }

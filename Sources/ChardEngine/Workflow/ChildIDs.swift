@@ -9,7 +9,7 @@ struct ChildIDs {
     private var count = 0
 
     init(of message: TaskMessage) {
-        seed = "\(Self.call(message.id)).\(message.retries).\(message.task).\(message.replacedTaskNesting)"
+        seed = "\(Self.call(message.id)).\(MessageIdentity.portableText(of: message))"
     }
 
     /// For the errbacks of a task that has failed. They are apart from what its success causes: a task that failed may

@@ -66,7 +66,7 @@ struct Workflow: WorkerPart {
             run.known.rules.delivery == .atMostOnce,
             "publishing the follow-up tasks of \(run.message.label)"
         ) { isRepeat in
-            let mayRepeat = run.isRepeat || isRepeat
+            let mayRepeat = run.mayRepeat || isRepeat
             do {
                 for (index, plan) in plans.enumerated() {
                     let isStep = continuesWorkflow && index == plans.count - 1

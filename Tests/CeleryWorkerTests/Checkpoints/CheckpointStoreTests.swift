@@ -74,10 +74,11 @@ struct CheckpointStoreTests {
                 duration: .seconds(60),
                 virtualHost: "/"
             )
-            let hold = LeaseHold(taskID: id, retries: 0, queue: "q-\(id)")
-            let message = LeaseStore.Message(properties: [0, 0], body: [])
-            _ = try await leases.take(hold, message, worker: "w", copy: nil, mostStarts: 5, isRepeat: false)
-            hold.take(fence: 1, starts: 1)
+            let hold = Lease(taskID: id, retries: 0, queue: "q-\(id)", fence: 1)
+            let message = Lease.Message(properties: [0, 0], body: [])
+            _ = try await leases.take(
+                Lease.Request(hold, token: "t", identity: MessageIdentity(taskID: id), message: message, worker: "w")
+            )
             let writer = Writer(fence: 1, leaseKey: leases.key(id, 0))
             try await checkpoints.write([1], of: id, by: writer)
             _ = try await leases.claim(hold, counts: true)

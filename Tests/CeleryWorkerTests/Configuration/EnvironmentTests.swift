@@ -46,7 +46,7 @@ struct EnvironmentTests {
             environmentPrefix: "qa:"
         )
         let name = isCluster ? "{qa:celery-task-meta-x}" : "x"
-        #expect(commands.retriedKey(id: "x", retries: 1) == "qa:chard-retried-\(name).1")
+        #expect(commands.retriedKey(of: MessageIdentity(taskID: "x", retries: 1)) == "qa:chard-retried-\(name).1")
     }
 
     @Test func namesConsulServicesAndKeys() throws {

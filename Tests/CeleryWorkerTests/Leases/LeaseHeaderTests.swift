@@ -2,6 +2,7 @@ import CeleryProtocol
 import Testing
 
 @testable import CeleryWorker
+@testable import ChardClient
 @testable import ChardConfig
 @testable import ChardEngine
 
@@ -19,7 +20,7 @@ struct LeaseHeaderTests {
         var properties = BasicProperties()
         properties.headers = ["id": "x", LeaseHeader.name: "1/1"]
         properties.deliveryMode = 1
-        let message = LeaseStore.Message(properties: try properties.encoded(), body: [1, 2])
+        let message = Lease.Message(properties: try properties.encoded(), body: [1, 2])
         let publication = try message.publication(queue: "q", LeaseHeader(fence: 7, starts: 2))
         let published = try BasicProperties(decoding: publication.properties)
         #expect(publication.routingKey == "q" && publication.exchange.isEmpty && publication.body == [1, 2])
@@ -29,11 +30,11 @@ struct LeaseHeaderTests {
 
     @Test func entriesOfAnIndex() {
         for (id, retries) in [("a", 0), ("a.b", 12), ("", 1), ("chord.1.2", 3)] {
-            let entry = LeaseStore.Entry(taskID: id, retries: retries, fence: 7)
-            #expect(LeaseStore.Entry(entry.text) == entry)
+            let entry = Lease(taskID: id, retries: retries, queue: "q", fence: 7)
+            #expect(Lease(entry: entry.entry, queue: "q") == entry)
         }
         #expect(
-            LeaseStore.Entry("nothing") == nil && LeaseStore.Entry("a.1") == nil && LeaseStore.Entry("a.b.1") == nil
+            Lease(entry: "nothing", queue: "q") == nil && Lease(entry: "a.1", queue: "q") == nil && Lease(entry: "a.b.1", queue: "q") == nil
         )
     }
 

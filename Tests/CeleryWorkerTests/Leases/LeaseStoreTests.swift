@@ -12,7 +12,7 @@ import Testing
 struct LeaseStoreTests {
     private let id = ServersUnderTest.name()
     private let queue = ServersUnderTest.name()
-    private let message = LeaseStore.Message(properties: [0, 0], body: Array("[[], {}, null]".utf8))
+    private let message = Lease.Message(properties: [0, 0], body: Array("[[], {}, null]".utf8))
 
     private func withLeases(
         _ duration: Duration = .seconds(60),
@@ -32,24 +32,24 @@ struct LeaseStoreTests {
         }
     }
 
-    private func hold() -> LeaseHold { LeaseHold(taskID: id, retries: 0, queue: queue) }
+    private func hold() -> LeaseHold { LeaseHold(Lease(taskID: id, retries: 0, queue: queue)) }
+
+    private func request(_ hold: LeaseHold) -> Lease.Request {
+        Lease.Request(hold.lease, token: hold.token, identity: MessageIdentity(taskID: id), message: message, worker: "w")
+    }
 
     private func take(
         _ hold: LeaseHold,
         _ leases: LeaseStore,
         copy: LeaseHeader? = nil,
-        isRepeat: Bool = false,
+        origin: Lease.Origin = .new,
         most: Int = 5
-    ) async throws -> LeaseStore.Taking {
-        let taking = try await leases.take(
-            hold,
-            message,
-            worker: "w",
-            copy: copy,
-            mostStarts: most,
-            isRepeat: isRepeat
-        )
-        if case .taken(let fence, let starts) = taking { hold.take(fence: fence, starts: starts) }
+    ) async throws -> Lease.Taking {
+        var request = request(hold)
+        request.origin = copy.map { .copy(fence: $0.fence, starts: $0.starts) } ?? origin
+        request.mostStarts = most
+        let taking = try await leases.take(request)
+        if case .taken(let fence, let starts, _) = taking { hold.take(fence: fence, starts: starts) }
         return taking
     }
 
@@ -60,11 +60,11 @@ struct LeaseStoreTests {
     @Test func oneOfManyTakesIt() async throws {
         try await withLeases { leases, _ in
             let taken = try await withThrowingTaskGroup { group in
-                for _ in 0..<20 { group.addTask { try await take(hold(), leases, isRepeat: .random()) } }
+                for _ in 0..<20 { group.addTask { try await take(hold(), leases, origin: .random() ? .new : .redelivered) } }
                 return try await group.reduce(into: []) { $0.append($1) }
             }
             #expect(taken.filter { $0 == .taken(fence: 1, starts: 1) }.count == 1)
-            #expect(taken.filter { $0 == .isDuplicate }.count == 19)
+            #expect(taken.filter { $0 == .isBusy }.count == 19)
         }
     }
 
@@ -80,7 +80,7 @@ struct LeaseStoreTests {
         try await withLeases(.milliseconds(1)) { leases, _ in
             let old = hold()
             _ = try await take(old, leases)
-            let entry = LeaseStore.Entry(old)
+            let entry = old.lease
             while try await leases.due(queue).isEmpty {}
             #expect(try await leases.due(queue) == [entry])
             let slow = LeaseStore(
@@ -95,18 +95,19 @@ struct LeaseStoreTests {
             }
             let won = claims.filter { $0 == .claimed(fence: 2, starts: 1, message, worker: "w") }
             #expect(won.count == 1, "\(claims)")
-            #expect(try await slow.renew(old) == .lost)
-            #expect(try await leases.store(document(.success), old) == false)
-            try await slow.markQueued(entry, fence: 2, queue: queue)
+            #expect(try await slow.renew(old.lease) == .lost)
+            #expect(try await leases.store(document(.success), old.lease) == false)
+            try await slow.markQueued(entry, fence: 2)
             #expect(try await leases.due(queue).isEmpty)
             // Two copies, because a confirm was lost, and the original once more.
             let next = hold()
             let copy = LeaseHeader(fence: 2, starts: 1)
-            #expect(try await take(hold(), leases, isRepeat: true) == .isDuplicate)
+            _ = try await leases.client.send(RedisCommand("HINCRBY", key: leases.key(id, 0), "receipt:0", -60_000))
+            #expect(try await take(hold(), leases, origin: .redelivered) == .isDuplicate)
             #expect(try await take(next, slow, copy: copy) == .taken(fence: 3, starts: 2))
             #expect(try await take(hold(), leases, copy: copy) == .isDuplicate)
-            #expect(try await leases.store(document(.progress), next))
-            #expect(try await leases.store(document(.failure), old) == false)
+            #expect(try await leases.store(document(.progress), next.lease))
+            #expect(try await leases.store(document(.failure), old.lease) == false)
         }
     }
 
@@ -114,7 +115,7 @@ struct LeaseStoreTests {
         try await withLeases(.milliseconds(1)) { leases, _ in
             let old = hold()
             _ = try await take(old, leases)
-            let entry = LeaseStore.Entry(old)
+            let entry = old.lease
             for fence in 2...4 {
                 var claim = try await leases.claimLapsed(entry)
                 while case .notLapsed = claim { claim = try await leases.claimLapsed(entry) }
@@ -136,7 +137,7 @@ struct LeaseStoreTests {
                     try await take(hold, leases, copy: header, most: 2)
                         == .taken(fence: 2 * start - 1, starts: start)
                 )
-                guard case .claimed(let fence, let starts, _, _) = try await leases.claim(hold, counts: true) else {
+                guard case .claimed(let fence, let starts, _, _) = try await leases.claim(hold.lease, counts: true) else {
                     Issue.record("not claimed")
                     return
                 }
@@ -151,36 +152,20 @@ struct LeaseStoreTests {
             let first = hold()
             _ = try await take(first, leases)
             #expect(
-                try await leases.claim(first, counts: false) == .claimed(fence: 2, starts: 0, message, worker: "w")
+                try await leases.claim(first.lease, counts: false) == .claimed(fence: 2, starts: 0, message, worker: "w")
             )
-            #expect(try await leases.claim(first, counts: false) == .nothing, "it is not the holder's any more")
+            #expect(try await leases.claim(first.lease, counts: false) == .nothing, "it is not the holder's any more")
             #expect(
                 try await take(hold(), leases, copy: LeaseHeader(fence: 2, starts: 0)) == .taken(fence: 3, starts: 1)
             )
         }
     }
 
-    @Test func whatHasEndedBeginsAnewOnlyWhenItIsSentAnew() async throws {
-        try await withLeases { leases, _ in
-            for (success, isRepeat) in [(true, true), (true, false), (false, true), (false, false)] {
-                let first = hold()
-                _ = try await take(first, leases)
-                try await leases.end(first, success: success)
-                let again = hold()
-                let isDropped = success && isRepeat
-                let taking = try await take(again, leases, isRepeat: isRepeat)
-                #expect((taking == .isDuplicate) == isDropped, "\(success) \(isRepeat) \(taking)")
-                if !isDropped { try await leases.end(again, success: false) }
-            }
-        }
-    }
-
     @Test func aTaskThatHasSucceededIsNotRunAgain() async throws {
         try await withLeases { leases, results in
             try await results.store(document(.success))
-            #expect(try await take(hold(), leases, isRepeat: true) == .hasSucceeded)
-            #expect(try await take(hold(), leases, copy: LeaseHeader(fence: 9, starts: 1)) == .hasSucceeded)
-            #expect(try await take(hold(), leases) == .taken(fence: 1, starts: 1), "sent anew under the same id")
+            #expect(try await take(hold(), leases, origin: .resent) == .hasSucceeded)
+            #expect(try await take(hold(), leases) == .taken(fence: 1, starts: 1, isIDReused: true), "sent anew under the same id")
         }
     }
 
@@ -189,17 +174,17 @@ struct LeaseStoreTests {
             let first = hold()
             _ = try await take(first, leases)
             _ = try await leases.client.send(RedisCommand("DEL", key: leases.key(id, 0)))
-            #expect(try await leases.renew(first) == .unknown)
-            #expect(try await leases.restore(first, message, worker: "w"))
-            #expect(try await leases.renew(first) == .renewed)
-            #expect(try await leases.restore(first, message, worker: "w") == false)
+            #expect(try await leases.renew(first.lease) == .unknown)
+            #expect(try await leases.restore(request(first), starts: 1, isIDReused: false))
+            #expect(try await leases.renew(first.lease) == .renewed)
+            #expect(try await leases.restore(request(first), starts: 1, isIDReused: false) == false)
         }
     }
 
     @Test func anotherTryHasALeaseOfItsOwn() async throws {
         try await withLeases { leases, _ in
             _ = try await take(hold(), leases)
-            let next = LeaseHold(taskID: id, retries: 1, queue: queue)
+            let next = LeaseHold(Lease(taskID: id, retries: 1, queue: queue))
             #expect(try await take(next, leases) == .taken(fence: 1, starts: 1))
             _ = try await leases.client.send(RedisCommand("DEL", key: leases.key(id, 1)))
         }

@@ -47,7 +47,8 @@ struct ExecutionTests {
         case .cancelled: "cancelled"
         case .ignored: "ignored"
         case .interrupted: "interrupted"
-        case .python: "python"
+        case .crashed(let reason): "crashed \(reason)"
+        case .notStarted: "not started"
         }
     }
 

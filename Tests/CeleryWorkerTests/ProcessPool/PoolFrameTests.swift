@@ -69,15 +69,15 @@ struct PoolFrameTests {
             let run = TestRun.make(try .sample(), queue: queue)
             if let stop { run.stop(stop) }
             switch ProcessPool.outcome(of: run, lostBy: "lost") {
-            case .rejected(let rejected): return "rejected \(rejected.reason) \(rejected.requeue)"
+            case .crashed(let reason): return "crashed \(reason)"
             case .failed(let exception, let traceback):
                 #expect(traceback.hasSuffix("billiard.exceptions.WorkerLostError: lost\n"))
                 return exception.pythonRepr
             case let other: return "\(other)"
             }
         }
-        #expect(try outcome { _ in } == "rejected lost true")
-        #expect(try outcome { $0.rejectOnWorkerLost = true } == "rejected lost true")
+        #expect(try outcome { _ in } == "crashed lost")
+        #expect(try outcome { $0.rejectOnWorkerLost = true } == "crashed lost")
         #expect(try outcome { $0.rejectOnWorkerLost = false } == "WorkerLostError('lost')")
         #expect(try outcome { $0.delivery = .atMostOnce } == "WorkerLostError('lost')")
         #expect(try outcome({ _ in }, stop: .shutdown) == "interrupted")

@@ -8,7 +8,7 @@ import Testing
 /// Python has stored the state and continued the workflow, so the worker must not do so again.
 struct PythonEndTests {
     private func plan(_ end: PythonEnd, _ delivery: DeliveryMode = .atLeastOnce) -> SettlementPlan {
-        SettlementPlan(.python(end), delivery: delivery, ignoresResult: false, keepsRejected: true, isInWorkflow: true)
+        SettlementPlan(end.report.outcome, end.report.record ?? .init(), delivery: delivery, keepsRejected: true)
     }
 
     @Test(arguments: [PythonEnd.Kind.succeeded, .failed, .retried, .ignored, .revoked])
@@ -35,7 +35,13 @@ struct PythonEndTests {
         #expect(plan(PythonEnd(.rejected, answer: .requeue)).answer == .requeue)
         #expect(plan(PythonEnd(.rejected, answer: .requeue), .atMostOnce).answer == .none)
         // The early acknowledgement is sent only when a child gets the task.
-        #expect(plan(PythonEnd(.notStarted, answer: .requeue), .atMostOnce).answer == .requeue)
+        let unstarted = SettlementPlan(.notStarted, delivery: .atMostOnce, ignoresResult: false, keepsRejected: true)
+        #expect(unstarted.answer == .requeue)
+    }
+
+    @Test func onlyALostProcessIsACrash() {
+        #expect(!PythonEnd(.rejected, answer: .requeue).report.outcome.isCrash)
+        #expect(PythonEnd(.failed, answer: .requeue).report.outcome.isCrash)
     }
 
     @Test func aFrameThatIsCutShortIsNoEnd() {

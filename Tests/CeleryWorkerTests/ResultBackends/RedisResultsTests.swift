@@ -16,8 +16,8 @@ struct RedisResultsTests {
         let results = RedisResults(ResultBackendSettings(), url: try RedisURL(try #require(ServersUnderTest.redis)))
         defer { results.close() }
         let keys = [
-            results.commands.key(of: id), results.commands.startsKey(id: id, retries: 0),
-            results.commands.retriedKey(id: id, retries: 0),
+            results.commands.key(of: id), results.commands.startsKey(of: MessageIdentity(taskID: id, retries: 0)),
+            results.commands.retriedKey(of: MessageIdentity(taskID: id, retries: 0)),
         ]
         try await body(results)
         for key in keys { _ = try await results.client.send(RedisCommand("DEL", key: key)) }
@@ -102,20 +102,29 @@ struct RedisResultsTests {
 
     @Test func startsAreCountedUntilTheEnd() async throws {
         try await withResults { results in
-            #expect(try await results.countStart(id: id, retries: 0) == 2)
-            #expect(try await results.countStart(id: id, retries: 0) == 3)
+            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 0), unlessFinished: true) == 2)
+            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 0), unlessFinished: true) == 3)
             try await results.store(document(.started))
-            #expect(try await results.countStart(id: id, retries: 0) == 4)
+            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 0), unlessFinished: true) == 4)
             // The next attempt is counted by itself.
-            #expect(try await results.countStart(id: id, retries: 1) == 2)
-            try await results.markRetried(id: id, retries: 0)
-            #expect(try await results.countStart(id: id, retries: 0) == -1)
-            #expect(try await results.countStart(id: id, retries: 1) == 3)
+            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 1), unlessFinished: true) == 2)
+            try await results.markRetried(MessageIdentity(taskID: id, retries: 0))
+            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 0), unlessFinished: true) == -1)
+            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 1), unlessFinished: true) == 3)
             try await results.store(document(.success))
-            #expect(try await results.countStart(id: id, retries: 0) == 0)
-            #expect(try await results.countStart(id: id, retries: 1) == 0)
-            let startsKey = results.commands.startsKey(id: id, retries: 1)
+            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 0), unlessFinished: true) == 0)
+            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 1), unlessFinished: true) == 0)
+            let startsKey = results.commands.startsKey(of: MessageIdentity(taskID: id, retries: 1))
             _ = try await results.client.send(RedisCommand("DEL", key: startsKey))
+        }
+    }
+
+    @Test func aCountOfFormat3IsContinued() async throws {
+        try await withResults { results in
+            let message = MessageIdentity(taskID: id, digest: 7)
+            _ = try await results.client.send(RedisCommand("SETEX", key: "chard-starts-\(id).0", 600, 3))
+            for number in 5...6 { #expect(try await results.countStart(TaskID.make(), of: message, unlessFinished: true) == number) }
+            try await results.forgetStarts(of: message)
         }
     }
 
@@ -123,11 +132,11 @@ struct RedisResultsTests {
         try await withResults { results in
             let name = "sync-\(id)"
             try await results.store(ResultDocument(taskID: name, status: .success, result: Array("1".utf8)))
-            try await results.markRetried(id: name, retries: 0)
-            #expect(try await results.countStart(id: name, retries: 0) == 2)
-            #expect(try await results.countStart(id: name, retries: 0) == 3)
-            try await results.forgetStarts(id: name, retries: 0)
-            #expect(try await results.countStart(id: name, retries: 0) == 2)
+            try await results.markRetried(MessageIdentity(taskID: name, retries: 0))
+            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: name, retries: 0), unlessFinished: false) == 2)
+            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: name, retries: 0), unlessFinished: false) == 3)
+            try await results.forgetStarts(of: MessageIdentity(taskID: name, retries: 0))
+            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: name, retries: 0), unlessFinished: false) == 2)
         }
     }
 

@@ -38,7 +38,14 @@ struct StoredPayloadTests {
         let state = try compressed(#"{"status": "SUCCESS", "result": 5}"#, type: "application/x-gzip")
         _ = try await results.client.send(RedisCommand("SET", key: key, state, "EX", "60"))
         #expect(try await results.meta(of: id)?.result == 5)
-        #expect(try await results.countStart(id: id, retries: 0) == 0, "it must not run again")
+        #expect(
+            try await results.countStart(
+                TaskID.make(),
+                of: MessageIdentity(taskID: id, retries: 0),
+                unlessFinished: true
+            ) == 0,
+            "it must not run again"
+        )
         _ = try await results.client.send(RedisCommand("SET", key: key, state, "EX", "60"))
         try await results.store(ResultDocument(taskID: id, status: .failure, result: Array("null".utf8)))
         #expect(try await results.meta(of: id)?.status == .success)

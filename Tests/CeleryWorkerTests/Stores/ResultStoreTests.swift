@@ -26,18 +26,36 @@ struct ResultStoreTests {
         }
     }
 
-    @Test(arguments: StoreUnderTest.available) func startsAreCountedPerAttempt(kind: StoreUnderTest) async throws {
+    @Test(arguments: StoreUnderTest.available) func startsAreCountedPerMessage(kind: StoreUnderTest) async throws {
         try await kind.use { (_, store, id) async throws in
-            for _ in 0..<2 { try await store.uncountStart(id: id, retries: 0) }
-            #expect(try await store.countStart(id: id, retries: 0) == 1)
-            #expect(try await store.countStart(id: id, retries: 0) == 2)
-            try await store.uncountStart(id: id, retries: 0)
-            #expect(try await store.countStart(id: id, retries: 0) == 2)
-            try await store.markRetried(id: id, retries: 0)
-            #expect(try await store.countStart(id: id, retries: 0) == -1)
-            #expect(try await store.countStart(id: id, retries: 1) == 2)
+            let (first, other) = (MessageIdentity(taskID: id, digest: 1), MessageIdentity(taskID: id, digest: 2))
+            let retry = MessageIdentity(taskID: id, retries: 1, digest: 3)
+            for _ in 0..<2 { try await store.uncountStart(nil, of: first) }
+            #expect(try await store.countStart(TaskID.make(), of: first, unlessFinished: true) == 1)
+            // Each request may be repeated after a lost reply.
+            for _ in 0..<2 { #expect(try await store.countStart("a", of: first, unlessFinished: true) == 2) }
+            for _ in 0..<2 { try await store.uncountStart("a", of: first) }
+            #expect(try await store.countStart(TaskID.make(), of: first, unlessFinished: true) == 2)
+            #expect(try await store.countStart(TaskID.make(), of: first, unlessFinished: true) == 3)
+            #expect(try await store.countStart(TaskID.make(), of: other, unlessFinished: true) == 2)
+            try await store.markRetried(first)
+            #expect(try await store.countStart(TaskID.make(), of: first, unlessFinished: true) == -1)
+            #expect(try await store.countStart(TaskID.make(), of: retry, unlessFinished: true) == 2)
             try await store.store(Self.document(id, .success))
-            #expect(try await store.countStart(id: id, retries: 1) == 0)
+            #expect(try await store.countStart(TaskID.make(), of: retry, unlessFinished: true) == 0)
+            #expect(try await store.countStart(TaskID.make(), of: retry, unlessFinished: false) == 3)
+        }
+    }
+
+    @Test(arguments: StoreUnderTest.available) func aReceiptIsTakenOnce(kind: StoreUnderTest) async throws {
+        try await kind.use { (_, store, id) async throws in
+            let message = MessageIdentity(taskID: id, digest: .random(in: 0...UInt64.max))
+            #expect(try await store.takeReceipt(of: message, olderThan: .zero) == .missing)
+            try await store.addReceipt(of: message)
+            #expect(try await store.takeReceipt(of: message, olderThan: .seconds(600)) == .recent)
+            #expect(try await store.hasReceipt(of: message))
+            #expect(try await store.takeReceipt(of: message, olderThan: .zero) == .taken)
+            #expect(try await store.takeReceipt(of: message, olderThan: .zero) == .missing)
         }
     }
 

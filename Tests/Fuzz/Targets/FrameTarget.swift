@@ -14,7 +14,7 @@ enum FrameTarget {
             }
             var reader = PoolFrameReader(frame)
             _ = (reader.byte(), reader.uint32())
-            _ = PythonEnd(&reader)?.counterpart
+            _ = PythonEnd(&reader)?.report
         }
     }
 

@@ -3,6 +3,7 @@
 COMMIT = r"""
 local function applied(id, delivery)
   return redis.call('LPOS', KEYS[2], id .. 'r') or delivery ~= 'first' and redis.call('LPOS', KEYS[2], id .. 'f')
+    or delivery == 'stale' and redis.call('LPOS', KEYS[2], id .. 'd')
 end
 
 local action, ttl, expected, id, delivery, fence = ARGV[1], ARGV[3], ARGV[4], ARGV[5], ARGV[6], ARGV[7]
@@ -15,6 +16,7 @@ end
 local version = string.match(redis.call('GETRANGE', KEYS[1], 0, 63), '^(%d+) %l+ %x+\n')
 local exists = version or redis.call('EXISTS', KEYS[1]) == 1
 local number = tonumber(version or '0')
+if highest and (ARGV[8] or '') ~= '' and applied(ARGV[8], delivery) then id = ARGV[8] end
 if highest and applied(id, delivery) then
   if expected == 'none' and not redis.call('LPOS', KEYS[2], id .. 'c') then return {0, number} end
   if action ~= 'write' and redis.call('LPOS', KEYS[2], id .. 'm') then return {-1, 0} end

@@ -21,7 +21,11 @@ class TaskWrites:
     """Names the writes of one run, so that a redelivery of the same message gives them the same names."""
 
     def __init__(self, request: Any) -> None:
-        self._writer = f"{request.id} {request.retries}"
+        # As `MessageIdentity.portableText` in Swift.
+        nesting = request.get("replaced_task_nesting") or 0
+        arguments = f"{request.get('argsrepr') or ''} {request.get('kwargsrepr') or ''}"
+        self._writer = f"{request.id} {request.retries} {request.get('task')} {nesting} {arguments}"
+        self._former_writer = f"{request.id} {request.retries}"
         self.delivery = "repeat" if (request.delivery_info or {}).get("redelivered") else "first"
         self.completed: Counter[tuple[str, str]] = Counter()
         #: Threads of one task must not take the same name.
@@ -32,9 +36,14 @@ class TaskWrites:
         writes: TaskWrites = vars(request).setdefault("_chard_writes", cls(request))
         return writes
 
-    def next_id(self, key: str, step: str) -> str:
-        text = f"{self._writer}\n{step}\n{self.completed[key, step]}"
-        return hashlib.md5(text.encode(), usedforsecurity=False).hexdigest()[:16]
+    def next_ids(self, key: str, step: str) -> tuple[str, str]:
+        """The write's ID, and the one that format 3 gave it."""
+
+        def name(writer: str) -> str:
+            text = f"{writer}\n{step}\n{self.completed[key, step]}"
+            return hashlib.md5(text.encode(errors="replace"), usedforsecurity=False).hexdigest()[:16]
+
+        return name(self._writer), name(self._former_writer) if self.delivery == "repeat" else ""
 
 
 class DirectAccess:
@@ -56,9 +65,9 @@ class DirectAccess:
     def is_applied(self, step: str) -> bool:
         if self._task is None or self._task.delivery == "first":
             return False
-        id = self._task.next_id(self._key, step)
+        ids = self._task.next_ids(self._key, step)
         with self._connection.use(self._key) as redis:
-            return any(redis.lpos(self._log, id + mark) is not None for mark in "fr")
+            return any(redis.lpos(self._log, id + mark) is not None for id in ids for mark in "fr")
 
     def commit(self, write: Write) -> int:
         with self._task.lock if self._task else contextlib.nullcontext():
@@ -83,13 +92,14 @@ class DirectAccess:
         if self._task is None:
             return self._evaluate([self._key], [*arguments, "", "first"])
         # The log makes it safe to send a write again after a lost reply.
-        keys, id, delivery = [self._key, self._log], self._task.next_id(self._key, write.step), self._task.delivery
+        keys, delivery = [self._key, self._log], self._task.delivery
+        id, former_id = self._task.next_ids(self._key, write.step)
         for _ in range(_ATTEMPTS - 1):
             with contextlib.suppress(Unavailable):
-                return self._evaluate(keys, [*arguments, id, delivery])
+                return self._evaluate(keys, [*arguments, id, delivery], former_id)
             delivery = "resent" if delivery == "first" else delivery
-        return self._evaluate(keys, [*arguments, id, delivery])
+        return self._evaluate(keys, [*arguments, id, delivery], former_id)
 
-    def _evaluate(self, keys: list[str], arguments: list[Any]) -> list[int]:
+    def _evaluate(self, keys: list[str], arguments: list[Any], former_id: str = "") -> list[int]:
         with self._connection.use(self._key) as redis:
-            return list(redis.eval(COMMIT, len(keys), *keys, *arguments, _NO_FENCE))
+            return list(redis.eval(COMMIT, len(keys), *keys, *arguments, _NO_FENCE, former_id))

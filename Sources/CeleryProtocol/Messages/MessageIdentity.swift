@@ -1,0 +1,49 @@
+/// What tells one message from another, and stays the same in every delivery and every copy that a worker makes.
+///
+/// A task ID is not enough: retries, replacements and a job that is sent again all share it. Celery's producers add nothing
+/// unique to a message, so the identity is derived from its contents. Two messages can therefore be identical. State that is kept
+/// under an identity must be removed when the broker has the message's acknowledgement.
+package struct MessageIdentity: Sendable, Hashable {
+    package let taskID: String
+    package let retries: Int
+    /// Covers the ID, the retry count, the task's name, how often it was replaced, the queue and the body.
+    package let digest: UInt64
+
+    package init(taskID: String, retries: Int = 0, digest: UInt64 = 0) {
+        self.taskID = taskID
+        self.retries = retries
+        self.digest = digest
+    }
+
+    /// - Parameter queue: An exchange may route one message to several queues.
+    package init(_ message: TaskMessage, queue: String) {
+        var hash = FNV1a()
+        for text in [message.id, message.task, queue] { hash.add(text.utf8.span) }
+        hash.add(message.retries)
+        hash.add(message.replacedTaskNesting)
+        let bytes = message.bytes
+        hash.add(bytes.span.extracting(message.bodyRange))
+        self.init(taskID: message.id, retries: message.retries, digest: hash.value)
+    }
+
+    package var digestText: String { String(digest, radix: 16) }
+
+    /// The identity as far as a task under `celery worker` can know it, which has no access to the body's bytes.
+    /// `python/chard_worker/state/direct.py` builds the same text.
+    package static func portableText(of message: TaskMessage) -> String {
+        "\(message.id) \(message.retries) \(message.task) \(message.replacedTaskNesting) \(message.argsRepr) "
+            + message.kwargsRepr
+    }
+}
+
+/// Unlike `Hasher`, it gives the same value in every process.
+private struct FNV1a {
+    private(set) var value: UInt64 = 0xCBF2_9CE4_8422_2325
+
+    mutating func add(_ number: Int) { value = (value ^ UInt64(truncatingIfNeeded: number)) &* 0x100_0000_01B3 }
+
+    mutating func add(_ bytes: Span<UInt8>) {
+        for index in bytes.indices { add(Int(bytes[index])) }
+        add(bytes.count)
+    }
+}

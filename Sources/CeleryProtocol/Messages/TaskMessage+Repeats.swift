@@ -1,0 +1,17 @@
+import OrderedCollections
+
+extension TaskMessage {
+    /// Says that a worker, not the sender, has set `againHeader`.
+    private static let redeliveredHeader = "x-chard-redelivered"
+
+    /// Whether its sender says that it may have sent the message with this ID before. That means nothing for a replacement, whose
+    /// ID is another message's too.
+    package var isResent: Bool { isAgain && header(Self.redeliveredHeader) == nil && replacedTaskNesting == 0 }
+
+    /// Marks the copy of a message that may have been started, because the broker does not mark the copy as redelivered.
+    package static func markAsRedelivered(_ headers: inout CeleryMap) {
+        guard headers[againHeader] != true else { return }
+        headers[againHeader] = true
+        headers[redeliveredHeader] = true
+    }
+}

@@ -1,0 +1,39 @@
+import CeleryProtocol
+import Synchronization
+
+/// Called once. `true` means that the message will not be delivered again, so what is kept under its identity must go.
+package typealias Cleanup = @Sendable (_ isConfirmed: Bool) async -> Void
+
+extension TaskRun {
+    /// Computed each time, because most runs need it at most once.
+    var identity: MessageIdentity { MessageIdentity(message, queue: delivery.lane.queue.name) }
+
+    /// Whether what the run sends may have been sent by an earlier delivery of its message.
+    var mayRepeat: Bool { isRepeat && !state.withLock { $0.isIDReused } }
+
+    /// Runs `cleanup` when the broker has handled the message's acknowledgement. If that was sent earlier, it runs when the run ends.
+    func afterAcknowledgement(_ cleanup: @escaping Cleanup) { state.withLock { $0.cleanups.append(cleanup) } }
+
+    func takeCleanup() -> Cleanup? { state.withLock { $0.takeCleanup() } }
+}
+
+extension TaskRun.State {
+    mutating func takeCleanup() -> Cleanup? {
+        guard !cleanups.isEmpty else { return nil }
+        let all = exchange(&cleanups, with: [])
+        return { isConfirmed in for cleanup in all { await cleanup(isConfirmed) } }
+    }
+}
+
+extension Outbox.Item {
+    /// - Parameter hasReceipt: Whether a redelivery must be skipped. See ``Receipt``.
+    init(_ run: TaskRun, _ answer: SettlementPlan.Answer, hasReceipt: Bool = false) {
+        self.init(run.delivery, answer)
+        guard self.answer == .acknowledge || self.answer == .reject else { return }
+        cleanup = run.takeCleanup()
+        if hasReceipt, run.delivery.lane.queue.broadcast == nil { receipt = run.identity.digest }
+    }
+
+    /// For a message whose channel has closed. It only lets the cleanup run.
+    var withdrawn: Self { Self(lane: lane, epoch: epoch, tag: tag, answer: .none, cleanup: cleanup) }
+}

@@ -1,0 +1,53 @@
+/// Runs a task's code somewhere: on the worker's threads, in a child process, or in the Python app.
+///
+/// Commands and HTTP tasks are bodies of ``ThreadRunner``, which return when their process or request has ended.
+protocol TaskRunner: Sendable {
+    /// Announces the start with ``RunStart``, and returns only when the task's code has really stopped.
+    func execute(_ run: TaskRun) async -> RunReport
+
+    /// Lets a runner that keeps its tasks' states handle an outcome that the task's code could not, such as a kill.
+    ///
+    /// - Returns: What is left to settle; nil if the message went back to the broker meanwhile.
+    func record(_ outcome: Outcome, of run: TaskRun) async -> RunReport?
+}
+
+extension TaskRunner {
+    func record(_ outcome: Outcome, of run: TaskRun) async -> RunReport? { RunReport(outcome) }
+}
+
+/// What a runner says about the end of a run.
+struct RunReport: Sendable {
+    /// The runner has stored the state, continued the workflow and written the log. Only the value of a success is left to store,
+    /// if it is not empty.
+    struct Record: Sendable {
+        /// The result or the exception, as events show it.
+        var text = ""
+        var traceback = ""
+        /// Set if the message is to be dead-lettered.
+        var deadLetter: DeadLetterReason?
+    }
+
+    var outcome: Outcome
+    /// Nil if all of that is left to the worker.
+    var record: Record?
+
+    init(_ outcome: Outcome, record: Record? = nil) {
+        self.outcome = outcome
+        self.record = record
+    }
+}
+
+/// The runners of one worker.
+struct TaskRunners: Sendable {
+    let threads: ThreadRunner
+    /// Nil where `pool: processes` runs on threads, as it does in tests.
+    let processes: ProcessRunner?
+    let python: PythonRunner?
+
+    /// Nil for `threads`, which the caller uses directly: most runs have no time for a dynamic call.
+    @inline(__always)
+    func other(for rules: borrowing TaskRules) -> (any TaskRunner)? {
+        if rules.isPython { return python }
+        return rules.pool == .processes ? processes : nil
+    }
+}

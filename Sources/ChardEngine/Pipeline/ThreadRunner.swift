@@ -1,0 +1,12 @@
+/// Runs a task's body on the worker's own threads.
+final class ThreadRunner: TaskRunner {
+    private let start: RunStart
+
+    init(_ start: RunStart) { self.start = start }
+
+    @inline(__always)
+    func execute(_ run: TaskRun) async -> RunReport {
+        await start.announceAndRecord(run)
+        return RunReport(await Execution.execute(run, TaskContext(run: run, services: start.services)))
+    }
+}

@@ -1,0 +1,10 @@
+/// Runs a Swift task's body in a child process.
+struct ProcessRunner: TaskRunner {
+    let start: RunStart
+    let pool: ProcessPool
+
+    func execute(_ run: TaskRun) async -> RunReport {
+        await start.announceAndRecord(run)
+        return RunReport(await pool.execute(run))
+    }
+}

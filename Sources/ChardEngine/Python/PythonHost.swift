@@ -1,0 +1,43 @@
+import CeleryProtocol
+
+/// What the engine asks of a Python app's main process. The simulation has a second implementation.
+protocol PythonHost: Sendable {
+    /// Whether Chard and the app store results in the same place and format.
+    var sharesBackend: Bool { get }
+    /// The signals that have receivers.
+    var signals: Set<String> { get }
+
+    func request(
+        _ name: String,
+        _ arguments: CeleryMap,
+        about message: PythonMessage?
+    ) async throws(PythonHelper.Failure) -> PythonEnd
+    func logError(_ line: String) async -> Bool
+    func copyResult(of task: String, from id: String, to other: String) async throws
+    func finalState(of id: String, task: String) async throws -> TaskState?
+    func flowArguments(_ delivery: Delivery, _ message: TaskMessage, _ task: PythonTask) async throws -> FlowArguments
+}
+
+extension PythonHelper: PythonHost {}
+
+/// The processes, threads or event loops in which a Python app's tasks run.
+protocol PythonExecutor: Sendable {
+    /// Returns when the task's code has stopped. Cancellation interrupts it.
+    ///
+    /// - Parameter start: Called when a child takes the task.
+    func run(
+        _ run: TaskRun,
+        flags: PythonFrame.Flags,
+        start: @escaping @Sendable (TaskRun) -> Void
+    ) async -> PythonTaskExit
+}
+
+/// How a task's code has stopped in Python.
+enum PythonTaskExit: Sendable {
+    case reported(PythonEnd)
+    /// Its process has exited. The text is that of Celery's `WorkerLostError`.
+    case lost(String)
+    /// Another worker has taken over its session.
+    case takenOver(String)
+    case notStarted
+}

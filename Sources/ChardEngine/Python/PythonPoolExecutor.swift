@@ -1,0 +1,111 @@
+import CeleryProtocol
+import ChardChildProcesses
+import Synchronization
+
+/// Hands a task to a child of the ``PythonPool``, and serves its calls while it runs.
+final class PythonPoolExecutor: PythonExecutor {
+    private struct Progress: PythonJob.Observer {
+        let executor: PythonPoolExecutor
+        let start: @Sendable (TaskRun) -> Void
+
+        func willBegin(_ job: PythonJob) {
+            guard let run = job.run else { return }
+            start(run)
+            executor.began(job, run)
+        }
+
+        func job(_ job: PythonJob, didCall json: [UInt8]) { executor.job(job, didCall: json) }
+    }
+
+    private let helper: PythonHelper
+    private let pool: WorkerPool
+    private let services: TaskServices
+    private let reportsReceived: Bool
+
+    init(_ helper: PythonHelper, _ pool: WorkerPool, services: TaskServices) {
+        self.helper = helper
+        self.pool = pool
+        self.services = services
+        reportsReceived = helper.signals.contains("task_received")
+    }
+
+    func run(
+        _ run: TaskRun,
+        flags: PythonFrame.Flags,
+        start: @escaping @Sendable (TaskRun) -> Void
+    ) async -> PythonTaskExit {
+        let message = PythonMessage(run.delivery, run.message)
+        let role: PythonRole = run.known.task.python?.asyncConcurrency == nil ? .tasks : .asyncTasks
+        let progress = Progress(executor: self, start: start)
+        let job = PythonJob(role, in: helper.pool, run: run, observer: progress) { number in
+            PythonFrame.order(.run, job: number, flags: flags.rawValue, body: message.body) {
+                message.writeJSON(into: &$0)
+            }
+        }
+        run.attach(job)
+        defer { run.attach(nil) }
+        if reportsReceived { await helper.notify("received", about: message) }
+        guard run.state.withLock({ $0.stop == nil }) else { return .notStarted }
+        let ending = await withTaskCancellationHandler {
+            await helper.pool.perform(job)
+        } onCancel: {
+            interrupt(job, run)
+        }
+        let calls = job.state.withLock { $0.calls.take() }
+        calls?.end()
+        if case .withdrawn = ending { return .notStarted }
+        if role == .tasks { pool.countPythonTask(-1) }
+        let status: String
+        switch ending {
+        case .withdrawn: return .notStarted
+        case .reported(let end) where end.kind != .exited: return .reported(end)
+        case .reported(let end): status = end.text
+        case .lost(let text): status = text
+        }
+        if let takeover = calls?.takeover { return .takenOver(takeover.description) }
+        return .lost("Worker exited prematurely: \(status) Job: \(job.number).")
+    }
+
+    private func began(_ job: PythonJob, _ run: TaskRun) {
+        let lane = run.delivery.lane
+        if job.role == .tasks { return pool.countPythonTask(1) }
+        // An async task has a limit of its own. Partitions and leases depend on the slot, so they keep it.
+        guard !lane.isPartition, run.delivery.hold == nil else { return }
+        let lends = run.state.withLock { state in
+            if !state.isSettled { state.hasLentSlot = true }
+            return !state.isSettled
+        }
+        if lends { pool.lendSlot(of: lane) }
+    }
+
+    private func interrupt(_ job: PythonJob, _ run: TaskRun) {
+        job.interrupt()
+        guard run.known.task.python?.hasOwnRequest == true, run.state.withLock(\.stop) == .softTimeLimit else { return }
+        let limit = run.softTimeLimit?.secondsValue ?? 0
+        Task { [helper] in
+            await helper.notify(
+                "soft_limit",
+                ["limit": .double(limit)],
+                about: PythonMessage(run.delivery, run.message)
+            )
+        }
+    }
+
+    private func job(_ job: PythonJob, didCall json: [UInt8]) {
+        guard let run = job.run, let call = try? JSONParser.parse(json) else { return }
+        let calls = job.state.withLock { state in
+            let calls = state.calls ?? PythonCalls(TaskContext(run: run, services: services))
+            state.calls = calls
+            return calls
+        }
+        calls.handle(call) { [helper] reply in helper.pool.reply(reply, to: job) }
+    }
+}
+
+extension PythonPool {
+    fileprivate func reply(_ value: CeleryValue, to job: PythonJob) {
+        let fork = state.withLock { state in state[job.role].position(of: job).map { state[job.role].children[$0].fork }
+        }
+        fork?.send(PythonFrame.order(.reply, job: job.number) { JSONWriter.write(value, into: &$0) })
+    }
+}
