@@ -19,7 +19,7 @@ from kombu.exceptions import ContentDisallowed
 from kombu.serialization import prepare_accept_content
 from kombu.utils.encoding import safe_repr
 
-from . import channel, chords, confirms, handover, monitor_log, retry_state, shortcuts, signing
+from . import channel, chords, confirms, handover, monitor_log, outages, retry_state, shortcuts, signing
 from .celery_request import RecordedRequest, has_own_request
 from .channel import End
 from .job import Job, current_job
@@ -46,6 +46,7 @@ class Executor:
         self._handover = handover.Handover(app)
         confirms.install()
         monitor_log.install()
+        outages.install(app)
         retry_state.install(app.backend)
         shortcuts.install()
 
