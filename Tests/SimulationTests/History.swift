@@ -74,7 +74,9 @@ final class History {
                     clock.tick()
                     if dice.chance(30) { break }
                 }
-                if worker.exchange() { hasMoved = true }
+                // A partition's queue has a single active consumer.
+                let isServed = world.scenario.focus != .order || workers.first { !$0.isGone } === worker
+                if worker.exchange(isServed: isServed) { hasMoved = true }
             }
             guard hasMoved else { return }
             clock.tick()
@@ -149,6 +151,7 @@ final class History {
             options.countdown = single.countdown.map { .milliseconds($0) }
             options.expires = single.expires.map { .milliseconds($0) }
             ledger.update { $0.submissions[call.number] = Ledger.Submission(time: time, id: call.id, single: single) }
+            ledger.update { $0.sends[call.number, default: 0] += 1 }
             let id = try await client.send(call.name, kwargs: call.kwargs, options).id
             ledger.update { $0.submissions[call.number]?.id = id }
         }

@@ -31,7 +31,10 @@ struct Invariants {
 
     /// Without a crash or a store error, nothing may wait for a lease or a reserved slot to expire.
     var deadline: Double {
-        let work = scenario.calls.reduce(0) { $0 + ($1.work + 600 + $1.retries * 2500) * ($1.retries + 1) }
+        let work = scenario.calls.reduce(0) { total, call in
+            let runs = (call.retries + call.crashes + call.requeues + 1) * (scenario.focus == .identity ? 6 : 1)
+            return total + (call.work + call.cleanup + 600 + call.retries * 2500) * runs
+        }
         let waits = scenario.events.reduce(0) { total, next in
             switch next.event {
             case .send(let single): total + (single.countdown ?? 0)
@@ -55,8 +58,13 @@ struct Invariants {
         if let limit = rules.limit, others.count(where: \.isActive) >= limit {
             problems.append("task \(call.number) exceeds the limit")
         }
-        if !redelivers, others.contains(where: { $0.call.number == call.number && $0.attempt == run.attempt }) {
+        let repeats = others.count { $0.call.number == call.number && $0.attempt == run.attempt }
+        if !redelivers, repeats >= sends(of: call) + call.requeues + call.crashes {
             problems.append("task \(call.number) runs twice")
+        }
+        if mustBeSkipped(run) { problems.append("task \(call.number) runs again although its success is stored") }
+        if scenario.focus == .order, let earlier = overtaken(by: run) {
+            problems.append("task \(call.number) starts before task \(earlier) has ended")
         }
         if rules.unique == .running, isSingle(call), ledger.purges.isEmpty,
             others.contains(where: {
@@ -72,10 +80,13 @@ struct Invariants {
     func ofEnd(_ servers: MemoryServers) -> [String] {
         let documents = servers.results { $0.documents }
         var problems = scenario.calls.compactMap { call in
-            ledger.submissions[call.number].flatMap { problem(of: call, $0, documents[$0.id]) }.map {
-                "task \(call.number) \($0)"
-            }
+            let problem =
+                scenario.focus == .identity
+                ? lostMessage(of: call, documents[call.id])
+                : ledger.submissions[call.number].flatMap { self.problem(of: call, $0, documents[$0.id]) }
+            return problem.map { "task \(call.number) \($0)" }
         }
+        problems += servers.results { $0.leasesInUse }.map { "still leased: \($0)" }
         // Another tool's purge, or a copy that ends before its twin, leaves a claim that blocks no worker, and that a
         // producer finds to be dead.
         let toleratesWaiting =
@@ -83,6 +94,36 @@ struct Invariants {
         problems += servers.holds { $0.held(at: servers.now) }.filter { !toleratesWaiting || !$0.hasPrefix("waiting") }
             .map { "still held: \($0)" }
         return problems
+    }
+
+    /// A replacement is sent as often as the task that it replaces.
+    private func sends(of call: Scenario.Call) -> Int {
+        let original = scenario.calls.first { $0.replacement == call.number } ?? call
+        return ledger.sends[original.number] ?? 1
+    }
+
+    /// Tasks that share an ID share a result, so only the ledger shows whether each has run.
+    private func lostMessage(of call: Scenario.Call, _ document: ResultDocument?) -> String? {
+        let runs = ledger.runs.count { $0.call.number == call.number && $0.isComplete }
+        if runs < sends(of: call) { return "was sent \(sends(of: call)) times and ran \(runs) times" }
+        return document == nil ? "has no state" : nil
+    }
+
+    /// One lost acknowledgement does not repeat a task, if nothing has made copies of its message.
+    private func mustBeSkipped(_ run: Ledger.Run) -> Bool {
+        let disturbances = scenario.events.count { if case .send = $0.event { false } else { true } }
+        guard scenario.focus != .flow, disturbances == 1, scenario.rules[run.call.kind].limit == nil,
+            scenario.calls.count(where: { $0.id == run.call.id }) == 1, sends(of: run.call) == 1, run.call.retries == 0
+        else { return false }
+        return ledger.stored[run.call.id].map { $0 < run.start - 1 } ?? false
+    }
+
+    /// A task of the partition that is still running, or that was sent earlier and has not run.
+    private func overtaken(by run: Ledger.Run) -> Int? {
+        if let active = ledger.runs.dropLast().first(where: \.isActive) { return active.call.number }
+        return (0..<run.call.number).first { number in
+            !ledger.revoked.contains(number) && !ledger.runs.contains { $0.call.number == number && $0.isComplete }
+        }
     }
 
     private func isSingle(_ call: Scenario.Call) -> Bool { ledger.submissions[call.number]?.single != nil }

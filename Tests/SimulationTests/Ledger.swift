@@ -12,9 +12,10 @@ final class Ledger: Sendable {
         var end: Double?
         /// When the worker had settled it, or crashed.
         var settled: Double?
-        var context: TaskContext?
+        /// Whether it got as far as its result, its failure or its replacement.
+        var isComplete = false
 
-        var isActive: Bool { end == nil && context?.isCancelled == false }
+        var isActive: Bool { end == nil }
     }
 
     struct Submission: Sendable {
@@ -29,6 +30,10 @@ final class Ledger: Sendable {
     struct State: Sendable {
         var runs: [Run] = []
         var submissions: [Int: Submission] = [:]
+        /// How often each task was sent.
+        var sends: [Int: Int] = [:]
+        /// When a worker stored the success of the task with this ID.
+        var stored: [String: Double] = [:]
         var revoked: Set<Int> = []
         /// Tasks that a crashed worker had acknowledged early.
         var lost: Set<Int> = []

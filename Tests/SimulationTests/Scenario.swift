@@ -1,5 +1,7 @@
 import ChardEngine
 
+@testable import ChardConfig
+
 /// The settings, tasks and events of one history, all derived from its seed. Times are milliseconds.
 struct Scenario: Sendable {
     struct Rules: Sendable {
@@ -8,6 +10,8 @@ struct Scenario: Sendable {
         var debounce: Int?
         var isRateLimited = false
         var isAtMostOnce = false
+        var isPython = false
+        var isLeased = false
     }
 
     /// One task. Tasks of the same kind and key are duplicates.
@@ -18,8 +22,17 @@ struct Scenario: Sendable {
         var work: Int
         var retries: Int
         var fails: Bool
+        /// How often it requeues its message on purpose, and how often it crashes its process, before it gets anywhere.
+        var requeues = 0
+        var crashes = 0
+        /// How long its code goes on after it was told to stop.
+        var cleanup = 0
+        /// The number of the task that it replaces itself with.
+        var replacement: Int?
+        /// The number of an earlier task whose ID it has.
+        var reusedID: Int?
 
-        var id: String { "00000000-0000-4000-8000-\(String(1_000_000_000_000 + number).dropFirst())" }
+        var id: String { "00000000-0000-4000-8000-\(String(1_000_000_000_000 + (reusedID ?? number)).dropFirst())" }
     }
 
     struct Single: Sendable {
@@ -48,10 +61,23 @@ struct Scenario: Sendable {
         case redisErrors(time: Int)
     }
 
+    /// Invariants differ between these, because a rule of one would excuse a fault of another.
+    enum Focus: Sendable {
+        /// Limits, duplicates, workflows, revocations, purges and pauses.
+        case flow
+        /// Messages that share a task ID. Each must run.
+        case identity
+        /// One partition. Its tasks must run in order.
+        case order
+    }
+
     static let names = ["sim.a", "sim.b"]
     static let queues = ["q", "r"]
     static let period = 4000
+    /// Enough for one crash of a task's process and three of its worker.
+    static let maxDeliveries = 6
 
+    let focus: Focus
     let rules: [Rules]
     let workers: Int
     let slots: Int
@@ -60,24 +86,31 @@ struct Scenario: Sendable {
     private(set) var calls: [Call] = []
 
     init(_ dice: Dice) {
+        let focus: Focus = dice.pick(.flow, .flow, .flow, .flow, .flow, .flow, .identity, .identity, .order)
+        self.focus = focus
         rules = Self.names.map { _ in
-            Rules(
-                limit: dice.pick(nil, nil, 1, 1, 2),
-                unique: dice.pick(nil, nil, nil, .running, .running, .waiting, .period),
-                debounce: dice.pick(nil, nil, nil, 300),
-                isRateLimited: dice.chance(10),
-                isAtMostOnce: dice.chance(20)
-            )
+            var rules = Rules(limit: dice.pick(nil, nil, 1, 1, 2), isPython: dice.chance(30))
+            if focus == .flow {
+                rules.unique = dice.pick(nil, nil, nil, .running, .running, .waiting, .period)
+                rules.debounce = dice.pick(nil, nil, nil, 300)
+                (rules.isRateLimited, rules.isAtMostOnce) = (dice.chance(10), dice.chance(20))
+            } else if dice.chance(75) {
+                rules.limit = nil
+            }
+            rules.isLeased = !rules.isAtMostOnce && focus != .order && dice.chance(focus == .flow ? 12 : 30)
+            return rules
         }
-        (workers, slots, queueCount) = (dice.pick(1, 2, 2, 3), dice.pick(1, 2, 4), dice.pick(1, 1, 1, 2))
+        (workers, slots) = (dice.pick(1, 2, 2, 3), focus == .order ? 1 : dice.pick(1, 2, 4))
+        queueCount = focus == .flow ? dice.pick(1, 1, 1, 2) : 1
         var time = 0
         for _ in 0..<dice.pick(3, 4, 6) {
-            time += dice.pick(0, 0, 1, 30, 200, 500)
+            // A partition's tasks need a known order.
+            time += dice.pick(0, 0, 1, 30, 200, 500) + (focus == .order ? 1 : 0)
             let event = work(dice)
             events.append((time, event))
         }
         // Workers take a message at once, so a purge at a random time would seldom find one with a claim.
-        if dice.chance(10) {
+        if focus == .flow, dice.chance(10) {
             let single = Single(call: call(dice), queue: Self.queues[0], claims: true, ignoresResult: false)
             events.insert((0, .sendAndPurge(single, isComplete: dice.chance(50))), at: 0)
         }
@@ -92,7 +125,7 @@ struct Scenario: Sendable {
     }
 
     private mutating func call(_ dice: Dice) -> Call {
-        let call = Call(
+        var call = Call(
             number: calls.count,
             kind: dice.pick(0, 0, 0, 1),
             key: dice.pick(0, 0, 0, 1),
@@ -100,13 +133,24 @@ struct Scenario: Sendable {
             retries: dice.chance(12) ? 1 : 0,
             fails: dice.chance(8)
         )
+        call.cleanup = dice.pick(0, 0, 150)
+        if focus == .order { call.retries = 0 }
+        if !rules[call.kind].isAtMostOnce {
+            // More often than `max_deliveries`.
+            if dice.chance(6) { (call.requeues, call.work) = (Self.maxDeliveries + 1, min(call.work, 5)) }
+            if dice.chance(focus == .order ? 20 : 5) { call.crashes = 1 }
+        }
         calls.append(call)
         return call
     }
 
     private mutating func work(_ dice: Dice) -> Event {
-        if dice.chance(7) { return .chain([call(dice), call(dice)]) }
-        if dice.chance(5) { return .chord([call(dice), call(dice)], body: call(dice)) }
+        if focus == .identity { return .send(plain(callWithSharedID(dice))) }
+        if focus == .order { return .send(plain(call(dice))) }
+        // Celery's own code continues a Python task's workflow.
+        let hasWorkflows = !rules.contains(where: \.isPython)
+        if hasWorkflows, dice.chance(12) { return .chain([call(dice), call(dice)]) }
+        if hasWorkflows, dice.chance(9) { return .chord([call(dice), call(dice)], body: call(dice)) }
         return .send(
             Single(
                 call: call(dice),
@@ -119,10 +163,32 @@ struct Scenario: Sendable {
         )
     }
 
+    private func plain(_ call: Call) -> Single {
+        Single(call: call, queue: Self.queues[0], claims: false, ignoresResult: false)
+    }
+
+    /// A task that is sent again as it is or with other arguments, one that replaces itself, or an ordinary one.
+    private mutating func callWithSharedID(_ dice: Dice) -> Call {
+        let sent = events.compactMap { if case .send(let single) = $0.event { single.call } else { nil } }
+        let earlier = sent.isEmpty ? nil : sent[dice.next() % sent.count]
+        if let earlier, earlier.requeues + earlier.crashes == 0, dice.chance(25) { return earlier }
+        let number = call(dice).number
+        if let earlier, dice.chance(35) {
+            calls[number].reusedID = earlier.reusedID ?? earlier.number
+        } else if dice.chance(35) {
+            let replacement = call(dice).number
+            calls[replacement].reusedID = number
+            (calls[number].replacement, calls[number].fails) = (replacement, false)
+            calls[number].retries = dice.pick(0, 1)
+        }
+        return calls[number]
+    }
+
     private func disturbance(_ dice: Dice) -> Event {
         let worker = dice.next() % workers
-        switch dice.next() % 12 {
-        case 0, 1, 2: return .revoke(number: dice.next() % calls.count, terminate: dice.chance(30))
+        if focus == .order, dice.chance(25) { return .revoke(number: dice.next() % calls.count, terminate: true) }
+        switch focus == .flow ? dice.next() % 12 : 7 + dice.next() % 4 {
+        case 0, 1, 2: return .revoke(number: dice.next() % calls.count, terminate: dice.chance(50))
         case 3, 4: return .purge(isComplete: dice.chance(60))
         case 5, 6: return .pause(kind: dice.pick(nil, 0, 0), time: 1500)
         case 7: return .crash(worker: worker)
@@ -135,7 +201,9 @@ struct Scenario: Sendable {
     var configuration: WorkerConfiguration {
         let queues = Self.queues.prefix(queueCount).map { name in
             var queue = QueueSettings(name: name)
-            (queue.concurrency, queue.prefetch) = (slots, slots * 2)
+            (queue.concurrency, queue.prefetch) = (slots, focus == .order ? 4 : slots * 2)
+            queue.maxDeliveries = Self.maxDeliveries
+            if focus == .order { queue.partition = QueueSettings.Partition(exchange: "p", number: 0) }
             return queue
         }
         let tasks = zip(Self.names, rules).map { name, rules in
@@ -153,11 +221,13 @@ struct Scenario: Sendable {
             task.flow.debounce = rules.debounce.map { .on(Debounce(.milliseconds($0), key: "key")) }
             if rules.isRateLimited { task.rateLimit = RateLimit("5/s" as String).map { .on($0) } }
             task.delivery = rules.isAtMostOnce ? .atMostOnce : .atLeastOnce
+            (task.leased, task.rejectOnWorkerLost) = (rules.isLeased, true)
             return task
         }
         var configuration = WorkerConfiguration()
         configuration.catalogue = QueueCatalogue(queues: queues, tasks: tasks, defaultQueue: queues[0])
         configuration.consumedQueues = queues
+        (configuration.worker.leaseDuration, configuration.worker.leaseCheck) = (.seconds(6), .seconds(2))
         return configuration
     }
 }

@@ -1,6 +1,7 @@
-import ChardEngine
 import ChardMemory
 import Synchronization
+
+@testable import ChardEngine
 
 /// The real engine, and the broker's side of its connection.
 final class SimulatedWorker {
@@ -15,45 +16,36 @@ final class SimulatedWorker {
     private let number: Int
     private let world: World
     private let link: MemoryLink
-    private let life = Life()
-    private let keeping: Task<Void, Never>
+    private let code: SimulatedCode
+    private let keeping: [Task<Void, Never>]
     private var unacknowledged: [UInt64: (lane: Int, entry: MemoryBroker.Entry)] = [:]
     /// Their results are stored, and the broker has not had them yet.
     private var answers: [Engine.Answer] = []
     private var tag: UInt64 = 0
 
-    private final class Life: Sendable { let isOver = Atomic(false) }
-
     init(_ number: Int, _ world: World) throws {
         (self.number, self.world) = (number, world)
         link = world.link()
-        let celery = world.celery(link.stores())
-        let (ledger, clock, life) = (world.ledger, world.clock, life)
+        let stores = link.stores(withLeases: true)
+        let (celery, code) = (world.celery(stores), SimulatedCode(worker: number, world))
+        let (ledger, clock) = (world.ledger, world.clock)
+        self.code = code
         @Sendable func body(_ task: some SimulatedTask, _ context: TaskContext) async throws -> Int {
-            guard !life.isOver.load(ordering: .relaxed) else { return -1 }
-            let call = task.call
-            let index = ledger.update { state in
-                state.runs.append(
-                    .init(call: call, attempt: context.retries, worker: number, start: clock.elapsed, context: context)
-                )
-                state.problems += Invariants(world.scenario, state).ofStart()
-                return state.runs.count - 1
+            switch try await code.run(task.call, attempt: context.retries) {
+            case .value(let number): return number
+            case .failure(let exception): throw exception
+            case .retry(let delay): throw context.retry(after: delay)
+            case .replace(let call): throw TaskReplaced(signature: try call.signature)
+            case .requeue: throw TaskRejected("not now", requeue: true)
+            case .crash: throw TaskCrashed(reason: "killed")
             }
-            defer {
-                ledger.update {
-                    ($0.runs[index].end, $0.runs[index].context) = ($0.runs[index].end ?? clock.elapsed, nil)
-                }
-            }
-            if call.work > 0 { try await clock.sleep(for: .milliseconds(call.work)) }
-            if context.retries < call.retries { throw context.retry(after: .milliseconds(call.number % 2 * 2500)) }
-            if call.fails {
-                throw ExceptionRecord(module: "builtins", type: "ValueError", message: [.int(call.number)])
-            }
-            return call.number
         }
         celery.register(TaskA.self) { try await body($0, $1) }
         celery.register(TaskB.self) { try await body($0, $1) }
+        let python = SimulatedPython(celery, stores.results, code)
+        for (name, rules) in zip(Scenario.names, world.scenario.rules) where rules.isPython { python.register(name) }
         var options = Engine.Options()
+        options.python = python
         options.isStepped = true
         options.ended = { id, _ in
             ledger.update { state in
@@ -69,14 +61,15 @@ final class SimulatedWorker {
         )
         self.engine = engine
         engine.revoke(ledger.current.revoked.sorted().map { world.scenario.calls[$0].id }, terminate: false)
-        keeping = clock.spawn { await engine.keepFlow() }
+        let hasLeases = world.scenario.rules.contains(where: \.isLeased)
+        keeping = [clock.spawn { await engine.keepFlow() }, clock.spawn { if hasLeases { await engine.keepLeases() } }]
     }
 
     var isGone: Bool { if case .gone = phase { true } else { false } }
-    var isIdle: Bool { unacknowledged.isEmpty && answers.isEmpty && engine.isIdle }
+    var isIdle: Bool { unacknowledged.isEmpty && answers.isEmpty && engine.isIdle && !engine.hasRuns }
 
     /// One turn of the connection. Returns whether anything moved.
-    func exchange() -> Bool {
+    func exchange(isServed: Bool) -> Bool {
         guard !isGone else { return false }
         let sent = Swift.exchange(&answers, with: [])
         for answer in sent {
@@ -85,14 +78,21 @@ final class SimulatedWorker {
                 continue
             }
             if answer.requeues { world.servers.broker { $0.requeue(entry) } }
+            // The broker's confirmation takes no time here. The manual describes what a crash before it can do.
+            if let receipt = answer.receipt { world.servers.results { $0.receipts[receipt] = nil } }
+            engine.cleanUp(answer.cleanup, isConfirmed: true)
         }
         let output = engine.takeOutput()
         for document in output.documents { world.servers.results { $0.store(document) } }
+        for receipt in output.receipts { world.servers.results { $0.receipts[receipt] = world.servers.now } }
+        for document in output.documents where document.status == .success {
+            world.ledger.update { $0.stored[document.taskID] = $0.stored[document.taskID] ?? world.clock.elapsed }
+        }
         answers = output.answers
         if !sent.isEmpty || !answers.isEmpty || !output.documents.isEmpty { return true }
-        guard case .draining(let end) = phase else { return deliver() }
+        guard case .draining(let end) = phase else { return isServed && deliver() }
         if world.clock.elapsed >= end { engine.interrupt() }
-        if engine.isIdle { disconnect() }
+        if engine.isIdle, !engine.hasRuns { disconnect() }
         return isGone
     }
 
@@ -119,6 +119,7 @@ final class SimulatedWorker {
         for (_, delivery) in unacknowledged.sorted(by: { $0.key < $1.key }) {
             world.servers.broker { $0.requeue(delivery.entry) }
         }
+        for answer in answers { engine.cleanUp(answer.cleanup, isConfirmed: false) }
         (unacknowledged, answers) = ([:], [])
         engine.connectionLost()
     }
@@ -148,11 +149,11 @@ final class SimulatedWorker {
     func disconnect() {
         guard !isGone else { return }
         phase = .gone
-        life.isOver.store(true, ordering: .relaxed)
+        code.isOver.store(true, ordering: .relaxed)
         link.servers = MemoryServers(clock: world.clock)
         loseConnection()
         engine.drain()
         engine.interrupt()
-        keeping.cancel()
+        for task in keeping { task.cancel() }
     }
 }

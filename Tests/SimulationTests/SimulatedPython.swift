@@ -1,0 +1,144 @@
+import CeleryProtocol
+
+@testable import ChardClient
+@testable import ChardConfig
+@testable import ChardEngine
+
+/// Does what Celery's tracer and `Request` do in a Python app's children and main process, and reports it as they do.
+final class SimulatedPython: PythonHost, PythonExecutor {
+    let sharesBackend = true
+    let signals: Set<String> = []
+    private let celery: Celery
+    private let results: any ResultStore
+    private let code: SimulatedCode
+
+    init(_ celery: Celery, _ results: any ResultStore, _ code: SimulatedCode) {
+        (self.celery, self.results, self.code) = (celery, results, code)
+    }
+
+    func register(_ name: String) {
+        let task = PythonTask(
+            name: name,
+            options: TaskOptions(),
+            maxDeliveries: nil,
+            parameters: ["key", "call"],
+            isVariadic: false,
+            acceptsOtherArguments: false,
+            defaults: [:],
+            asyncConcurrency: nil,
+            sendsEvents: true,
+            hasOwnRequest: false
+        )
+        celery.registry.register(
+            RegisteredTask(name: name, options: task.options, parameterNames: task.parameters, python: task) { _ in [] }
+        )
+    }
+
+    // MARK: A child
+
+    func run(
+        _ run: TaskRun,
+        flags: PythonFrame.Flags,
+        start: @escaping @Sendable (TaskRun) -> Void
+    ) async -> PythonTaskExit {
+        guard !Task.isCancelled else { return .notStarted }
+        start(run)
+        do {
+            let arguments = try run.message.body.values().kwargs["call"] ?? .null
+            let call = try CeleryDecoder().decode(Scenario.Call.self, from: arguments)
+            return try await trace(try await code.run(call, attempt: run.message.retries), run, flags)
+        } catch {
+            return .lost("Worker exited prematurely: exitcode 1.")
+        }
+    }
+
+    private func trace(
+        _ end: SimulatedCode.End,
+        _ run: TaskRun,
+        _ flags: PythonFrame.Flags
+    ) async throws -> PythonTaskExit {
+        switch end {
+        case .value(let number):
+            var end = PythonEnd(.succeeded)
+            if flags.contains(.mayHandOver), !run.ignoresResult {
+                end.result = JSONWriter.bytes(.int(number))
+            } else {
+                await store(.success, .int(number), of: run)
+            }
+            return .reported(end)
+        case .failure(let exception):
+            await store(.failure, exception.value, of: run)
+            return .reported(PythonEnd(.failed))
+        case .retry(let delay):
+            let eta = Timestamp(microsecondsSince1970: celery.clock.wallTime).advanced(by: delay)
+            try await publish(try run.message.retryDraft(eta: delay > .zero ? eta : nil), after: run)
+            var end = PythonEnd(.retried)
+            end.delay = delay + .seconds(1)
+            return .reported(end)
+        case .replace(let call):
+            var draft = TaskMessage.Draft(
+                id: call.id,
+                task: call.name,
+                arguments: .values([], try call.kwargs),
+                origin: ""
+            )
+            draft.replacedTaskNesting = run.message.replacedTaskNesting + 1
+            try await publish(draft, after: run)
+            return .reported(PythonEnd(.ignored))
+        case .requeue: return .reported(PythonEnd(.rejected, answer: .requeue))
+        case .crash: return .lost("Worker exited prematurely: signal 9 (SIGKILL).")
+        }
+    }
+
+    private func publish(_ draft: TaskMessage.Draft, after run: TaskRun) async throws {
+        let now = Timestamp(microsecondsSince1970: celery.clock.wallTime)
+        try await celery.publish(try celery.publication(of: draft, routingKey: run.delivery.lane.queue.name, now: now))
+    }
+
+    /// Waits for the backend, as `outages.py` does.
+    private func store(_ state: TaskState, _ value: CeleryValue, of run: TaskRun) async {
+        guard !run.ignoresResult else { return }
+        let document = ResultDocument(taskID: run.message.id, status: state, result: JSONWriter.bytes(value))
+        while (try? await results.store(document)) == nil { await Task.yield() }
+    }
+
+    // MARK: The main process
+
+    func request(
+        _ name: String,
+        _ arguments: CeleryMap,
+        about message: PythonMessage?
+    ) async throws(PythonHelper.Failure) -> PythonEnd {
+        let properties = message.flatMap { try? BasicProperties(decoding: $0.bytes, range: $0.properties) }
+        guard let id = properties?.headers?["id"]?.stringValue else { return PythonEnd(.succeeded) }
+        do {
+            if name == "lost", arguments["late"] == true { return PythonEnd(.failed, answer: .requeue) }
+            let exception = arguments["exception"] ?? ExceptionRecord.taskRevoked("revoked").value
+            let state: TaskState = name == "revoked" ? .revoked : .failure
+            try await results.store(ResultDocument(taskID: id, status: state, result: JSONWriter.bytes(exception)))
+            return PythonEnd(name == "revoked" ? .revoked : .failed)
+        } catch {
+            throw PythonHelper.Failure(description: "\(error)", isTransient: true)
+        }
+    }
+
+    func logError(_ line: String) async -> Bool { false }
+
+    func copyResult(of task: String, from id: String, to other: String) async throws {
+        guard let meta = try await results.meta(of: id), meta.status.isReady else {
+            let exception = JSONWriter.bytes(ExceptionRecord.taskRevoked("unavailable").value)
+            return try await results.store(ResultDocument(taskID: other, status: .revoked, result: exception))
+        }
+        try await results.store(
+            ResultDocument(taskID: other, status: meta.status, result: JSONWriter.bytes(meta.result))
+        )
+    }
+
+    func finalState(of id: String, task: String) async throws -> TaskState? {
+        try await results.meta(of: id).flatMap { $0.status.isReady ? $0.status : nil }
+    }
+
+    func flowArguments(_ delivery: Delivery, _ message: TaskMessage, _ task: PythonTask) async throws -> FlowArguments {
+        FlowArguments(message, parameters: task.parameters)
+    }
+}
