@@ -94,6 +94,30 @@ def test_should_stop_ends_the_worker_before_the_next_task(proj, pool):
     assert last.state == "SUCCESS" and proj.bare.ready("celery") == 1
 
 
+def test_a_signal_handler_may_read_the_state_while_it_is_being_read(proj):
+    proj.write("""
+        from celery.worker.state import revoked
+
+        @app.task(name="read")
+        def read():
+            revoked.update(f"id-{number}" for number in range(1200))
+            answers = []
+
+            def interrupt(*_):
+                answers.append("id-1" in revoked and "other" not in revoked)
+                if len(answers) < 300:
+                    signal.setitimer(signal.ITIMER_REAL, 0.0002)
+
+            signal.signal(signal.SIGALRM, interrupt)
+            interrupt()
+            sizes = {len(revoked)}
+            while len(answers) < 300:
+                sizes.add(len(revoked))
+            return all(answers), list(sizes)
+    """).start("-P", "solo")
+    assert proj.call("read") == [True, [1200]]
+
+
 def test_active_queues_has_the_exchange_of_add_consumer(proj):
     worker = proj.write(EVALUATE).start("-c", "1")
     evaluate(proj, "consumer.add_task_queue('late', 'dx', 'topic', 'x.*'), consumer.cancel_task_queue('celery')")

@@ -27,8 +27,9 @@ class WorkerCalls:
         self._owner = 0
         self._lock = _thread.RLock()
         self._numbers = itertools.count(1)
-        self._buffer = bytearray()
-        self._replies: dict[int, bytearray] = {}
+        #: Replies as they were read. Only the outermost call removes any, so a call can be interrupted anywhere.
+        self._chunks: list[bytes] = []
+        self._is_calling = False
 
     def open(self, descriptor: int) -> None:
         connection = socket.socket(fileno=descriptor)
@@ -56,14 +57,18 @@ class WorkerCalls:
         with self._lock:
             number = next(self._numbers)
             frame = _CALL.pack(_CALL.size - 4 + len(text), _CALL_KIND, number, len(text)) + text
+            is_nested = self._is_calling
             try:
+                self._is_calling = True
                 while frame:
                     frame = frame[os.write(self._descriptor, frame) :]
-                while number not in self._replies:
+                while (reply := self._find(number, tidies=not is_nested)) is None:
                     self._read()
             except ConnectionError:
                 return None
-            return json.loads(self._replies.pop(number))
+            finally:
+                self._is_calling = is_nested
+            return json.loads(reply)
 
     def command(self, method: str, **arguments: Any) -> Any:
         """Runs one of the worker's control commands, without the broker."""
@@ -73,17 +78,24 @@ class WorkerCalls:
         return reply
 
     def _read(self) -> None:
-        buffer = self._buffer
         with contextlib.suppress(BlockingIOError):
-            if not (data := os.read(self._descriptor, 1 << 16)):
-                raise ConnectionResetError
-            buffer += data
-        while len(buffer) >= _REPLY.size:
-            length, _, number, _, _ = _REPLY.unpack_from(buffer)
-            if len(buffer) < length + 4:
-                break
-            self._replies[number] = buffer[_REPLY.size : length + 4]
-            del buffer[: length + 4]
+            # One step in C, so that no signal handler runs between reading the bytes and keeping them.
+            self._chunks.extend(map(os.read, [self._descriptor], [1 << 18]))
+        if self._chunks[-1:] == [b""]:
+            raise ConnectionResetError
+
+    def _find(self, number: int, tidies: bool) -> bytes | None:
+        chunks = self._chunks.copy()
+        data, start, found = b"".join(chunks), 0, None
+        while start + _REPLY.size <= len(data):
+            length, _, answered, _, _ = _REPLY.unpack_from(data, start)
+            end = start + 4 + length
+            if answered == number and end <= len(data):
+                found = data[start + _REPLY.size : end]
+            start = end
+        if tidies and start == len(data):
+            del self._chunks[: len(chunks)]
+        return found
 
 
 worker_calls = WorkerCalls()

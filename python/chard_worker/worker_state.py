@@ -133,6 +133,13 @@ def _refuse_answer(*_: Any) -> None:
     raise Unsupported("Request.acknowledge and Request.reject are not available: Chard answers the broker itself")
 
 
+def _send_ids(name: str, items: Iterable[str]) -> None:
+    """In parts, because a signal handler's call could split one that needs several writes."""
+    ids = [str(item) for item in items]
+    for start in range(0, len(ids), 500):
+        worker_calls.ask(name, ids=ids[start : start + 500])
+
+
 class _Revoked(LimitedSet):  # type: ignore[misc]
     """The worker's revoked task IDs. Without a worker to call, it is an ordinary set."""
 
@@ -148,18 +155,18 @@ class _Revoked(LimitedSet):  # type: ignore[misc]
 
     def update(self, other: Iterable[str] | None) -> None:
         if worker_calls.is_open:
-            worker_calls.ask("add_revoked", ids=[str(item) for item in other or ()])
+            _send_ids("add_revoked", other or ())
         else:
             super().update(other)
 
     def discard(self, item: str) -> None:
-        worker_calls.ask("discard_revoked", ids=[str(item)])
+        _send_ids("discard_revoked", [item])
         super().discard(item)
 
     pop_value = discard
 
     def clear(self) -> None:
-        worker_calls.ask("discard_revoked", ids=list(self))
+        _send_ids("discard_revoked", self)
         super().clear()
 
     def __contains__(self, item: object) -> bool:
