@@ -63,12 +63,8 @@ extension Celery {
             listedFor: time
         ) {
             if let found, try await isHeld(found, under: rule) {
-                // A terminated task keeps its claim until its code has stopped. Its state is not this task's.
-                if found.state == .running, rule.stage == .running,
-                    try await resultStore?.meta(of: found.id)?.status.isReady == true
-                {
-                    return nil
-                }
+                // Its state is not this task's, so a worker lets this one wait.
+                if found.isStopping, rule.stage == .running { return nil }
                 // Only a worker can give a caller the result of a task that stores none.
                 return found.ignoresResult && !own.ignoresResult ? nil : found.id
             }

@@ -43,6 +43,12 @@ package struct Claim: Sendable, Hashable {
         return claim
     }
 
+    /// The task was terminated and has its final state, but its code has not stopped. Stored as a delay, which older workers ignore.
+    package var isStopping: Bool {
+        get { state == .running && delay > .zero }
+        set { delay = newValue ? HoldLimits.lease : .zero }
+    }
+
     private var isAlive: Bool { state == .running && idle < HoldLimits.lease }
     private var isDelayed: Bool { delay > .zero && idle < delay + HoldLimits.lease }
 
@@ -73,7 +79,7 @@ package struct Claim: Sendable, Hashable {
         case followIfUnfinished
         /// Drop it with the stored result.
         case copy(succeeded: Bool)
-        /// The holder has the same id, and may be an earlier delivery of this very message.
+        /// The holder has the same id, and may be an earlier delivery of this very message. Or it is stopping.
         case wait
     }
 
@@ -87,7 +93,7 @@ package struct Claim: Sendable, Hashable {
         case .waiting: return isDelayed && !isSameID ? .followIfUnfinished : .take
         case .running:
             guard isAlive, rule.stage == .running || covers(candidate, rule) else { return .take }
-            return isSameID ? .wait : .follow
+            return isSameID || isStopping && rule.stage == .running ? .wait : .follow
         case .succeeded: return covers(candidate, rule) ? .copy(succeeded: true) : .take
         case .failed:
             return rule.stage == .period && age < rule.time && !isSameID ? .copy(succeeded: false) : .take

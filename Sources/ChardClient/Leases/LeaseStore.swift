@@ -17,7 +17,9 @@ struct LeaseStore: LeaseLedger {
 
     private var milliseconds: Int { max(1, Int(duration.nanoseconds / 1_000_000)) }
 
-    func key(_ id: String, _ retries: Int) -> String { results.environmentPrefix + Self.key(results.key(of: id), retries) }
+    func key(_ id: String, _ retries: Int) -> String {
+        results.environmentPrefix + Self.key(results.key(of: id), retries)
+    }
 
     /// In the slot of the task's result.
     static func key(_ resultKey: String, _ retries: Int) -> String {

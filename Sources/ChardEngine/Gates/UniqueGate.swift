@@ -60,10 +60,9 @@ struct UniqueGate: Gate {
         case .take: return nil
         case .wait: return .wait(.inBroker(min(max(claim.age / 2, .milliseconds(250)), .seconds(2))))
         case .follow:
-            // A Python child stores the result before the claim ends, and a terminated task keeps its claim until its code has
-            // stopped. The caller may have sent this task after reading that state.
-            if mayRun, let ending = try await followers.stored(claim.id, run.known) {
-                return .wait(ending.succeeded ? .here(.milliseconds(100)) : .inBroker(.milliseconds(250)))
+            // A Python child stores the result before the claim ends. Its caller may have sent this task after reading it.
+            if run.known.rules.isPython, try await followers.stored(claim.id, run.known)?.succeeded == true {
+                return .wait(.here(.milliseconds(100)))
             }
             return try await followers.follow(claim.id, run, mayRun: mayRun)
         case .followIfUnfinished:

@@ -72,6 +72,19 @@ final class HoldRelease: WorkerPart {
         }
     }
 
+    /// Makes duplicates wait for a terminated task's code, instead of sharing its state. The next renewal repeats it.
+    func markStopping(_ run: TaskRun) async {
+        run.holds?.update { $0.claim?.claim.isStopping = true }
+        guard let store = flow.store, let held = run.holds?.current.claim else { return }
+        _ = try? await store.swapClaim(
+            held.key,
+            from: held.claim,
+            to: held.claim,
+            lifetime: held.lifetime,
+            listedFor: HoldLimits.lease
+        )
+    }
+
     /// Ends the task's claim and notifies its followers.
     ///
     /// - Returns: False if the message went back to the broker before that was done.

@@ -117,6 +117,7 @@ package final class Settlement: WorkerPart {
     /// Does all that the end of a run asks for; the run has been claimed.
     private func carryOut(_ ending: RunReport, of run: TaskRun, isCodeRunning: Bool) async {
         runs.takeBackSlot(of: run)
+        if isCodeRunning { await release.markStopping(run) }
         guard let (report, plan) = await publishFollowUps(ending, of: run) else { return }
         let outcome = report.outcome
         note(report, of: run)

@@ -30,7 +30,7 @@ final class PythonRunner: TaskRunner {
         case .reported(let end) where end.kind == .unstored:
             return RunReport(isLate ? .crashed(end.text) : .failed(.runtimeError(end.text), traceback: end.traceback))
         case .reported(let end):
-            if !end.result.isEmpty { await storeIfTerminationWasHandled(end.result, run) }
+            if !end.result.isEmpty { storeIfTerminationWasHandled(end.result, run) }
             return end.report
         case .notStarted: return RunReport(.notStarted)
         case .takenOver(let reason): return RunReport(.rejected(TaskRejected(reason, requeue: true)))
@@ -52,12 +52,13 @@ final class PythonRunner: TaskRunner {
     }
 
     /// A task may catch `revoke(terminate=True, signal="SIGUSR1")` and return. As in Celery, its SUCCESS replaces the REVOKED.
-    @inline(__always)
-    private func storeIfTerminationWasHandled(_ result: [UInt8], _ run: TaskRun) async {
+    private func storeIfTerminationWasHandled(_ result: [UInt8], _ run: TaskRun) {
         guard case .terminated = run.state.withLock({ $0.stop }) else { return }
-        let services = start.services
+        let (services, runs) = (start.services, start.runs)
         let document = services.documents.document(run, status: .success, result: result)
-        await services.repeater.pool.runners.uncancelled {
+        services.broker.inBackground(services.clock) {
+            // Celery's backend does not store REVOKED atomically, so that must be over.
+            while runs.running.contains(run) { try? await services.clock.sleep(for: .milliseconds(10)) }
             await services.repeater.briefly("storing the result of \(run.message.label)") {
                 try await services.backend?.store(document, for: run.message)
             }
