@@ -75,6 +75,7 @@ def measure(bench: Bench, progress: Callable[[str], None]) -> dict:
     return {
         "throughput": throughput(bench, progress),
         "memory": {name: memory(bench, name, progress) for name in ("celery", "chard")},
+        "minimal": [minimal_memory(bench, name, size, progress) for size in (1, 2) for name in ("celery", "chard")],
         "async": sleepers(bench),
     }
 
@@ -119,6 +120,18 @@ def memory(bench: Bench, name: str, progress: Callable[[str], None]) -> list[lis
     return found
 
 
+def minimal_memory(bench: Bench, name: str, children: int, progress: Callable[[str], None]) -> dict:
+    """A minimal app, as in a small container: PSS after 1,000 tasks."""
+    bench.servers.delete_all()
+    with running(AppWorker(name, False, 4, children=children), bench.servers, QUEUE, "classic") as process:
+        work_off(bench, process, 1000)
+        # Chard releases the pages that only its startup needed after 5 s.
+        time.sleep(7)
+        size = round(pss_mb(process.pid), 1)
+    progress(f"python, memory of {name} with -c {children}: {size} MB")
+    return {"worker": name, "children": children, "mb": size}
+
+
 def sleepers(bench: Bench) -> list[dict]:
     """How many async tasks sleep at the same moment, by their own clocks."""
     servers, tasks, found = bench.servers, bench.options.async_tasks, []
@@ -161,6 +174,10 @@ def text(found: dict) -> str:
             )
     head = ["Python task", "worker", "tasks/s", "(least – most)", "Chard's rate, times", "CPU µs/task", "of Chard's"]
     notes = [f"PSS of {name} with 8 Django children, [tasks, MB]: {sizes}" for name, sizes in part["memory"].items()]
+    notes += [
+        f"PSS of {run['worker']} with a minimal app and -c {run['children']}: {run['mb']} MB"
+        for run in part.get("minimal", [])
+    ]
     notes += [
         f"{found['options']['async_tasks']:,} async tasks that sleep {run['sleep']} s: {run['most']:,} at once, "
         f"all done in {run['seconds']:.1f} s, {run['peak_mb']:.0f} MB"

@@ -8,8 +8,8 @@ from kombu.exceptions import ContentDisallowed, EncodeError, SerializerNotInstal
 from kombu.serialization import prepare_accept_content
 from kombu.utils.encoding import safe_repr
 
-from . import django_connections, signing
-from .channel import FAILED, SUCCEEDED, UNSTORED, Channel, End, Order
+from . import django_connections, outages, signing
+from .channel import ACKNOWLEDGE, FAILED, REQUEUE, SUCCEEDED, UNSTORED, Channel, End, Order
 from .control import Control
 from .duplicates import Duplicates
 from .endings import Endings
@@ -52,7 +52,7 @@ class Helper:
         except Exception as error:
             calls = {frame.f_code.co_name for frame, _ in traceback.walk_tb(error.__traceback__)}
             if calls & _BACKEND_CALLS and not isinstance(error, _PERMANENT_ERRORS):
-                return End(UNSTORED, text=safe_repr(error))
+                return End(UNSTORED, REQUEUE if outages.is_unavailable(error) else ACKNOWLEDGE, safe_repr(error))
             logger.exception("The app's code raised %r during %s", error, name)
             return End(FAILED, text=safe_repr(error))
         finally:

@@ -15,6 +15,7 @@ from typing import Any
 from celery import states
 from kombu.utils.encoding import safe_repr
 
+from . import django_connections
 from .job import current_job
 
 #: The states that Celery stores itself. A task that stores its own gets the error, as under Celery.
@@ -103,7 +104,7 @@ def _until_stored(backend: Any, attempt: Callable[[], Any], repeat: Callable[[],
                 if not is_unavailable(error):
                     if not _names(error) & _DOUBTFUL or doubted > _DOUBT_LIMIT:
                         raise
-                    _reconnect_django()
+                    django_connections.close_old()
                     doubted = doubted + pause if _is_readable(backend, job.request["id"]) else 0
                 job.pool.send(job, {"name": "backend_unavailable", "text": safe_repr(error)})
             pause = min(max(2 * pause, 0.1), 2)
@@ -111,12 +112,6 @@ def _until_stored(backend: Any, attempt: Callable[[], Any], repeat: Callable[[],
     finally:
         if job and pause:
             job.pool.send(job, {"name": "backend_available"})
-
-
-def _reconnect_django() -> None:
-    if (settings := sys.modules.get("django.conf")) and settings.settings.configured:
-        if database := sys.modules.get("django.db"):
-            database.close_old_connections()
 
 
 def _is_readable(backend: Any, task_id: str) -> bool:

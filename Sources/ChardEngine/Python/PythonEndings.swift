@@ -14,7 +14,8 @@ struct PythonEndings: WorkerPart {
     let repeater: Repeater
 
     static let storing = "storing a task's state in the app's backend"
-    /// About five minutes. The backend may reject one message for good, and that must not hold a slot for ever.
+    /// About five minutes, unless it is an outage. The backend may reject one message for good, and that must not hold
+    /// a slot for ever.
     private static let mostAttempts = 35
 
     /// See ``TaskRunner/record(_:of:)``.
@@ -103,6 +104,7 @@ struct PythonEndings: WorkerPart {
                     let end = try await host.request(name, arguments, about: PythonMessage(delivery, message))
                     progress.withLock { $0.end = end }
                 } catch {
+                    if error.isOutage { throw error }
                     let attempts = progress.withLock { progress in
                         progress.attempts += 1
                         return progress.attempts

@@ -10,6 +10,8 @@ package struct PythonHelper: Sendable {
         let description: String
         /// Whether the same request may succeed later.
         let isTransient: Bool
+        /// Whether the app's backend is known to be unavailable, so that waiting will help.
+        var isOutage = false
     }
 
     package let pool: PythonPool
@@ -44,7 +46,8 @@ package struct PythonHelper: Sendable {
         let ending = await pool.perform(job)
         watchdog.cancel()
         switch ending {
-        case .reported(let end) where end.kind == .unstored: throw Failure(description: end.text, isTransient: true)
+        case .reported(let end) where end.kind == .unstored:
+            throw Failure(description: end.text, isTransient: true, isOutage: end.answer == .requeue)
         case .reported(let end): return end
         case .lost where job.state.withLock(\.isAbandoned):
             let text = "the app's handler did not return within \(PythonPool.handlerLimit.secondsText) s"
