@@ -123,3 +123,21 @@ def test_a_lost_acknowledgement_repeats_no_task_and_hides_no_other(proxy, proj, 
     assert [name for name, _ in proj.notes("held")] == ["gate", "never", "never"]
     second.stop()
     assert not redis.exists(proj.broker.rsplit("/", 1)[1] + "_chard-receipts")
+
+
+def test_an_earlier_success_does_not_hide_the_crash_of_a_later_message(proj):
+    proj.write(
+        """
+        @app.task(name="job", bind=True)
+        def job(self, number):
+            if number == 2 and not self.request.delivery_info["redelivered"]:
+                os.kill(os.getpid(), signal.SIGKILL)
+            note("job", number)
+        """,
+        task_acks_late=True,
+        task_reject_on_worker_lost=True,
+    ).start("-c", "1")
+    job = str(uuid.uuid4())
+    proj.call("job", 1, task_id=job)
+    proj.send("job", 2, task_id=job)
+    assert proj.noted("job", 2) == [[1], [2]]

@@ -158,3 +158,16 @@ def test_a_task_that_handles_its_termination_succeeds(proj):
     proj.noted("runs")
     result.revoke(terminate=True, signal="SIGUSR1")
     eventually(lambda: proj.client.backend.get_task_meta(result.id, cache=False)["result"] == "partial", WAIT)
+
+
+def test_a_hard_time_limit_lets_finally_blocks_run(proj):
+    proj.write("""
+        @app.task(name="locked", time_limit=0.5)
+        def locked():
+            try:
+                gate("never")
+            finally:
+                note("unlocked")
+        """).start("-c", "1")
+    assert type(ended(proj.send("locked")).result).__name__ == "TimeLimitExceeded"
+    proj.noted("unlocked")

@@ -3,6 +3,7 @@
 import contextlib
 import importlib
 from collections.abc import Iterator
+from datetime import datetime, timezone
 from signal import Signals
 from typing import Any
 
@@ -51,13 +52,18 @@ class Endings:
                 _run_handlers(request, error, sends_signal=True)
         return End(channel.FAILED, recorded.answer, safe_repr(error))
 
-    def lost(self, message: Message, exception: dict[str, Any], late: bool, requeues: bool) -> End:
+    def lost(self, message: Message, exception: dict[str, Any], late: bool, requeues: bool, began: float) -> End:
         recorded = self._request(message, late)
         request, error = recorded.request, _exception(exception)
         # Without children, Celery's whole worker is lost, so the broker delivers its unacknowledged messages again.
         requeues = requeues or pool_name(self._worker) != "prefork"
         with _running(request, acks_late=late, reject_on_worker_lost=requeues):
             request.on_failure(_info(error))
+            if "task-succeeded" in recorded.events and _ended_before(request, began):
+                # Celery has taken the result of an earlier message with this ID for this one's.
+                if late and requeues:
+                    return End(channel.FAILED, channel.REQUEUE, safe_repr(error))
+                return self.failed(message, exception)
             if "task-succeeded" in recorded.events:
                 if late:
                     chords.count_again(request.task.backend, request._context)
@@ -145,6 +151,16 @@ class Endings:
 def stores_states(backend: Any) -> bool:
     """Whether a state can be read and written by its task id alone."""
     return type(backend).__name__ not in ("DisabledBackend", "RPCBackend")
+
+
+def _ended_before(request: Any, time: float) -> bool:
+    done = request.task.backend.get_task_meta(request.id, cache=False).get("date_done")
+    if isinstance(done, str):
+        done = datetime.fromisoformat(done)
+    if not isinstance(done, datetime):
+        return False
+    # A database may keep only whole seconds.
+    return done.replace(tzinfo=done.tzinfo or timezone.utc).timestamp() + (not done.microsecond) < time
 
 
 @contextlib.contextmanager

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardIO
 import Logging
 import OrderedCollections
 import Synchronization
@@ -26,7 +27,11 @@ struct PythonEndings: WorkerPart {
             return await end(run, "hard_limit", ["limit": exception.message.first ?? .null], as: .failed)
         case .failed(let exception, _) where exception.type == "WorkerLostError":
             let requeues = run.known.rules.rejectOnWorkerLost ?? false
-            return await end(run, "lost", ["exception": exception.value, "requeues": .bool(requeues)], as: .failed)
+            let began = Double(WallClock.microseconds - run.elapsed(at: .now) / 1000) / 1e6
+            let arguments: CeleryMap = [
+                "exception": exception.value, "requeues": .bool(requeues), "began": .double(began),
+            ]
+            return await end(run, "lost", arguments, as: .failed)
         case .failed(let exception, _): return await end(run, "failed", ["exception": exception.value], as: .failed)
         case .interrupted where !isLate:
             let exception = ExceptionRecord.workerLost("Worker exited before the task finished")

@@ -83,7 +83,13 @@ final class PythonJob: Sendable {
 extension PythonJob: RunProcess {
     var processID: Int32? { fork?.pid }
 
-    func kill(_ run: TaskRun) { pool.abandon(self, signal: SignalName.kill) }
+    func kill(_ run: TaskRun) {
+        if run.state.withLock(\.stop) == .shutdown {
+            pool.abandon(self, signal: SignalName.kill)
+        } else {
+            pool.kill(self)
+        }
+    }
 
     func terminate(_ run: TaskRun, signal: Int32) { pool.abandon(self, signal: signal) }
 }

@@ -146,6 +146,23 @@ package final class PythonPool: Sendable {
         }
     }
 
+    /// Kills a job at its hard time limit. As under Celery, a prefork child first gets a moment for its `finally` blocks.
+    func kill(_ job: PythonJob) {
+        let fork = state.withLock { state -> Fork? in
+            guard kind.forks, job.role == .tasks, let position = state[.tasks].position(of: job) else { return nil }
+            // Its socket stays open, so that it is still there to be killed with the processes that it has started.
+            state[.tasks].children[position].isClosed = true
+            state[.tasks].children[position].isRetiring = true
+            return state[.tasks].children[position].fork
+        }
+        abandon(job, signal: fork == nil ? SIGKILL : SIGTERM)
+        guard let fork else { return }
+        Task {
+            try? await Task.sleep(for: .milliseconds(500))
+            fork.kill()
+        }
+    }
+
     /// An abandoned job is still running: its child is killed once no other job needs it.
     private func giveUp(_ job: PythonJob) {
         let found = state.withLock { state -> (fork: Fork, isExclusive: Bool)? in
