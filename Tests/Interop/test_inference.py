@@ -332,9 +332,11 @@ def test_a_conversation_stays_with_its_instance_and_a_redelivery_adds_nothing(st
     assert (before["user"], before["\u00e9"], before["e\u0301"]) == ("ada", 1, "\ud83d")
     assert [exchange["messages"][-1] for exchange in before["chat"]["exchanges"]] == [one["message"] for one in answers]
 
-    # As if the worker had died between writing the session and storing the result.
+    # As if the worker had died between writing the session and storing the result, so that its write is not marked as done.
     worker.stop()
     redis.delete(f"celery-task-meta-{last.id}")
+    [log] = redis.keys(f"*{session}*:writes")
+    redis.lset(log, 1, redis.lindex(log, 1).removesuffix("d") + "f")
     say("three", task_id=last.id)
     with app.connection_for_read() as connection:
         eventually(lambda: connection.default_channel.basic_get(worker.queue), what="the message")

@@ -62,6 +62,7 @@ def test_hup_restarts_the_worker_for_a_new_task_but_not_for_a_wrong_option(proj)
     assert 'did you mean "unique"' in worker.log()
     proj.write("@app.task(name='new')\ndef new(): return 1")
     worker.signal(signal.SIGHUP)
+    worker.wait_for_log("restarting when the running tasks have finished")
     worker.wait_for_log(" ready.", count=2)
     assert proj.call("new") == 1
 

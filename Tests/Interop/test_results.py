@@ -165,13 +165,14 @@ def test_rejected_message_is_in_the_dead_letter_queue(make_app, worker, queue, b
 
 
 def test_reject_with_requeue_is_delivered_again(make_app, worker, queue, bare):
-    """Requeued at least once, and not for ever: it either succeeds later or ends after max_deliveries."""
+    """Only a crash counts against max_deliveries, so it runs until it is revoked."""
     process = worker(queue)
     result = make_app(queue).send_task("examples.reject", (True,))
-    eventually(result.ready, WAIT, what="the end of the rejected task")
-    runs = process.counted(loglines.received(result.id))
-    assert 2 <= runs <= 6
-    eventually(lambda: bare.ready(queue) == 0, 60, what="an empty queue")
+    eventually(lambda: process.counted(loglines.received(result.id)) > 10, WAIT, what="more runs than max_deliveries")
+    result.revoke()
+    process.wait_for_log("Discarding revoked task")
+    process.stop()
+    assert bare.ready(queue) == 0 and not bare.ready(f"{queue}.dead")
 
 
 def test_expired_before_it_runs(app, bare, shared, redis):

@@ -53,12 +53,13 @@ final class PythonRunner: TaskRunner {
 
     /// A task may catch `revoke(terminate=True, signal="SIGUSR1")` and return. As in Celery, its SUCCESS replaces the REVOKED.
     private func storeIfTerminationWasHandled(_ result: [UInt8], _ run: TaskRun) {
-        guard case .terminated = run.state.withLock({ $0.stop }) else { return }
+        guard run.state.withLock({ $0.isSettled }) else { return }
         let (services, runs) = (start.services, start.runs)
         let document = services.documents.document(run, status: .success, result: result)
         services.broker.inBackground(services.clock) {
             // Celery's backend does not store REVOKED atomically, so that must be over.
             while runs.running.contains(run) { try? await services.clock.sleep(for: .milliseconds(10)) }
+            guard case .terminated = run.state.withLock({ $0.stop }) else { return }
             await services.repeater.briefly("storing the result of \(run.message.label)") {
                 try await services.backend?.store(document, for: run.message)
             }
