@@ -27,7 +27,7 @@ def _refuse() -> None:
 
 def main() -> None:
     mode, *arguments = sys.argv[1:]
-    if debugger := os.environ.pop("CHARD_DEBUGGER", None):
+    if debugger := os.environ.pop("_CHARD_DEBUGGER", None):
         # From debugger.py.
         os.execv(sys.executable, [sys.executable, *debugger.split("\n"), os.path.abspath(__file__), mode, *arguments])
     # Python put this folder first. The `celery` command has neither it nor the working directory on the path.
@@ -50,6 +50,10 @@ def main() -> None:
     patch(["chard", *arguments], patches={"gevent": lambda: patch(["chard", "-P", "gevent"]), "eventlet": _refuse})
     if not __package__:
         _import_package()
+    if "debugpy" in sys.modules and "pydevd" in sys.modules:
+        from chard_worker.debugger import hide_debugpy_frames
+
+        hide_debugpy_frames()
     from chard_worker import patches
 
     try:
