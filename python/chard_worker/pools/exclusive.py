@@ -108,14 +108,14 @@ class ExclusivePool:
     def _obey(self, order: Order, job: Job, frame: FrameType | None) -> None:
         if order.kind != INTERRUPT or order.job != job.order.job:
             return
-        # Celery sends these signals, for which the task may have installed a handler.
+        # Celery sends these signals, which the task may handle or ignore.
         number = signal.SIGUSR1 if order.flags == SOFT_LIMIT else signal.SIGTERM
         handler = signal.getsignal(number)
         if callable(handler) and handler is not self._own_handlers[number]:
             handler(number, frame)
         elif order.flags == SOFT_LIMIT:
             raise SoftTimeLimitExceeded()
-        else:
+        elif handler is not signal.SIG_IGN or handler is self._own_handlers[number]:
             raise Stopped(-(256 - signal.SIGTERM))
 
     def _on_usr1(self, _number: int, _frame: FrameType | None) -> None:
