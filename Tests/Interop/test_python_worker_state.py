@@ -4,7 +4,7 @@ import signal
 
 import pytest
 from support.python_apps import WAIT, ended
-from support.waiting import eventually
+from support.waiting import eventually, stays
 
 pytestmark = pytest.mark.chard
 
@@ -124,3 +124,31 @@ def test_active_queues_has_the_exchange_of_add_consumer(proj):
     [queue] = proj.client.control.inspect(limit=1, timeout=WAIT).active_queues()[worker.name]
     assert [queue["exchange"]["name"], queue["exchange"]["type"], queue["routing_key"]] == ["dx", "topic", "x.*"]
     assert evaluate(proj, "[queue.name for queue in consumer.task_consumer.queues]") == ["late"]
+
+
+def test_should_stop_is_set_after_the_receivers_of_worker_shutting_down(proj):
+    source = """
+from celery.worker import state
+
+@signals.worker_shutting_down.connect
+def hand_back(**_):
+    note("receiver")
+    gate()
+    note("active", len(state.active_requests))
+
+@app.task(name="crawl")
+def crawl():
+    note("started")
+    while state.should_stop is None:
+        time.sleep(0.01)
+    note("stopped")
+"""
+    worker = proj.write(source).start("-P", "threads")
+    proj.send("crawl")
+    proj.noted("started")
+    worker.signal(signal.SIGTERM)
+    proj.noted("receiver")
+    stays(lambda: not proj.notes("stopped"), 0.5, what="the task runs on")
+    proj.open()
+    assert worker.wait() == 0
+    assert proj.notes("active") == [[1]] and proj.notes("stopped")

@@ -27,6 +27,10 @@ class MainSignals:
     def __init__(self, worker: Any, loop: MainLoop) -> None:
         self._worker = worker
         self._loop = loop
+        #: How many calls of `fetch_notices` are in progress. A signal handler may interrupt another.
+        self._depth = 0
+        #: Stops without a signal. They must not set `should_stop` while `worker_shutting_down` is being sent.
+        self._deferred: list[dict[str, Any]] = []
 
     def install(self) -> None:
         for number in _FORWARDED:
@@ -35,10 +39,20 @@ class MainSignals:
         os.register_at_fork(after_in_child=_reset_in_fork)
 
     def fetch_notices(self, frame: FrameType | None = None) -> None:
-        notices = worker_calls.ask("notices") or []
-        for notice in notices:
-            if notice["name"] == "stop":
-                self._stop(notice["cold"], notice["number"], notice["exitcode"], frame)
+        self._depth += 1
+        try:
+            notices = worker_calls.ask("notices") or []
+            for notice in notices:
+                if notice["name"] == "stop" and notice["number"]:
+                    self._stop(notice["cold"], notice["number"], notice["exitcode"], frame)
+                elif notice["name"] == "stop":
+                    self._deferred.append(notice)
+        finally:
+            self._depth -= 1
+            if not self._depth:
+                deferred, self._deferred = self._deferred, []
+                for notice in deferred:
+                    self._stop(notice["cold"], None, notice["exitcode"], frame)
         if frame and any(notice["name"] == "interrupt" for notice in notices) and _is_interruptible(frame):
             raise HandlerTimeout("this code has blocked the worker's main process for too long")
 
