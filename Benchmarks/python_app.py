@@ -41,5 +41,5 @@ async def sleep(seconds: float) -> list[float]:
 
 
 # Only where it is needed: Chard starts further children for async tasks, which an app for Celery does not have.
-if not os.environ.get("BENCH_DJANGO"):
+if os.environ.get("BENCH_ASYNC"):
     app.task(name="python.sleep")(sleep)

@@ -140,7 +140,9 @@ def sleepers(bench: Bench) -> list[dict]:
         servers.results.clear()
         ids = servers.fill(QUEUE, "classic", tasks, "-k", "python.sleep", "-a", f"[{seconds}]")
         options = ["--async-concurrency", tasks]
-        with running(AppWorker("chard", False, 500), servers, QUEUE, "classic", options=options) as process:
+        worker = AppWorker("chard", False, 500)
+        worker.variables.append("BENCH_ASYNC=1")
+        with running(worker, servers, QUEUE, "classic", options=options) as process:
             peak, deadline = 0.0, time.monotonic() + 120
             while servers.results.count() < tasks and time.monotonic() < deadline:
                 time.sleep(0.5)
