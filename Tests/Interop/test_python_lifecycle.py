@@ -305,7 +305,6 @@ def test_a_child_is_killed_and_its_exit_noticed_while_the_main_process_is_blocke
     assert ended(stopped).state == "REVOKED" and proj.call("add", 1, 2) == 3
 
 
-@pytest.mark.slow
 @pytest.mark.limit(240)
 @pytest.mark.parametrize("is_deaf", [False, True])
 def test_a_handler_that_hangs_is_interrupted_or_its_process_replaced(proj, is_deaf):
