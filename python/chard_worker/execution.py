@@ -13,13 +13,12 @@ from celery import signals, states
 from celery.app import trace
 from celery.exceptions import InvalidTaskError, Reject, WorkerShutdown, WorkerTerminate
 from celery.utils.log import get_logger
-from celery.worker import state
 from kombu import Exchange, Queue
 from kombu.exceptions import ContentDisallowed
 from kombu.serialization import prepare_accept_content
 from kombu.utils.encoding import safe_repr
 
-from . import channel, chords, confirms, handover, monitor_log, outages, retry_state, shortcuts, signing
+from . import channel, chords, confirms, handover, monitor_log, outages, retry_state, shortcuts, signing, worker_state
 from .celery_request import RecordedRequest, has_own_request
 from .channel import End
 from .job import Job, current_job
@@ -81,7 +80,7 @@ class Executor:
         except (SystemExit, KeyboardInterrupt) as error:
             code = getattr(error, "code", 1)
             if self._tasks_stop_worker and isinstance(error, (WorkerShutdown, WorkerTerminate)):
-                setattr(state, "should_stop" if isinstance(error, WorkerShutdown) else "should_terminate", code or 0)
+                worker_state.begin_shutdown(error)
             return End(channel.EXITED, text=f"exitcode {code if isinstance(code, int) else int(code is not None)}")
         except BaseException as error:
             # Such as `asyncio.CancelledError`. Celery's pool reports these to the request, not the tracer.

@@ -196,7 +196,7 @@ class MainProcess:
         try:
             yield
         except SystemExit as end:
-            setattr(state, "should_terminate" if isinstance(end, WorkerTerminate) else "should_stop", end.code or 0)
+            worker_state.begin_shutdown(end)
             self._loop.wake()
 
     def _leave(self) -> None:

@@ -17,6 +17,7 @@ from typing import Any
 import celery.apps.worker
 import celery.worker.consumer
 from celery import current_app
+from celery.exceptions import WorkerTerminate
 from celery.local import Proxy
 from celery.utils.collections import LimitedSet
 from celery.utils.imports import symbol_by_name
@@ -53,6 +54,11 @@ def connect(app: celery.Celery) -> None:
     _app = app
     if isinstance(state.revoked, _Revoked):
         state.revoked.flush()
+
+
+def begin_shutdown(end: SystemExit) -> None:
+    """Begins the shutdown that `end` asks for, where raising it would not reach Celery's worker."""
+    setattr(state, "should_terminate" if isinstance(end, WorkerTerminate) else "should_stop", end.code or 0)
 
 
 class _StateModule(ModuleType):
