@@ -9,6 +9,9 @@ enum PythonRole: UInt32, CaseIterable {
     case asyncTasks
     /// The main process itself, which serves requests: signals, control commands, and the handlers of killed tasks.
     case helper
+
+    /// The roles that run tasks.
+    static let taskRoles: [Self] = [.tasks, .asyncTasks]
 }
 
 /// A task or a request for the helper, from the time it waits for a child until the child has reported its end.

@@ -11,7 +11,7 @@ extension PythonPool {
     /// Replaces the children of the prefork pool, each when it is idle.
     package func restartChildren() {
         guard kind.forks else { return }
-        state.withLock { Self.retire([.tasks, .asyncTasks], &$0) }
+        state.withLock { Self.retire(PythonRole.taskRoles, &$0) }
         maintain()
     }
 
@@ -53,7 +53,7 @@ extension PythonPool {
         let hasTasks = !child.jobs.isEmpty
         try? await Task.sleep(for: hasTasks ? Self.exitLimit : Self.handlerLimit)
         let (isLeft, isDraining) = state.withLock { state in
-            ([PythonRole.tasks, .asyncTasks].contains { state[$0].position(of: child.id) != nil }, state.isDraining)
+            (PythonRole.taskRoles.contains { state[$0].position(of: child.id) != nil }, state.isDraining)
         }
         guard isLeft else { return }
         if !hasTasks {

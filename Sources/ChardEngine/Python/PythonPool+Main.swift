@@ -136,7 +136,7 @@ extension PythonPool {
             main.state.withLock { $0.isStopping = true }
             guard isCurrent else { break }
             // Before the call returns, so that no task starts after the app has asked for a shutdown.
-            state.withLock { for role in [PythonRole.tasks, .asyncTasks] { $0[role].isHeld = true } }
+            state.withLock { for role in PythonRole.taskRoles { $0[role].isHeld = true } }
             host?.stop(arguments["cold"]?.boolValue == true)
         case "stopped": main.state.withLock { $0.hasStopped = true }
         default: return host?.answer(name, arguments)

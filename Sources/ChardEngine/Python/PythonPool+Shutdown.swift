@@ -19,7 +19,7 @@ extension PythonPool {
     package func stop(isOverdue: () -> Bool) async {
         drain()
         beginShutdown(isCold: false)
-        let roles = [PythonRole.tasks, .asyncTasks]
+        let roles = PythonRole.taskRoles
         let busy = state.withLock { state in
             Self.retire(roles, &state)
             return roles.filter { kind.forks || state[$0].isExclusive }

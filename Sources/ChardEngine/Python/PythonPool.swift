@@ -200,7 +200,7 @@ package final class PythonPool: Sendable {
         let jobs = state.withLock { state in
             state.isDraining = true
             state[.helper].isHeld = false
-            defer { for role in [PythonRole.tasks, .asyncTasks] { state[role].waiting = [] } }
+            defer { for role in PythonRole.taskRoles { state[role].waiting = [] } }
             return Array(state[.tasks].waiting) + state[.asyncTasks].waiting
         }
         for job in jobs { job.finish(.withdrawn) }
