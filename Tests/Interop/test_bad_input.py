@@ -390,7 +390,6 @@ def test_large_body_is_just_a_task(case, tmp_path):
 
 
 @chard_only
-@pytest.mark.slow
 def test_large_wrong_body(case):
     """64 MiB of what is no task's argument: a TypeError, no dead letter, no copy of it in the log or the result."""
     task_id = messages.new_id()

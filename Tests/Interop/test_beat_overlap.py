@@ -59,7 +59,6 @@ def test_a_queued_run_blocks_and_a_purged_or_expired_one_does_not(
     process.wait_for_log("Sending due task kept", count=2, timeout=60)
 
 
-@pytest.mark.slow
 def test_a_run_on_a_celery_worker_blocks_until_it_is_gone(
         beats: Beats, worker: Workers, chard: Command, queue: str) -> None:
     worker(queue, kind="python", options=["--remote-control"])

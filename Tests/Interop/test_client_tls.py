@@ -89,10 +89,8 @@ def scene(request, tmp_path):
         yield made
 
 
-def faults(*fast):
-    cases = [
-        pytest.param(one, id=one or "none", marks=[] if one in fast else [pytest.mark.slow]) for one in [None, *FAULTS]
-    ]
+def faults():
+    cases = [pytest.param(one, id=one or "none") for one in [None, *FAULTS]]
     return pytest.mark.parametrize("scene", cases, indirect=True)
 
 
@@ -102,7 +100,7 @@ def start(scene, name, *words, **variables):
     return process
 
 
-@faults(None, "wrong CA")
+@faults()
 def test_the_servers_of_a_worker(scene, broker_url):
     """Each has a process of its own, because a command may wait a while for a server to recover."""
     broker, stores = {"url": broker_url}, ["shards", "vectors", "status"]
@@ -128,7 +126,7 @@ def test_the_servers_of_a_worker(scene, broker_url):
         scene.expect(name, process.log)
 
 
-@faults(None)
+@faults()
 def test_the_requests_of_tasks(scene, queue, broker_url, backend_url, make_app):
     config = scene.write(
         "worker",
@@ -147,7 +145,7 @@ def test_the_requests_of_tasks(scene, queue, broker_url, backend_url, make_app):
         scene.expect(name, worker.log)
 
 
-@faults(None)
+@faults()
 def test_the_requests_of_the_monitor(scene, services, vhost):
     host, port = scene.address("SMTP", greeting=b"220 localhost\r\n").split(":")
     mail = {
@@ -184,7 +182,7 @@ def test_the_requests_of_the_monitor(scene, services, vhost):
         scene.expect(name, lambda: f"{reply}\n{monitor.log()}")
 
 
-@faults(None)
+@faults()
 def test_the_autoscaler(scene, services, vhost):
     autoscale = scene.section("Docker", key="docker") | {"services": {"a": {"queues": ["a"], "max": 2}}}
     config = scene.write(

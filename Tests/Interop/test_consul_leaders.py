@@ -214,7 +214,6 @@ def test_back_to_a_lock_in_redis(beats, consul):
     assert beats.each_run_once("tick", beats.base, EVERY) == 0
 
 
-@pytest.mark.slow
 @pytest.mark.faults
 def test_a_sleeping_leader_sends_nothing_more(patient, tell):
     """SIGSTOP past its session, then SIGCONT: it notices before it sends."""
@@ -222,7 +221,6 @@ def test_a_sleeping_leader_sends_nothing_more(patient, tell):
         tell(fact)
 
 
-@pytest.mark.slow
 @pytest.mark.faults
 def test_a_minority_steps_down_and_the_killed_leader_is_replaced(patient, tell):
     """Three servers, two stopped: whoever leads stops sending, and nobody leads until there is a quorum again. The leader

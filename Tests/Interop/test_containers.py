@@ -151,7 +151,6 @@ def test_an_unknown_startup_task_is_rejected(chard):
     assert "no such task" in chard("worker", status=1, env={"CHARD_HEALTH_STARTUP_TASK": "absent"})[1]
 
 
-@pytest.mark.slow
 def test_a_python_app_in_a_pod(proj):
     pod = {
         "KUBERNETES_SERVICE_HOST": "127.0.0.1",
@@ -179,7 +178,6 @@ def test_a_python_app_in_a_pod(proj):
     assert proj.call("who") == "celery@a.shop"
 
 
-@pytest.mark.slow
 def test_a_drained_worker_hands_over_its_partitions_and_keeps_its_broadcasts(worker, vhost, make_app, tmp_path):
     config, app = tmp_path / "queues.yaml", make_app(broker=vhost)
     replace(
@@ -200,7 +198,6 @@ def test_a_drained_worker_hands_over_its_partitions_and_keeps_its_broadcasts(wor
     assert waiting.get(WAIT) == "pong"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "command, started", [("beat", "beat: Starting"), ("gateway", "The gateway is at"), ("monitor", "http://")]
 )

@@ -23,7 +23,7 @@ from support.services import ROOT, Services
 from support.waiting import eventually
 
 WAIT = 60
-pytestmark = [pytest.mark.chard, pytest.mark.versions]
+pytestmark = pytest.mark.chard
 QUEUES = yaml.safe_load((ROOT / "queues.yaml").read_text("utf-8"))["queues"]
 ROUTES = {route: {"queue": name, "routing_key": queue["routing_key"]}
           for name, queue in QUEUES.items() for route in queue["routes"]}

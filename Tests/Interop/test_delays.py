@@ -81,7 +81,7 @@ def test_asked_for_it_is_there_for_classic_queues(worker, queue, vhost, make_app
     assert 4.9 <= time.monotonic() - begin < 20
 
 
-@pytest.mark.parametrize("kind", [pytest.param("classic", marks=[pytest.mark.slow, pytest.mark.versions]), "quorum"])
+@pytest.mark.parametrize("kind", ["classic", "quorum"])
 def test_tasks_for_a_deleted_queue_hold_up_no_others(worker, new_queue, vhost, make_app, chard, new_monitor,
                                                      tmp_path, kind):
     """More of them than RabbitMQ keeps in hand when it can't deliver; they come when their queue is there again."""
@@ -105,8 +105,6 @@ def test_tasks_for_a_deleted_queue_hold_up_no_others(worker, new_queue, vhost, m
     bare.close()
 
 
-@pytest.mark.slow
-@pytest.mark.versions
 def test_what_expires_while_the_broker_starts_arrives(worker, queue, services, vhost, make_app, alone, tell):
     """Queues start one after the other, and each sends on at once what has expired."""
     process, bare = worker(queue, broker=vhost), Bare(vhost)
@@ -147,8 +145,6 @@ def test_tasks_that_are_due_soon_leave_room_in_the_prefetch(worker, queue, vhost
         assert result.get(timeout=WAIT) == 3 and result.date_done >= eta
 
 
-@pytest.mark.slow
-@pytest.mark.versions
 def test_a_high_priority_delays_no_other_task(worker, queue, vhost, make_app):
     """RabbitMQ 4.0 to 4.2 expire only the next message of a quorum queue, and high priorities go first."""
     worker(queue, broker=vhost)
@@ -201,7 +197,6 @@ def test_a_long_way_of_hops(worker, queue, make_app):
     assert 7 <= time.monotonic() - begin < 22
 
 
-@pytest.mark.slow
 def test_tasks_for_tomorrow_cost_nothing(worker, queue, vhost, management, tell):
     """They pass through the worker once, into the broker; afterwards it holds none and does nothing for them."""
     process = worker({queue: catalogue.queue(["examples.*"], concurrency=16)}, broker=vhost,

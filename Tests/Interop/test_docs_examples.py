@@ -76,7 +76,6 @@ def in_its_place(example: Example, number: int) -> str:
     return f"{imports or 'import CeleryWorker'}\n{before}\n{where}\n{text}\n#sourceLocation()\n{after}\n"
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(not BUILD.exists(), reason="nothing was built here")
 def test_swift_is_compiled(tmp_path: Path) -> None:
     """All but manifests: Tests/Cluster/test_dependency.py builds the package that they make."""

@@ -166,7 +166,6 @@ def test_a_hard_time_limit_is_a_failure(worker, queue, make_app, monitor):
     assert failed["exception"] == "TimeLimitExceeded(1)"
 
 
-@pytest.mark.slow
 @pytest.mark.chard
 def test_order_and_clocks(worker, queue, make_app, monitor):
     """Thousands of events in lists: none missing, clocks rising, and the state that Python makes of them."""
@@ -318,7 +317,6 @@ def test_a_python_receiver_command_line(worker, queue, broker_url, make_app):
     assert f"{node_of(process)}: OK" in done.stdout, done.stdout + done.stderr
 
 
-@pytest.mark.slow
 @pytest.mark.chard
 def test_dropped_events_are_counted(services, worker, queue, bare, management, make_app, monitor):
     """The broker takes no messages for a while: tasks go on, 20,000 events wait, the rest is dropped and said."""

@@ -134,7 +134,7 @@ def test_connection_cut_many_times(worker, queue, bare, proxy, broker_url, backe
 
 # --- a server goes away -----------------------------------------------------------------------------------------------
 
-@pytest.mark.parametrize("how", [pytest.param("restart", marks=pytest.mark.slow), "kill"])
+@pytest.mark.parametrize("how", ["restart", "kill"])
 def test_broker_goes_and_comes_back_under_load(services, worker, queue, bare, broker_url, redis, load, how, tell):
     process = worker(queue)
     publisher = Publisher(broker_url, load, 2000)
@@ -152,7 +152,6 @@ def test_broker_goes_and_comes_back_under_load(services, worker, queue, bare, br
     emptied(bare, process, queue)
 
 
-@pytest.mark.slow
 def test_broker_hangs_longer_than_the_heartbeat(services, worker, queue, bare, broker_url, redis, load, tell):
     """SIGSTOP: no FIN, no RST, nothing answers. The worker has to notice by the missing heartbeats."""
     process = worker(queue, broker=f"{broker_url}?heartbeat=2")
@@ -202,7 +201,6 @@ def test_early_acknowledgements_do_not_wait_for_redis(services, worker, queue, b
     eventually(lambda: all(redis.exists(f"celery-task-meta-{one}") for one in ids), WAIT, what="all results")
 
 
-@pytest.mark.slow
 def test_results_that_wait_for_redis_do_not_fill_the_memory(services, worker, queue, bare, redis):
     """What is acknowledged before it runs has no prefetch to bound it: the worker stops consuming instead."""
     process = worker({queue: catalogue.queue(delivery="at_most_once", prefetch=10, concurrency=4)})

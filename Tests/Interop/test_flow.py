@@ -243,7 +243,6 @@ def test_a_kind_of_task_and_a_customer_are_paused(
     assert "is not paused" in chard("resume", kind, *words, status=1)[1]
 
 
-@pytest.mark.slow
 def test_a_queue_is_paused_for_a_while(
         worker: Workers, queue: str, make_app: NewApp, chard: Command, tmp_path: Path) -> None:
     rules = config(tmp_path, queue)

@@ -434,7 +434,6 @@ def test_a_retention_that_outlasts_the_results_is_rejected(site):
         pass
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("servers", ["redis-cluster", "redis-sentinel"])
 def test_several_redis_servers(site, services, servers, idle):
     backend, body, key = services.url(servers), {"tasks": [{**ADD, "queue": idle}] * 20}, {**new_key(), **WAIT}
@@ -449,7 +448,6 @@ def test_several_redis_servers(site, services, servers, idle):
     site.workers.all[-1].stop()
 
 
-@pytest.mark.slow
 def test_a_blocked_broker_gives_503_until_it_is_unblocked(site, services, alone, idle):
     with site.gateway(timeout="2s") as gateway:
         body = {**ADD, "queue": idle}
@@ -466,7 +464,6 @@ def test_a_blocked_broker_gives_503_until_it_is_unblocked(site, services, alone,
         eventually(lambda: gateway.call("POST", "/v1/tasks", body).status == 202, what="202")
 
 
-@pytest.mark.slow
 def test_a_redis_outage_gives_503_and_sends_nothing(site, idle):
     proxy = FaultProxy(site.backend)
     with contextlib.closing(proxy), site.gateway(backend=proxy.url, timeout="1s") as gateway:
@@ -483,7 +480,6 @@ def insist(gateway, body):
     return eventually(lambda: gateway.call("POST", "/v1/tasks", body, headers=key).json.get("id"), what="a task")
 
 
-@pytest.mark.slow
 def test_a_redis_freeze_leaves_no_unsent_task(site, idle):
     proxy, body = FaultProxy(site.backend), {**ADD, "queue": idle}
     clients = {"frozen": {"token": digest(KEY), "tasks": ["examples.*"], "queues": ["idle.*"], "max_in_flight": 9}}
@@ -499,7 +495,6 @@ def test_a_redis_freeze_leaves_no_unsent_task(site, idle):
         assert [member[14:] for member in site.redis.zrange(f"{keys}tasks", 0, -1)] == [first]
 
 
-@pytest.mark.slow
 def test_cancel_does_not_wait_for_a_frozen_broker(site, idle):
     proxy = FaultProxy(site.broker)
     with contextlib.closing(proxy), site.gateway(proxy.url, timeout="1s") as gateway:
@@ -512,7 +507,6 @@ def test_cancel_does_not_wait_for_a_frozen_broker(site, idle):
         proxy.up()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("has_key", [True, False])
 def test_the_request_that_meets_an_outage_fails_over(site, management, idle, has_key):
     name, proxy, body = f"qa{uuid.uuid4().hex[:8]}", FaultProxy(site.broker), {**ADD, "queue": idle}
@@ -533,7 +527,6 @@ def test_the_request_that_meets_an_outage_fails_over(site, management, idle, has
         proxy.cut()
 
 
-@pytest.mark.slow
 @pytest.mark.limit(300)
 def test_every_key_runs_once_while_replicas_are_killed(site, tmp_path, tell):
     runs, is_over, accepted = tmp_path / "runs", threading.Event(), {}

@@ -91,7 +91,6 @@ def test_streams_and_waits_end_when_their_credentials_do(site):
     assert Response(waiting.getresponse()).status == 401
 
 
-@pytest.mark.slow
 def test_a_stream_ends_when_its_jwt_expires(site):
     path = send(site, "shop", {**ADD, "queue": "idle.lapse"}).headers["Location"]
     # Clocks may differ by a minute, so it is accepted for ten more seconds.

@@ -235,7 +235,6 @@ def test_only_allowed_destinations_are_called(gateway, site):
 
 
 @pytest.mark.faults
-@pytest.mark.slow
 def test_another_replica_repeats_the_attempt_of_a_killed_one(site):
     shop = site.clients()["shop"]
     clients = {"mortal": {**shop, "webhooks": {**shop["webhooks"], "timeout": "2s", "retry": ["1s"] * 50}}}

@@ -97,7 +97,6 @@ def test_node_measures_machine_and_process(health):
 
 # --- fleet ------------------------------------------------------------------------------------------------------------
 
-@pytest.mark.slow
 def test_fleet_asks_chard_and_python_workers(health, worker, new_queue, bare, vhost, make_app):
     process, ask = health()
     busy, idle = new_queue("busy"), new_queue("python")

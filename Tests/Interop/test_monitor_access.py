@@ -547,7 +547,6 @@ def test_a_form_that_never_ends_is_refused(monitor):
         assert b"413" in socket.recv(100)
 
 
-@pytest.mark.slow
 def test_clients_who_dawdle_lose_their_connection(monitor):
     """Slowloris: headers byte by byte."""
     sockets = [monitor.socket() for _ in range(50)]

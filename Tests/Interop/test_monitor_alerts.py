@@ -152,7 +152,6 @@ def test_failing_tasks(place, told, make_app):
     eventually(lambda: told.resolved("error-rate"), what="its end: most succeed")
 
 
-@pytest.mark.slow
 def test_failures_count_for_a_minute(place, told):
     """Nothing succeeds since. The events tell of failures that are nearly so old."""
     monitor = place.start(settings(told, error_rate={"threshold": 40, "for": 0}))
@@ -277,7 +276,6 @@ def delivered(monitor):
     eventually(is_empty, what="the end of the delivery")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("end", ["stop", "kill"])
 def test_what_was_not_delivered_is_told_after_a_restart(place, told, make_app, tmp_path, end):
     """The webhook's server is down, the monitor ends, another begins, the server comes: exactly one notification."""

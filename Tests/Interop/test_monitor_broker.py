@@ -87,7 +87,6 @@ def test_the_broker_page_knows_its_nodes(watch, management):
     assert page.figures["Cluster"] == overview["cluster_name"]
 
 
-@pytest.mark.slow
 def test_an_alarm_is_the_gravest_finding(watch, services, bare, queue, alone):
     monitor = watch()
     with services.alarm("disk"):
@@ -126,7 +125,6 @@ def test_queues_stay_while_the_management_api_is_away(watch, services, proxy, ba
     row(monitor, queue, Ready="2", Unacked="0")
 
 
-@pytest.mark.slow
 def test_a_broker_that_goes_and_comes_is_told(watch, services, bare, queue, alone):
     bare.declare(queue)
     bare.publish(queue, b"{}", delivery_mode=2)
@@ -157,7 +155,6 @@ def test_messages_without_consumer_are_a_finding(watch, bare, queue):
 
 # --- pause, resume, purge ---------------------------------------------------------------------------------------------
 
-@pytest.mark.slow
 def test_pause_and_resume_change_exactly_the_consumers(watch, worker, new_queue, make_app, redis):
     queue, other = new_queue(), new_queue()
     worker(queue)
@@ -364,7 +361,6 @@ def test_a_rate_holds_and_a_job_can_be_cancelled(watch, bare, graveyard):
     assert bare.ready(dead) > 50
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("kind", "count"), [("classic", 1000), ("quorum", 300)])
 def test_sigkill_in_the_middle_of_a_requeue_loses_nothing(watch, bare, new_queue, kind, count):
     queue = new_queue()
@@ -390,7 +386,6 @@ def test_sigkill_in_the_middle_of_a_requeue_loses_nothing(watch, bare, new_queue
     assert len(set(moved)) >= count * 0.4 and rest
 
 
-@pytest.mark.slow
 def test_a_stop_in_the_middle_of_a_requeue_ends_it_in_order(watch, bare, new_queue):
     queue = new_queue()
     dead = f"{queue}.dead"

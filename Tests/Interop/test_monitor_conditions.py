@@ -76,7 +76,6 @@ def test_a_management_api_that_does_not_answer(place, told, proxy, services):
     eventually(lambda: told.resolved("broker-silent"), what="its end")
 
 
-@pytest.mark.slow
 @MARKS[1]
 def test_a_node_of_the_broker_that_dies(place, told, services, tmp_path, management, _browser):
     """A second node joins the cluster, is killed, and comes back. It had a copy of a quorum queue."""

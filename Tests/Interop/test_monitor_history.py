@@ -152,7 +152,6 @@ def test_events_in_any_order_become_what_celery_makes_of_them(remembering, tell_
     assert history.counted() == history.counted(60) == history.counted(10) == truth
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["python", "chard"])
 def test_a_monitor_that_is_killed_goes_on_where_it_was(remembering, worker, make_app, vhost, new_queue, redis, kind):
     """SIGKILL in the middle of a load, and a new one: outside of the gap everything is right, and nothing is active."""

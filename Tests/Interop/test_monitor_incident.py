@@ -5,7 +5,6 @@ from __future__ import annotations
 import time
 import uuid
 
-import pytest
 from support.browser import Browser
 from support.event_sender import EventSender, received
 from support.looking import QUEUE, WAIT, House
@@ -25,7 +24,6 @@ def heartbeat(worker: str, version: str, pid: int) -> dict[str, object]:
             "sw_ver": version, "sw_sys": "Linux"}
 
 
-@pytest.mark.slow
 def test_an_incident_is_a_few_lines(house: House, browser: Browser, services: Services) -> None:
     """One thing after the other breaks, and the first line names the newest cause; below it are four at most."""
     # The broker closes all channels: workers and monitor are back before anybody could do something about it.

@@ -76,7 +76,6 @@ def test_what_was_rendered_for_a_stream_can_be_posted(monitor):
     stream.close()
 
 
-@pytest.mark.slow
 def test_readers_who_are_gone_leave_nothing_behind(monitor):
     def read(_):
         # Not what other tests have done: of a hundred lines each reader would cost ten times as much.

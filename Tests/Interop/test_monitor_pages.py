@@ -78,7 +78,6 @@ def test_charts_fit_a_new_monitor_and_write_durations_in_whole_units(house, task
     assert browser.evaluate(f"{latency}.config.options.scales.y.ticks.callback(100)") == "1 min 40 s"
 
 
-@pytest.mark.slow
 def test_pages_are_useful_without_scripts(house, tasks, pages, browser):
     browser.look(scripts=False)
     for name, path in pages.items():

@@ -234,7 +234,6 @@ def test_a_viewer_is_offered_nothing_and_refused_everything(house, viewer):
     house.bare.delete(f"{QUEUE}.dead")
 
 
-@pytest.mark.slow
 def test_read_only_offers_nothing_to_anybody(house, new_monitor, browser):
     one = new_monitor({"broker_interval": "300ms"}, broker=house.broker, options=["--read-only"])
     one.eventually("/workers", lambda answer: house.node in answer.text, what="the worker")

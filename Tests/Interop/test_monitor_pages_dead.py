@@ -147,7 +147,6 @@ def test_one_is_mended_and_runs(house, browser):
     assert house.result(task_id).get(timeout=20) == 42
 
 
-@pytest.mark.slow
 def test_all_are_requeued_at_a_rate(house, graveyard, browser):
     queue, dead, ids = graveyard(60)
     browser.open(f"{house.url}/dead-letters/{dead}")

@@ -76,7 +76,6 @@ def test_without_the_management_api_pages_say_so(house, new_monitor, browser):
         shoot(browser, f"no-management{path.replace('/', '-')}")
 
 
-@pytest.mark.slow
 def test_without_redis_pages_say_so(house, new_monitor, browser):
     beat = {"entries": {"tick": {"task": "some.tick", "schedule": "1h"}}}
     one = new_monitor({"broker_interval": "300ms"}, broker=house.broker, backend="redis://127.0.0.1:9/0",

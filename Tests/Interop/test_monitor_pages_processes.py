@@ -199,7 +199,6 @@ def test_versions_stand_beside_each_other(house: Thing, browser: Thing, command:
     assert "retired" in cells(browser)["sides 1.0.0"]["Version"]
 
 
-@pytest.mark.slow
 def test_branches_loops_and_two_successes(house: Thing, browser: Thing, command: Thing) -> None:
     command.publish({"process": "twice", "version": "1.0.0", "steps": {
         "poll": step("add", "{{loop.round}}", 0, repeat={"until": "{{result}} == 2", "max": 5}),

@@ -23,7 +23,6 @@ def state(monitor: Client, task_id: str, *words: str) -> str:
     return monitor.eventually(f"/tasks/{task_id}", lambda answer: says(answer.text), WAIT, f"{words} of {task_id}").text
 
 
-@pytest.mark.slow
 def test_a_delayed_task_is_there_whoever_was_restarted(house: House, new_monitor: Callable[..., Monitor]) -> None:
     other = house.start("delayed")
     task_id = house.send("add", 1, 2, queue="delayed", countdown=3600)

@@ -152,7 +152,6 @@ def test_a_worker_that_hangs_loses_its_partitions_and_gets_others_when_it_goes_o
     assert shared.visits.check(4) == []
 
 
-@pytest.mark.slow
 def test_nothing_moves_while_redis_is_away_nor_when_it_is_back_without_its_data(partitions, services, redis, alone):
     shared = partitions()
     workers = [shared.start(), shared.start()]

@@ -213,7 +213,6 @@ def test_what_is_stuck_is_mended_by_hand(processes: Processes, worker: Workers, 
     assert processes.ended(retried) == "cancelled"
 
 
-@pytest.mark.slow
 def test_versions_stay_as_they_are(processes: Processes, worker: Workers, queue: str) -> None:
     def publish(value: int, version: str) -> str:
         steps = {"a": task("echo", value, queue=queue), "b": {"wait": {"signal": "go"}, "after": "a"}}
@@ -267,7 +266,6 @@ def test_a_task_that_no_worker_knows_does_not_hang_for_ever(processes: Processes
     assert "timed out after 2s" in processes.show(process)["reason"]
 
 
-@pytest.mark.slow
 @pytest.mark.faults
 def test_servers_may_restart_meanwhile(processes: Processes, worker: Workers, queue: str, services: object,
                                        tmp_path: Path, alone: None) -> None:
@@ -295,7 +293,6 @@ def test_servers_may_restart_meanwhile(processes: Processes, worker: Workers, qu
         assert own.count("undo") == (10 if fails else 0), own
 
 
-@pytest.mark.slow
 def test_a_project_has_its_turns(processes: Processes, worker: Workers, queue: str) -> None:
     processes.publish("slow", {"a": task("echo", 1, queue=queue), "b": {"wait": {"signal": "go"}, "after": "a"}})
     worker(queue)
@@ -342,7 +339,6 @@ def test_definitions_of_the_manual_are_sound(processes: Processes) -> None:
     assert blocks
 
 
-@pytest.mark.slow
 @pytest.mark.faults
 def test_a_transaction_without_an_answer_counts(processes: Processes, worker: Workers, queue: str) -> None:
     """Connections to the database are cut again and again, also between a COMMIT and its answer."""
@@ -361,7 +357,6 @@ def test_a_transaction_without_an_answer_counts(processes: Processes, worker: Wo
     assert {processes.ended(process, 60) for process in started} == {"completed"}
 
 
-@pytest.mark.slow
 def test_processes_are_found_by_their_input(processes: Processes) -> None:
     steps = {"wait": {"wait": {"signal": "go"}}}
     for version in ("1.0.0", "1.1.0"):
@@ -497,7 +492,6 @@ def test_large_values_are_kept_once(processes: Processes, worker: Workers, queue
         assert count(processes, table) == 0, table
 
 
-@pytest.mark.slow
 def test_what_ended_long_ago_is_cleared_away(processes: Processes) -> None:
     processes.publish("part", {"a": {"wait": "1ms"}})
     processes.publish("whole", {"a": {"process": "part"}, "b": {"wait": {"signal": "go"}, "after": "a"}})
@@ -528,7 +522,6 @@ def test_what_ended_long_ago_is_cleared_away(processes: Processes) -> None:
     eventually(lambda: count(processes, "process_events") == 0, 20, what="the rest")
 
 
-@pytest.mark.slow
 @pytest.mark.faults
 def test_nothing_is_cleared_that_others_begin_to_use(processes: Processes, worker: Workers, queue: str,
                                                      make_app: Callable[..., Celery]) -> None:

@@ -16,7 +16,6 @@ pytestmark = pytest.mark.chard
 
 
 @pytest.mark.faults
-@pytest.mark.slow
 @pytest.mark.limit(600)
 def test_the_ledger_is_right_after_all(services: object, alone: None) -> None:
     worker = os.environ.get("CHARD_WORKER") or str(Path(CHARD).with_name("example-worker"))

@@ -33,7 +33,6 @@ def status(port, path):
         return None
 
 
-@pytest.mark.slow
 def test_hup_reloads_the_code_without_losing_a_task(proj):
     worker = proj.write(VERSIONED.format("old")).start("-c", "2")
     before = descendants(worker.pid)
@@ -144,7 +143,6 @@ def test_celerys_options_are_honoured_or_named(proj):
     assert not pidfile.exists()
 
 
-@pytest.mark.slow
 def test_ready_depends_on_live_children_and_a_dead_main_process_is_replaced(proj):
     port = own_port()
     proj.configure(health={"port": port}).write("""
@@ -212,7 +210,6 @@ def test_a_cold_shutdown_requeues_or_fails_even_a_task_that_ignores_it(proj, lat
     eventually(lambda: proj.bare.ready("celery") == 2 * late)
 
 
-@pytest.mark.slow
 def test_other_commands_take_the_apps_settings(proj):
     worker = proj.write("print('noise')", task_routes={"add": {"queue": "sums"}}).start("-c", "1", "-Q", "sums")
     assert proj.run("call", "add", "--args", "[1, 2]", "--wait").stdout == "3\n"

@@ -49,7 +49,7 @@ def redis_login(redis, backend_url):
     ("variable", "login"),
     [
         ("CELERY_BROKER_URL_FILE", "broker_login"),
-        pytest.param("CELERY_RESULT_BACKEND_FILE", "redis_login", marks=pytest.mark.slow),
+        ("CELERY_RESULT_BACKEND_FILE", "redis_login"),
     ],
 )
 def test_the_worker_restarts_with_the_new_password(proj, request, variable, login):

@@ -183,7 +183,6 @@ def customers(fields):
     return [name.removeprefix("customer.") for name in fields if name.startswith("customer.")]
 
 
-@pytest.mark.slow
 def test_django_results(django):
     assert alike(django, lambda site: site.results) == {
         "discount": ["SUCCESS", 90],
@@ -379,7 +378,6 @@ def run_under_both(deploy, folder, app):
     return sites
 
 
-@pytest.mark.slow
 def test_flask_tasks_run_in_a_new_application_context(deploy):
     sites = run_under_both(deploy, "flask_site", "site_app:celery_app")
     assert alike(sites, lambda site: site.results) == [
@@ -391,7 +389,6 @@ def test_flask_tasks_run_in_a_new_application_context(deploy):
     ]
 
 
-@pytest.mark.slow
 def test_the_sqlalchemy_backend_stores_the_same_rows(deploy):
     def read(site):
         rows = site.rows("SELECT * FROM celery_taskmeta WHERE name != 'celery.chord_unlock' ORDER BY task_id")

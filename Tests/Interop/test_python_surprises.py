@@ -92,7 +92,6 @@ def test_spawn_base_exceptions_and_decorated_coroutines(proj):
     assert ended(neighbour).state == "SUCCESS"
 
 
-@pytest.mark.slow
 def test_a_child_whose_event_loop_stays_blocked_is_killed(proj):
     proj.write("""
         @app.task(name="blocks", time_limit=0.3)

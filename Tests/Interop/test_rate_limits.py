@@ -48,7 +48,7 @@ def send(app, file, count):
         app.send_task("examples.append", (str(file), str(number)), ignore_result=True)
 
 
-@pytest.mark.parametrize("rate, share", [pytest.param("10/s", 0.05, marks=pytest.mark.slow),
+@pytest.mark.parametrize("rate, share", [pytest.param("10/s", 0.05, marks=pytest.mark.heavy),
                                          pytest.param("100/s", 0.08, marks=pytest.mark.heavy)])
 def test_the_rate_is_met_and_others_do_not_wait(worker, queue, bare, make_app, tmp_path, tell, rate, share):
     """A backlog far beyond the prefetch window is spread out, and other tasks of the queue pass it by."""

@@ -159,7 +159,6 @@ def test_slots_move(worker, queue, bare, broker_url, cluster, load, tell):
     tell(f"200 slots there and back; {len(load.ids)} tasks, all SUCCESS")
 
 
-@pytest.mark.slow
 def test_a_master_under_sentinels_is_killed(worker, queue, bare, broker_url, watched, load, services, client, tell):
     """Also the client that waits by Pub/Sub finds the new master, and the old one comes back as a replica."""
     worker(queue, backend=watched.url, prefetch=200)

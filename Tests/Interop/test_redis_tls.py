@@ -59,7 +59,6 @@ def test_a_connection_is_cut_and_comes_back(
         between.cut()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["sentinel", "cluster"])
 def test_several_servers(
     worker: Start, queue: str, files: Files, tmp_path: Path, client: Call, kind: str,  # noqa: F811

@@ -60,7 +60,6 @@ def test_rabbitmq(worker: Start, queue: str, make_app: Callable[..., Celery], ch
     assert not findings(chard, config, "broker rights", broker=url), "nor while the worker runs"
 
 
-@pytest.mark.slow
 def test_check_names_what_is_missing_at_rabbitmq(queue: str, bare: Bare, chard: Command, user: Callable[..., str],
                                                  management: Management, tmp_path: Path) -> None:
     """And takes, makes and changes nothing."""

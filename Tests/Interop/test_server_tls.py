@@ -186,7 +186,6 @@ def test_a_certificate_for_clients_only_stops_a_server(site):
     assert "is not for servers" in error and "gateway.tls.enabled: false" in error
 
 
-@pytest.mark.slow
 def test_an_expired_certificate_is_a_problem_and_an_alert(renewed):
     site = renewed
     client = site.authority.issue(hours=(-2, -1))
@@ -197,7 +196,6 @@ def test_an_expired_certificate_is_a_problem_and_an_alert(renewed):
                and "tls.pem, expires in" in site.get("monitor", "/alerts")[1], 180, 1, what="the alert")
 
 
-@pytest.mark.slow
 def test_an_expired_certificate_fails_only_the_readiness_check(worker, queue, chard, tmp_path):
     expired = Authority(tmp_path).issue(hours=(-2, -1))
     environment = {"CHARD_HEALTH_PORT": str(own_port()), "CHARD_HEALTH_TLS_CERTIFICATE": expired,
@@ -208,7 +206,6 @@ def test_an_expired_certificate_fails_only_the_readiness_check(worker, queue, ch
     assert checks["certificates"].startswith(f"impaired: the certificate of health, {expired}, expired")
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(consuls.program() is None, reason="Consul is not installed")
 def test_consul_checks_a_port_that_requires_client_certificates(worker, queue, tmp_path):
     authority = Authority(tmp_path)

@@ -109,7 +109,6 @@ def test_a_frozen_owner_neither_repeats_nor_loses_a_write(counters, redis, tmp_p
     assert counters.app.backend.get_task_meta(results[0].id, cache=False)["status"] == "SUCCESS"
 
 
-@pytest.mark.slow
 def test_a_child_process_does_not_repeat_a_write(counters, redis, tmp_path):
     top = {"tasks": {"agents.count": {"pool": "processes"}}}
     old, session, gate = counters.start(top=top), uuid.uuid4().hex, tmp_path / "gate"
@@ -121,7 +120,6 @@ def test_a_child_process_does_not_repeat_a_write(counters, redis, tmp_path):
     assert [result.get(60) for result in results] == [1, 2]
 
 
-@pytest.mark.slow
 def test_writes_wait_in_order_while_redis_is_down(counters, services, redis, alone, tmp_path):
     worker, session, gate = counters.start(), uuid.uuid4().hex, tmp_path / "gate"
     counters.send("count", session, number=0, before=str(gate))
@@ -136,7 +134,6 @@ def test_writes_wait_in_order_while_redis_is_down(counters, services, redis, alo
     eventually(lambda: stored(redis, session) == {"count": 2, "numbers": [0, 1]}, 60, what="both writes")
 
 
-@pytest.mark.slow
 def test_every_counter_is_exact_while_workers_are_killed_frozen_added_and_drained(counters, redis, tell):
     run = uuid.uuid4().hex[:8]
     sessions = [f"{run}-{number}" for number in range(SESSIONS)]

@@ -311,7 +311,6 @@ def test_the_variables_make_any_app_sign(proj, keys, chard):
     assert proj.client.AsyncResult(task_id).get(60) == 7
 
 
-@pytest.mark.slow
 @in_this_python
 def test_an_app_takes_no_tasks_while_its_certificate_has_expired(proj, chard):
     own, client = Signer(proj.folder, "worker", seconds=20), Signer(proj.folder, "client")
@@ -323,14 +322,12 @@ def test_an_app_takes_no_tasks_while_its_certificate_has_expired(proj, chard):
     assert proj.client.AsyncResult(task_id).get(60) == 7
 
 
-@pytest.mark.slow
 @in_this_python
 def test_an_app_that_would_not_sign_is_not_started(proj, keys):
     done = proj.write().configure(signing=keys.worker.settings()).run("worker")
     assert done.returncode != 0 and "chard_worker.signing.setup(app)" in done.stderr
 
 
-@pytest.mark.slow
 @in_this_python
 def test_an_app_can_read_signed_messages_before_it_signs(proj, keys, chard):
     """The first step of the rollout in docs/signing.md."""
@@ -340,7 +337,6 @@ def test_an_app_can_read_signed_messages_before_it_signs(proj, keys, chard):
     assert proj.client.AsyncResult(task_id).get(60) == 7
 
 
-@pytest.mark.slow
 @in_this_python
 def test_commands_of_a_signing_app_satisfy_strict_mode(proj, keys):
     files = {name: keys.worker.settings()[name] for name in ("key", "certificate", "trusted")}
@@ -349,7 +345,6 @@ def test_commands_of_a_signing_app_satisfy_strict_mode(proj, keys):
     assert proj.client.AsyncResult(proj.run("call", "again", "--args", "[7]").stdout.strip()).get(60) == 7
 
 
-@pytest.mark.slow
 @in_this_python
 def test_a_celery_worker_obeys_chard(proj, keys, chard):
     worker = proj.write(keys.worker.setup_security()).start(
@@ -360,7 +355,6 @@ def test_a_celery_worker_obeys_chard(proj, keys, chard):
     assert "pong" in chard("inspect", "ping", "-d", worker.name, "--timeout", "60", **options)[0]
 
 
-@pytest.mark.slow
 @in_this_python
 def test_optional_mode_runs_both_kinds_and_answers_in_kind(proj, keys, chard):
     worker = proj.write(TASKS).start("-c", "1", **keys.worker.variables(mode="optional"))

@@ -99,7 +99,6 @@ def test_the_python_client(house, id):
     exercise(house.state, id)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("servers", [redis_tls.cluster, redis_tls.sentinel])
 def test_the_python_client_with_cluster_sentinel_and_tls(servers, tmp_path, id):
     with servers(redis_tls.Files(tmp_path / "certificates"), tmp_path) as url:

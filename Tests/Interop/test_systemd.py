@@ -5,7 +5,7 @@ import pytest
 from conftest import CHARD
 from support.ports import own_port
 
-pytestmark = [pytest.mark.chard, pytest.mark.slow]
+pytestmark = pytest.mark.chard
 
 
 @pytest.fixture

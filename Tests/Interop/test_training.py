@@ -282,7 +282,6 @@ def test_a_worker_that_cannot_reach_redis_loses_its_training(worker, queue, trai
 
 # --- servers that go away ---------------------------------------------------------------------------------------------
 
-@pytest.mark.slow
 @pytest.mark.faults
 @pytest.mark.usefixtures("alone")
 @pytest.mark.parametrize("server", ["rabbit", "redis"])

@@ -63,7 +63,6 @@ def check(stores, names):
     assert spread == {point: [owner(point, names)] for point in spread}
 
 
-@pytest.mark.slow
 def test_a_killed_rebalance_goes_on(stores, command):
     for collection in [*COLLECTIONS, "spread-1"]:
         stores["one"].fill(collection, {f"{collection}#{n}": [1.0, n % 7, n % 5] for n in range(POINTS)})

@@ -57,7 +57,6 @@ def test_sigkill_during_300_chords_of_20(worker, queue, bare, redis, management,
     assert again <= kills * settings["prefetch"], again
 
 
-@pytest.mark.slow
 @pytest.mark.limit(600)
 def test_1000_workflows_in_flight_all_complete(worker, queue, bare, redis, tell):
     """Twenty times as many as the worker may have fetched: none is finished before all the others have begun."""

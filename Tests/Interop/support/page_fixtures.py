@@ -18,7 +18,7 @@ FLAWS = (Path(__file__).parent / "accessible.js").read_text()
 HEADING = """[document.querySelector('h1')].every(one =>
     one?.checkVisibility({visibilityProperty: true}) && one.offsetWidth > 0 && one.offsetHeight > 0)"""
 LOOKS = {"desk": {}, "phone": {"width": 390, "height": 844}}
-LOOK_CASES = ["desk", pytest.param("phone", marks=pytest.mark.slow)]
+LOOK_CASES = list(LOOKS)
 MARKS = [pytest.mark.chard,
          pytest.mark.skipif(browser_module.missing() is not None, reason=str(browser_module.missing()))]
 
