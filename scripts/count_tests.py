@@ -1,10 +1,13 @@
 #!/usr/bin/python3
-"""Adds up test reports: count_tests.py FOLDER STEP:STATUS:REASON...
+"""Adds up test reports: count_tests.py [--skipped=PART...] FOLDER STEP:STATUS:REASON...
 
-Reads every JUnit report in FOLDER, prints the slowest tests, what failed and, as the last line, "N passed, N failed[, N skipped]".
+Reads every JUnit report in FOLDER, and writes each test's duration to FOLDER/durations.tsv. Prints the slowest tests and files,
+what was skipped, what failed and, as the last line, "N passed, N failed[, N skipped]".
 A step whose exit status is not 0 although no report of it names a failure counts as one failure of its own, and so does one
 that ran no test at all. The exit status is 0 only when something passed and nothing failed.
 """
+import argparse
+import collections
 import pathlib
 import sys
 import xml.etree.ElementTree as ElementTree
@@ -32,9 +35,15 @@ def why(case):
     return ""
 
 
-def main(folder, *steps):
+def print_slowest(what: str, times: list[tuple[float, str]]) -> None:
+    if len(times) > SLOWEST:
+        print(f"the slowest {what}:", *(f"{time:7.1f} s  {name}" for time, name in sorted(times)[-SLOWEST:][::-1]), sep="\n")
+
+
+def main(folder, steps, skipped_parts):
     counts = {"passed": 0, "failed": 0, "skipped": 0}
-    failed_in, ran, times = set(), set(), []
+    failed_in, ran, times, failures = set(), set(), [], []
+    files, skips = collections.Counter(), collections.Counter()
     for report in sorted(pathlib.Path(folder).glob("*.xml")):
         try:
             tree = ElementTree.parse(report)
@@ -48,26 +57,41 @@ def main(folder, *steps):
             times.append((sum(map(seconds, tree.iter("testsuite"))), f"the {len(cases)} Swift tests together"))
         else:
             times += [(seconds(case), f"{case.get('classname')}.{case.get('name')}") for case in cases]
+            for case in cases:
+                files[case.get("classname")] += seconds(case)
         for case in cases:
             result = outcome(case)
             counts[result] += 1
             if result == "failed":
                 failed_in.add(step)
-                print(f"failed: {case.get('classname')}.{case.get('name')}{why(case)}")
+                failures.append(f"{case.get('classname')}.{case.get('name')}{why(case)}")
+            elif result == "skipped":
+                skip = case.find("skipped")
+                skips[case.get("classname"), (skip.get("message") or skip.text or "no reason given").strip()[:200]] += 1
     for step in steps:
         name, status, reason = step.split(":", 2)
         if status != "0" and (name not in failed_in or status == "124"):
             counts["failed"] += 1
-            print(f"failed: {name}: {reason}")
+            failures.append(f"{name}: {reason}")
         elif name not in ran and status == "0":
             counts["failed"] += 1
-            print(f"failed: {name}: it ran no test")
-    if len(times) > SLOWEST:
-        print("the slowest tests:", *(f"{time:7.1f} s  {name}" for time, name in sorted(times)[-SLOWEST:][::-1]), sep="\n")
+            failures.append(f"{name}: it ran no test")
+    pathlib.Path(folder, "durations.tsv").write_text("".join(f"{time:.2f}\t{name}\n" for time, name in sorted(times)[::-1]))
+    print_slowest("tests", times)
+    print_slowest("files", [(time, name) for name, time in files.items()])
+    for part in [*skipped_parts, *(f"{count} of {name}: {reason}" for (name, reason), count in sorted(skips.items()))]:
+        print(f"skipped: {part}")
+    for failure in failures:
+        print(f"failed: {failure}")
     skipped = f", {counts['skipped']} skipped" if counts["skipped"] else ""
     print(f"{counts['passed']} passed, {counts['failed']} failed{skipped}")
     return 0 if counts["passed"] and not counts["failed"] else 1
 
 
 if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]))
+    parser = argparse.ArgumentParser(usage=__doc__)
+    parser.add_argument("--skipped", action="append", default=[])
+    parser.add_argument("folder")
+    parser.add_argument("steps", nargs="*")
+    arguments = parser.parse_args()
+    sys.exit(main(arguments.folder, arguments.steps, arguments.skipped))

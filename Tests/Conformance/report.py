@@ -71,8 +71,8 @@ def main(words):
     count = {name: sum(result["outcome"] == name for result in results.values())
              for name in ("passed", "xfailed", "failed", "skipped")}
     if count["xfailed"]:
-        print(f"\n{count['xfailed']} of the passed ones fail as the suite expects (xfail)")
-    print(f"\n{count['passed'] + count['xfailed']} passed, {count['failed']} failed, {count['skipped']} skipped")
+        print(f"\n{count['xfailed']} skipped: they fail as the suite expects (xfail)")
+    print(f"\n{count['passed']} passed, {count['failed']} failed, {count['skipped'] + count['xfailed']} skipped")
     return 1 if bad else 0
 
 
