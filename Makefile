@@ -17,7 +17,7 @@ test: ## Run the main test suite, or only tests whose names contain a word (opti
 lint: ## Check the style of files added since the first release, and type-check python/
 	@scripts/lint
 
-test-cluster: ## Run the slow tests, in which cluster nodes fail under load (options: CLUSTER='-k rabbitmq')
+test-cluster: ## Run the tests that need a cluster, Docker or Kubernetes (options: CLUSTER='-k rabbitmq')
 	@scripts/test cluster $(CLUSTER)
 
 test-versions: ## Run the compatibility tests against the servers of Debian 12 and 13, Valkey, Ollama and llama.cpp

@@ -11,6 +11,7 @@ once. In the end all must be over, and a ledger that the tasks have written must
 import argparse
 import json
 import os
+import re
 import shlex
 import shutil
 import subprocess
@@ -71,7 +72,7 @@ class Starter:
             self.started[ident] = count % 10 == 0
 
     def connect(self) -> pika.adapters.blocking_connection.BlockingChannel | None:
-        url = os.environ["CELERY_BROKER_URL"].removesuffix("//") + "/%2F"
+        url = re.sub("//$", "/%2F", os.environ["CELERY_BROKER_URL"])
         try:
             channel = pika.BlockingConnection(pika.URLParameters(url)).channel()
             channel.confirm_delivery()

@@ -18,7 +18,7 @@ def pytest_addoption(parser):
 
 
 def pytest_collection_modifyitems(config, items):
-    _fixtures.pytest_collection_modifyitems(items)
+    _fixtures.pytest_collection_modifyitems(config, items)
     if config.getoption("--short"):
         config.hook.pytest_deselected(items=[item for item in items if not item.get_closest_marker("short")])
         items[:] = [item for item in items if item.get_closest_marker("short")]

@@ -4,7 +4,6 @@ import contextlib
 import json
 import os
 import re
-import shutil
 import ssl
 import subprocess
 import time
@@ -19,6 +18,7 @@ from servers import ports
 from servers.debian13 import RabbitMQ42
 from servers.process import Failure
 from support.services import ROOT
+from support.stack_files import copy_files, prepare
 from support.waiting import eventually
 
 NAME = "chardtest"
@@ -29,18 +29,6 @@ ROUTES = {
     "data.processing.*": {"queue": "processing", "routing_key": "data.proc"},
     "system.health.*": {"queue": "health", "routing_key": "system.health"},
 }
-
-
-def copy_files(folder):
-    """The stack as it ships. Secrets that are in `folder` already stay."""
-    shutil.copytree(ROOT / "deploy", folder / "deploy", ignore=shutil.ignore_patterns("secrets"), dirs_exist_ok=True)
-    shutil.copy(ROOT / "swarm-stack.yml", folder)
-
-
-def prepare(folder, **environment):
-    """Runs deploy/prepare. Unless `environment` names an engine, it finds none."""
-    return subprocess.run([folder / "deploy" / "prepare"], capture_output=True, text=True,
-                          env={**os.environ, "DOCKER_HOST": f"unix://{folder}/no-engine", **environment})
 
 
 class Stack:

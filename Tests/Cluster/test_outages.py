@@ -14,5 +14,5 @@ def system(services, management, tmp_path_factory):
 
 
 @pytest.mark.parametrize("name", OUTAGES)
-def test_the_overview_names_the_cause(system, chromium, tell, name):
+def test_the_overview_names_the_cause(system, alone, chromium, tell, name):
     tell(check(system, chromium, name, headline_seconds=30, page_seconds=1))

@@ -32,7 +32,8 @@ def installed(machine: Machine, file: str, broker: str, backend: str) -> None:
 
 
 @pytest.fixture(scope="module", params=sorted(RELEASES), ids="debian{}".format)
-def machine(request: pytest.FixtureRequest, broker_url: str, backend_url: str) -> Iterator[Machine]:
+def machine(services, request: pytest.FixtureRequest) -> Iterator[Machine]:
+    broker_url, backend_url = services.broker, services.backend
     package = package_under_test.package(request.param)
     with engine_with(RELEASES[request.param]) as engine:
         machine = Machine(engine, package.parent, RELEASES[request.param])

@@ -3,7 +3,8 @@
 Environment: CHARD_WORKER (example-worker), CHARD (chard), CHARD_TEST_WORKER=python runs the same tests against a Python
 Celery worker (tests marked `chard` are skipped then). Servers: CHARD_TEST_SERVICES and its companions as
 `scripts/services NAME up` prints them; without them the instance CHARD_INSTANCE (default `interop`) is started and
-stopped. With pytest-xdist (-n) each process beyond the first has an instance of its own. CHARD_TEST_SEED repeats a run of the random faults, CHARD_TEST_SECONDS is the time limit of a test (300).
+stopped. The processes of pytest-xdist (-n) share its broker, and each beyond the first has an instance for the other servers.
+CHARD_TEST_SEED repeats a run of the random faults, CHARD_TEST_SECONDS is the time limit of a test (300).
 """
 import gc
 import os
@@ -26,6 +27,7 @@ from celery import Celery
 from support import catalogue, zstd
 from support.broker import Bare
 from support.browser import Browser
+from support.isolation import Isolation
 from support.management import Management
 from support.monitor import Monitor
 from support.process import WorkerProcess
@@ -44,6 +46,7 @@ EXAMPLE_WORKER = os.environ.get("CHARD_WORKER", str(BUILD / "example-worker"))
 CHARD = os.environ.get("CHARD", str(BUILD / "chard"))
 SECONDS = float(os.environ.get("CHARD_TEST_SECONDS", "300"))
 SERVICES = pytest.StashKey[Services]()
+ISOLATION = Isolation()
 
 
 # --- which tests run, how long, and what is told at the end -----------------------------------------------------------
@@ -65,7 +68,28 @@ LONGEST = ("test_differential",
            "test_processes_alerts", "test_once", "test_revocation")
 
 
-def pytest_collection_modifyitems(items):
+def phase(item: pytest.Item) -> str:
+    """When and beside what a test runs; see scripts/test."""
+    for mark in ("versions", "heavy", "load"):
+        if item.get_closest_marker(mark):
+            return mark
+    return "alone" if "alone" in item.fixturenames else "lanes"
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--phases", help="run only these, separated by commas: lanes, alone, load, heavy, versions")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if config.getoption("numprocesses", 0) and not (config.getoption("phases") == "lanes" and "CHARD_TEST_SERVICES" in os.environ):
+        raise pytest.UsageError("-n needs --phases lanes and a running broker, because the processes share it: "
+                                "use scripts/test interop")
+
+
+def pytest_collection_modifyitems(config, items):
+    if phases := config.getoption("phases", None):
+        config.hook.pytest_deselected(items=[item for item in items if phase(item) not in phases.split(",")])
+        items[:] = [item for item in items if phase(item) in phases.split(",")]
     items.sort(key=lambda item: LONGEST.index(item.path.stem) if item.path.stem in LONGEST else len(LONGEST))
     for item in items:
         if KIND == "python" and "CHARD_TEST_ALL" not in os.environ and item.get_closest_marker("chard"):
@@ -122,31 +146,49 @@ def pytest_terminal_summary(terminalreporter):
 
 @pytest.fixture(scope="session")
 def services(request):
-    servers = request.session.stash[SERVICES] = Services()
+    servers = request.session.stash[SERVICES] = Services(isolation=ISOLATION)
     yield servers
     servers.close()
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_fixture_setup(fixturedef: pytest.FixtureDef) -> Iterator[None]:
+    if fixturedef.scope != "module":
+        return (yield)
+    with ISOLATION.module_fixture(fixturedef.argname):
+        return (yield)
+
+
 @pytest.fixture(scope="module", autouse=True)
-def restless_servers_stop(request: pytest.FixtureRequest) -> Iterator[None]:
+def end_of_file(request: pytest.FixtureRequest) -> Iterator[None]:
     yield
+    ISOLATION.end_file()
     if SERVICES in request.session.stash:
         request.session.stash[SERVICES].stop_restless()
 
 
 @pytest.fixture(autouse=True)
 def servers_are_back(request):
+    with ISOLATION.test(request.fixturenames):
+        yield
+        if SERVICES in request.session.stash:
+            request.session.stash[SERVICES].mend()
+
+
+@pytest.fixture
+def alone(services):
+    """For tests that stop, block or reconfigure the broker. They run one at a time, on a broker without other tests."""
+    services.may_disturb_broker = True
     yield
-    if "services" in request.fixturenames:
-        request.getfixturevalue("services").mend()
+    services.may_disturb_broker = False
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture
 def broker_url(services):
     return services.broker
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture
 def backend_url(services):
     return services.backend
 
@@ -171,11 +213,14 @@ def redis(backend_url):
 
 
 @pytest.fixture
-def vhost(management, broker_url):
+def vhost(management, services):
     """A vhost of the test's own, for fixed queue names: its AMQP URL."""
+    if not ISOLATION.is_shared:
+        yield services.broker
+        return
     name = f"test-{uuid.uuid4().hex[:10]}"
     management.make_vhost(name)
-    yield broker_url.rstrip("/") + "/" + name
+    yield services.broker_at(name)
     management.drop_vhost(name)
 
 
@@ -196,7 +241,8 @@ def new_queue(broker_url, request):
         return names[-1]
 
     yield make
-    remove(broker_url, names)
+    if ISOLATION.is_shared:
+        remove(broker_url, names)
 
 
 def remove(url, names):
@@ -293,18 +339,12 @@ class Shared:
             self.process = self.workers(self.queue)
         return self.process
 
-    def stop(self):
-        if self.process is not None:
-            self.process.stop()
-            self.process = None
 
-
-@pytest.fixture(scope="session")
-def _shared(tmp_path_factory, broker_url, backend_url):
-    shared = Shared(tmp_path_factory.mktemp("shared"), broker_url, backend_url)
+@pytest.fixture(scope="module")
+def _shared(tmp_path_factory, services):
+    shared = Shared(tmp_path_factory.mktemp("shared"), services.broker, services.backend)
     yield shared
     shared.workers.end()
-    remove(broker_url, [shared.queue])
 
 
 @pytest.fixture
@@ -312,12 +352,6 @@ def shared(_shared, request):
     """The shared worker, running: `.queue`, `.process`."""
     request.node.workers = [_shared.get()]
     return _shared
-
-
-@pytest.fixture
-def alone(_shared):
-    """For tests that stop servers: nobody else is connected meanwhile."""
-    _shared.stop()
 
 
 @pytest.fixture

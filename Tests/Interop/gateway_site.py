@@ -78,7 +78,7 @@ def running_site(folder, services, management):
         stack.callback(sql, f"DROP DATABASE {name} WITH (FORCE)")
         receiver = stack.enter_context(contextlib.closing(Endpoint()))
         database = f"{admin.rpartition('/')[0]}/{name}"
-        site = Site(folder, f"{services.broker.rstrip('/')}/{name}", services.backend, database, receiver)
+        site = Site(folder, services.broker_at(name), services.backend, database, receiver)
         files = [folder / f"{process}.yaml" for process in DEFINITIONS]
         for file, (process, definition) in zip(files, DEFINITIONS.items(), strict=True):
             file.write_text(yaml.safe_dump({"process": process, "version": "1.0.0", **definition}, sort_keys=False))

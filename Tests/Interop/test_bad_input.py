@@ -484,8 +484,8 @@ def test_wrong_password(worker, queue, broker_url):
 
 
 @chard_only
-def test_unknown_vhost(worker, queue, broker_url):
-    process = worker(queue, broker=broker_url.rstrip("/") + "/no-such-vhost", wait=False)
+def test_unknown_vhost(services, worker, queue):
+    process = worker(queue, broker=services.broker_at("no-such-vhost"), wait=False)
     assert process.wait(30) != 0
     assert [line for line in process.log().splitlines() if line.startswith("error: ") and "no-such-vhost" in line]
 

@@ -19,8 +19,9 @@ VALUES = {
 
 
 @pytest.fixture(scope="module", params=["python", "chard"])
-def sender(request, tmp_path_factory, broker_url, backend_url):
+def sender(services, request, tmp_path_factory):
     """A Chard worker that sends, and one of each kind that runs what it sends; answers send(kind) -> result."""
+    broker_url, backend_url = services.broker, services.backend
     from celery import Celery
     from conftest import Workers, remove
     sending, running = (f"{name}-{uuid.uuid4().hex[:10]}" for name in ("sending", "running"))

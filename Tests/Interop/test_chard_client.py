@@ -35,8 +35,9 @@ class Caller:
 
 
 @pytest.fixture(scope="module", params=["python", "chard"])
-def served(request, tmp_path_factory, broker_url, backend_url):
+def served(services, request, tmp_path_factory):
     """One worker of each kind for all tests here."""
+    broker_url, backend_url = services.broker, services.backend
     import uuid
     from conftest import Workers, remove
     queue = f"client-{uuid.uuid4().hex[:10]}"

@@ -86,8 +86,9 @@ UNSERVED = [["check"], ["topology", "apply"], ["call", "x"], ["purge", "-f"]]
 
 
 @pytest.fixture(scope="module")
-def unserved(tmp_path_factory, broker_url, backend_url):
+def unserved(services, tmp_path_factory):
     """What each of them says where the broker refuses. They wait for it beside each other."""
+    broker_url, backend_url = services.broker, services.backend
     front = FaultProxy(broker_url.replace("guest:guest", "guest:t0p-s3cret"))
     front.refuse()
     chard = Command(front.url, backend_url, tmp_path_factory.mktemp("unserved"))

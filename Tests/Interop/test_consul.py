@@ -63,8 +63,9 @@ def run_one(make_app, queue, **options):
 
 
 @pytest.fixture(scope="module", autouse=True)
-def silent(tmp_path_factory, broker_url, backend_url):
+def silent(services, tmp_path_factory):
     """A connection to the health server of a worker, which has said nothing since the first test here began."""
+    broker_url, backend_url = services.broker, services.backend
     workers, queue = Workers(tmp_path_factory.mktemp("silent"), broker_url, backend_url), f"silent-{uuid.uuid4().hex[:10]}"
     process = workers(queue, top={"health": {"port": 0}})
     port = int(process.wait_for_log(ANSWERING)[0][1].rpartition(":")[2])
@@ -218,18 +219,18 @@ def port_of(url):
 
 
 @pytest.mark.faults
-def test_a_broker_that_moves_is_found(member, consul, proxy, broker_url, make_app, queue):
+def test_a_broker_that_moves_is_found(member, consul, proxy, broker_url, make_app, queue, services):
     """The address of the settings leads nowhere; the broker is where Consul says, and later somewhere else."""
     name, first, second = f"rabbit-{uuid.uuid4().hex[:8]}", proxy(broker_url), proxy(broker_url)
     old = consul.register(name, "127.0.0.1", port_of(first.url), tags=["primary"])
-    process = member(broker=f"amqp://guest:guest@{NOWHERE}//", consul={"discover": {"broker": f"primary.{name}"}})
+    process = member(broker=f"amqp://guest:guest@{NOWHERE}/{services.vhost}", consul={"discover": {"broker": f"primary.{name}"}})
     run_one(make_app, queue)
-    process.wait_for_log(f"connected to amqp://guest:**@127.0.0.1:{port_of(first.url)}//")
+    process.wait_for_log(f"connected to amqp://guest:**@127.0.0.1:{port_of(first.url)}/")
     consul.register(name, "127.0.0.1", port_of(second.url), tags=["primary"])
     consul.deregister(old)
     process.wait_for_log(f"consul: service {name} is at 127.0.0.1:{port_of(second.url)}\n")
     first.change(mode="refuse", reset=True)
-    process.wait_for_log(f"connected to amqp://guest:**@127.0.0.1:{port_of(second.url)}//")
+    process.wait_for_log(f"connected to amqp://guest:**@127.0.0.1:{port_of(second.url)}/")
     run_one(make_app, queue)
 
 
@@ -243,7 +244,7 @@ def test_the_settings_hold_where_consul_knows_nothing(member, consul, proxy, bro
     consul.register(name, "127.0.0.1", 9)
     process.wait_for_log("is at 127.0.0.1:9\n")
     static.cut()
-    process.wait_for_log(f"connected to amqp://guest:**@127.0.0.1:{port_of(static.url)}//", count=2)
+    process.wait_for_log(f"connected to amqp://guest:**@127.0.0.1:{port_of(static.url)}/", count=2)
     run_one(make_app, queue)
 
 

@@ -66,8 +66,9 @@ def beats(request, tmp_path, broker_url, backend_url):
 
 
 @pytest.fixture(scope="module", autouse=True)
-def patient(tmp_path_factory, broker_url, backend_url):
+def patient(services, tmp_path_factory):
     """What waits for the end of Consul's sessions, 20 s and more, does so while the other tests run."""
+    broker_url, backend_url = services.broker, services.backend
     def run(scenario, folder):
         facts = []
         with beats_of(folder, broker_url, backend_url) as made:

@@ -46,8 +46,9 @@ def plugged(answer):
 
 
 @pytest.fixture(scope="module")
-def nodes(tmp_path_factory, broker_url, backend_url):
+def nodes(services, tmp_path_factory):
     """A Chard worker and a Python worker, both with two slots, each on a queue of its own."""
+    broker_url, backend_url = services.broker, services.backend
     from celery import Celery
     workers = Workers(tmp_path_factory.mktemp("control"), broker_url, backend_url)
     made, queues = {}, []
@@ -353,8 +354,9 @@ def test_shutdown_is_warm_and_silent(worker, queue, make_app):
 # --- command lines ----------------------------------------------------------------------------------------------------
 
 @pytest.fixture(scope="module")
-def celery(broker_url):
+def celery(services):
     """Python's own command line."""
+    broker_url = services.broker
     command = CeleryCommand(clean_environment())
     yield lambda *words: command("-b", broker_url, *words)
     command.close()

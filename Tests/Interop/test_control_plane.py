@@ -25,8 +25,9 @@ def ask(app, node, method, timeout=10, **arguments):
 
 
 @pytest.fixture(scope="module")
-def node(tmp_path_factory, broker_url, backend_url):
+def node(services, tmp_path_factory):
     """The node name of a worker for all tests that harm none."""
+    broker_url, backend_url = services.broker, services.backend
     workers, queue = Workers(tmp_path_factory.mktemp("node"), broker_url, backend_url), f"node-{uuid.uuid4().hex[:10]}"
     yield node_of(workers(queue))
     workers.end()
@@ -127,8 +128,8 @@ def test_replies(node, bare):
 
 
 @pytest.mark.chard
-def test_the_queue_of_a_worker(node, management):
-    queue = management.queue("/", f"{node}.celery.pidbox")
+def test_the_queue_of_a_worker(services, node, management):
+    queue = management.queue(services.vhost, f"{node}.celery.pidbox")
     assert queue["exclusive"] and queue["auto_delete"] and not queue["durable"]
     # RabbitMQ 4 adds the type.
     assert {**queue["arguments"], "x-queue-type": "classic"} == {

@@ -120,7 +120,7 @@ def test_another_worker_finishes_what_a_killed_one_began(start: Start, client: C
 
 
 @pytest.mark.usefixtures("alone")
-def test_the_broker_is_restarted(start: Start, client: Callable[..., Celery], services: Services) -> None:
+def test_the_broker_is_restarted(start: Start, client: Callable[..., Celery], services: Services, alone) -> None:
     """What runs, what waits for its time and what comes afterwards: all of it ends well."""
     process, app = start(), client()
     running = app.send_task("examples.sleep", (3,), queue="training")

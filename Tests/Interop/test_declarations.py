@@ -138,27 +138,27 @@ def given(queue):
 
 
 @pytest.mark.chard
-def test_topology_of_a_queue(worker, queue, management):
+def test_topology_of_a_queue(services, worker, queue, management):
     """Exchange Q (direct), queue Q without arguments, bindings with the route's key and Q; queue Q.dead."""
     process = worker({queue: catalogue.queue(["examples.*"], "some.key")})
-    declared = management.queue("/", queue)
+    declared = management.queue(services.vhost, queue)
     assert declared["durable"] and not declared["auto_delete"] and given(declared) == {}
-    keys = {(one["source"], one["routing_key"]) for one in management.bindings("/", queue)}
+    keys = {(one["source"], one["routing_key"]) for one in management.bindings(services.vhost, queue)}
     assert {(queue, "some.key"), (queue, queue)} <= keys
-    dead = management.queue("/", f"{queue}.dead")
+    dead = management.queue(services.vhost, f"{queue}.dead")
     assert dead["durable"] and given(dead) == {}
-    exchange = management.call("GET", f"/exchanges/%2F/{queue}")
+    exchange = management.call("GET", f"/exchanges/{services.vhost}/{queue}")
     assert exchange["type"] == "direct" and exchange["durable"]
     process.stop()
 
 
 @pytest.mark.chard
-def test_waiting_tasks_of_quorum_queues_have_their_queues_from_the_start(worker, queue, management):
+def test_waiting_tasks_of_quorum_queues_have_their_queues_from_the_start(services, worker, queue, management):
     """RabbitMQ before 3.12.11 may send nothing on from a quorum queue that was declared while a node was away."""
     worker({queue: {"type": "quorum"}}).stop()
     for level in [*range(21), "31ms", "62ms", "125ms", "250ms", "500ms"]:
-        assert management.queue("/", f"chard.delay.level.{level}")["arguments"]["x-queue-type"] == "quorum"
-    assert management.queue("/", f"chard.delay.to.{queue}")["arguments"]["x-queue-type"] == "quorum"
+        assert management.queue(services.vhost, f"chard.delay.level.{level}")["arguments"]["x-queue-type"] == "quorum"
+    assert management.queue(services.vhost, f"chard.delay.to.{queue}")["arguments"]["x-queue-type"] == "quorum"
 
 
 FOUND = {

@@ -28,10 +28,10 @@ CASES = [(name, *case) for name, (_, pools, versions) in SCENARIOS.items() for c
 
 
 @pytest.fixture(scope="module")
-def broker(management, broker_url):
+def broker(services, management):
     name = f"differential-{uuid.uuid4().hex[:10]}"
     management.make_vhost(name)
-    yield broker_url.rstrip("/") + "/" + name
+    yield services.broker_at(name)
     management.drop_vhost(name)
 
 

@@ -85,7 +85,7 @@ def site(tmp_path_factory, services, management):
         stack.callback(management.drop_vhost, name)
         sql(f"CREATE DATABASE {name}")
         stack.callback(sql, f"DROP DATABASE {name} WITH (FORCE)")
-        urls = f"{services.broker.rstrip('/')}/{name}", services.backend, f"{admin.rpartition('/')[0]}/{name}"
+        urls = services.broker_at(name), services.backend, f"{admin.rpartition('/')[0]}/{name}"
         taps = [stack.enter_context(contextlib.closing(Wiretap(url))) for url in urls]
         broker, backend, database = (tap.url for tap in taps)
         chard = Command(broker, backend, folder)
@@ -257,7 +257,8 @@ def test_no_server_has_received_or_stored_the_marker(site, services):
             assert not has(sent, MARKER), sent[max(0, place - 300) : place + 100]
 
     # Redis's files are compressed, and RabbitMQ writes lazily, which is why the traffic is the main proof.
-    folders = ROOT / ".run" / services.command[-1], site.folder / "monitor"
+    instances = {services.command[-1], services.broker_command[-1]}
+    folders = [*(ROOT / ".run" / name for name in instances), site.folder / "monitor"]
     files = [path for folder in folders for path in folder.rglob("*") if changed_since(path, site.began)]
     contents = {path: read(path) for path in files}
     assert any(CONTROL.encode() in content for content in contents.values())

@@ -31,7 +31,7 @@ class Site:
 
     def __init__(self, services, management, folder, stack):
         self.folder, self.host = folder, f"test-{uuid.uuid4().hex[:10]}"
-        self.broker = services.broker.rstrip("/") + "/" + self.host
+        self.broker = services.broker_at(self.host)
         self.backend = f"{services.backend.rsplit('/', 1)[0]}/{DATABASE}"
         self.redis = stack.enter_context(redis_client.Redis.from_url(self.backend, decode_responses=True))
         self.redis.flushdb()

@@ -318,7 +318,7 @@ def test_a_python_receiver_command_line(worker, queue, broker_url, make_app):
 
 
 @pytest.mark.chard
-def test_dropped_events_are_counted(services, worker, queue, bare, management, make_app, monitor):
+def test_dropped_events_are_counted(services, worker, queue, bare, management, make_app, monitor, alone):
     """The broker takes no messages for a while: tasks go on, 20,000 events wait, the rest is dropped and said."""
     count = 12_000
     bare.declare(queue)

@@ -39,7 +39,7 @@ def emptied(bare, process, queue):
 
 @pytest.mark.load
 @pytest.mark.limit(420)
-def test_sigkill_twenty_times_while_20000_tasks_run(worker, queue, bare, redis, load, management, tell):
+def test_sigkill_twenty_times_while_20000_tasks_run(services, worker, queue, bare, redis, load, management, tell):
     """G2, G4. Killed while tasks come in, and killed while it works off what came in while it was dead."""
     dice, kills, count = random.Random(SEED), 20, 20_000
     process = worker(queue, prefetch=200, concurrency=8)
@@ -58,7 +58,7 @@ def test_sigkill_twenty_times_while_20000_tasks_run(worker, queue, bare, redis, 
     again = load.all_succeed(redis, 180)
     emptied(bare, process, queue)
     # The broker counts every five seconds.
-    redelivered = eventually(lambda: (management.queue("/", queue) or {}).get("message_stats", {}).get("redeliver"), 60,
+    redelivered = eventually(lambda: (management.queue(services.vhost, queue) or {}).get("message_stats", {}).get("redeliver"), 60,
                              what="a kill that hit a running task")
     tell(f"{kills} kills (seed {SEED}), {count} tasks, all SUCCESS; {redelivered} redelivered, "
          f"{again} second runs among {len(load.appended)} tasks whose runs are counted")
@@ -135,7 +135,7 @@ def test_connection_cut_many_times(worker, queue, bare, proxy, broker_url, backe
 # --- a server goes away -----------------------------------------------------------------------------------------------
 
 @pytest.mark.parametrize("how", ["restart", "kill"])
-def test_broker_goes_and_comes_back_under_load(services, worker, queue, bare, broker_url, redis, load, how, tell):
+def test_broker_goes_and_comes_back_under_load(services, worker, queue, bare, broker_url, redis, load, how, tell, alone):
     process = worker(queue)
     publisher = Publisher(broker_url, load, 2000)
     publisher.start()
@@ -152,7 +152,7 @@ def test_broker_goes_and_comes_back_under_load(services, worker, queue, bare, br
     emptied(bare, process, queue)
 
 
-def test_broker_hangs_longer_than_the_heartbeat(services, worker, queue, bare, broker_url, redis, load, tell):
+def test_broker_hangs_longer_than_the_heartbeat(services, worker, queue, bare, broker_url, redis, load, tell, alone):
     """SIGSTOP: no FIN, no RST, nothing answers. The worker has to notice by the missing heartbeats."""
     process = worker(queue, broker=f"{broker_url}?heartbeat=2")
     publisher = Publisher(broker_url, load, 1500)
@@ -255,11 +255,11 @@ def test_failover_to_the_second_url(worker, queue, bare, proxy, broker_url, make
     emptied(bare, process, queue)
 
 
-def test_broker_closes_the_connection(worker, queue, bare, management, make_app):
+def test_broker_closes_the_connection(services, worker, queue, bare, management, make_app):
     """As an operator does in the management page."""
     process = worker(queue)
     # Until the broker knows the channel it tells an empty list instead.
-    named = lambda: [one["channel_details"]["name"] for one in (management.queue("/", queue) or {}).get("consumer_details", [])
+    named = lambda: [one["channel_details"]["name"] for one in (management.queue(services.vhost, queue) or {}).get("consumer_details", [])
                      if one["channel_details"]]
     channel, = eventually(named, WAIT, what="the worker's consumer")
     connection = channel.rsplit(" (", 1)[0]
@@ -291,7 +291,7 @@ def test_the_dead_letter_queue_is_deleted_under_the_worker(worker, queue, bare):
 
 
 @pytest.mark.parametrize("alarm", ["memory", "disk"])
-def test_connection_blocked_until_the_alarm_ends(services, worker, queue, bare, make_app, management, alarm):
+def test_connection_blocked_until_the_alarm_ends(services, worker, queue, bare, make_app, management, alarm, alone):
     """Publishing waits while the broker takes nothing, and goes on when it does."""
     parent = bare_declared(bare, queue, "examples.fanout", 5)
     with services.alarm(alarm):
@@ -304,7 +304,7 @@ def test_connection_blocked_until_the_alarm_ends(services, worker, queue, bare, 
     emptied(bare, process, queue)
 
 
-def test_connection_blocked_for_too_long(services, worker, queue, bare, make_app, management):
+def test_connection_blocked_for_too_long(services, worker, queue, bare, make_app, management, alone):
     """G1: the publish ends in a typed error, which is the task's failure; afterwards everything works."""
     parent = bare_declared(bare, queue, "examples.fanout", 3)
     app = make_app(queue)

@@ -336,7 +336,7 @@ def test_who_sends_an_equal_task_gets_the_id_of_the_one_that_counts(
 
 
 def test_a_redis_that_is_away_lets_nobody_pass(
-        worker: Workers, queue: str, make_app: NewApp, services: Services, alone: None, tmp_path: Path) -> None:
+        worker: Workers, queue: str, make_app: NewApp, services: Services, tmp_path: Path) -> None:
     rules = config(tmp_path, queue, agents__visit={"concurrency": {"limit": 2, "key": "agent_id"}})
     worker(config=rules)
     worker(config=rules)

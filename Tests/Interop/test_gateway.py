@@ -83,10 +83,11 @@ class Site:
 
 
 @pytest.fixture(scope="module")
-def site(tmp_path_factory, management, broker_url, backend_url):
+def site(services, tmp_path_factory, management):
+    backend_url = services.backend
     vhost = f"gateway-{uuid.uuid4().hex[:8]}"
     management.make_vhost(vhost)
-    site = Site(tmp_path_factory.mktemp("gateway"), f"{broker_url.rstrip('/')}/{vhost}", backend_url)
+    site = Site(tmp_path_factory.mktemp("gateway"), services.broker_at(vhost), backend_url)
     site.worker("work")
     yield site
     site.workers.end()

@@ -30,11 +30,12 @@ def key_of(client):
 
 
 @pytest.fixture(scope="module")
-def site(tmp_path_factory, management, broker_url, backend_url):
+def site(services, tmp_path_factory, management):
     """A worker consumes `work`, and none consumes the queues `idle.*`."""
+    backend_url = services.backend
     folder, vhost = tmp_path_factory.mktemp("access"), f"access-{uuid.uuid4().hex[:8]}"
     management.make_vhost(vhost)
-    broker = f"{broker_url.rstrip('/')}/{vhost}"
+    broker = services.broker_at(vhost)
     top = {"result_backend": {"key_prefix": f"{vhost}:"}}
     clients = {name: {"token": digest(key_of(name)), "tasks": ["examples.*"], "queues": ["idle.*"], **more}
                for name, more in CLIENTS.items()}

@@ -1,6 +1,6 @@
 """Independent tools check the gateway against its OpenAPI document and against Standard Webhooks.
 
-They have their own virtualenv, which `make test-versions` creates from scripts/requirements-gateway.txt.
+They have their own virtualenv, which `scripts/install tests` creates from scripts/requirements-gateway.txt.
 """
 import json
 import os
@@ -13,8 +13,8 @@ from support.services import ROOT
 
 TOOLS = ROOT / ".run" / "gateway-tools-venv" / "bin"
 pytestmark = [
-    pytest.mark.chard, pytest.mark.versions, pytest.mark.limit(900),
-    pytest.mark.skipif(not (TOOLS / "schemathesis").exists(), reason="make test-versions installs the tools"),
+    pytest.mark.chard, pytest.mark.limit(900),
+    pytest.mark.skipif(not (TOOLS / "schemathesis").exists(), reason="needs scripts/install tests"),
 ]
 CHECKS = ("not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance,"
           "negative_data_rejection,unsupported_method,ignored_auth,use_after_free")

@@ -13,7 +13,6 @@ from conftest import Workers
 from support import catalogue
 from support.cluster import Instance
 from support.event_sender import EventSender, received
-from support.figures import quick_figures  # noqa: F401
 from support.http_server import Endpoint
 from support.ports import own_port
 from support.smtp_server import MailServer, certificate

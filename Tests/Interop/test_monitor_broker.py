@@ -7,7 +7,6 @@ import pytest
 
 from support import catalogue, messages
 from support.dead_letters import dead_letter, ids_in
-from support.figures import quick_figures  # noqa: F401
 from support.tables import read
 from support.waiting import eventually
 
@@ -52,7 +51,7 @@ def letters(monitor, queue):
 
 # --- figures ----------------------------------------------------------------------------------------------------------
 
-def test_depths_and_consumers_are_the_brokers(watch, bare, queue, worker, management):
+def test_depths_and_consumers_are_the_brokers(services, watch, bare, queue, worker, management):
     monitor = watch()
     bare.declare(queue)
     for number in range(12):
@@ -62,7 +61,7 @@ def test_depths_and_consumers_are_the_brokers(watch, bare, queue, worker, manage
     bare.channel.basic_qos(prefetch_count=5)
     bare.channel.basic_consume(queue, lambda *_: None)
     found = row(monitor, queue, Ready="7", Unacked="5", Consumers="1", State="consumed")
-    truth = management.queue("/", queue)
+    truth = management.queue(services.vhost, queue)
     assert (truth["messages_ready"], truth["messages_unacknowledged"], truth["consumers"]) == (7, 5, 1)
     page = read(monitor.get(f"/queues/{queue}"))
     assert page.figures["Queued"] == "7" and "1 consumer · 7 ready · 5 unacknowledged" in page.text

@@ -20,11 +20,11 @@ USERS = {"oscar": {"password": "operator-password", "role": "operator"}}
 
 
 @pytest.fixture
-def eu(management: Management, broker_url: str) -> Iterator[str]:
+def eu(services, management: Management) -> Iterator[str]:
     """The URL of the other broker."""
     name = f"eu-{uuid.uuid4().hex[:8]}"
     management.make_vhost(name)
-    yield f"{broker_url.rstrip('/')}/{name}"
+    yield services.broker_at(name)
     management.drop_vhost(name)
 
 

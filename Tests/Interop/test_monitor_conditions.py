@@ -15,7 +15,6 @@ from support import catalogue, cluster
 from support.broker import Bare
 from support.cluster import SecondNode
 from support.event_sender import EventSender, received
-from support.figures import quick_figures  # noqa: F401
 from support.management import Management
 from support.monitor import Monitor
 from support.page_fixtures import LOOKS, MARKS, _browser, cells, flaws  # noqa: F401
@@ -77,7 +76,7 @@ def test_a_management_api_that_does_not_answer(place, told, proxy, services):
 
 
 @MARKS[1]
-def test_a_node_of_the_broker_that_dies(place, told, services, tmp_path, management, _browser):
+def test_a_node_of_the_broker_that_dies(place, told, services, tmp_path, management, _browser, alone):
     """A second node joins the cluster, is killed, and comes back. It had a copy of a quorum queue."""
     (tmp_path / "node").mkdir()
     node = SecondNode(services, tmp_path / "node")

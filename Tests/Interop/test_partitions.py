@@ -152,7 +152,7 @@ def test_a_worker_that_hangs_loses_its_partitions_and_gets_others_when_it_goes_o
     assert shared.visits.check(4) == []
 
 
-def test_nothing_moves_while_redis_is_away_nor_when_it_is_back_without_its_data(partitions, services, redis, alone):
+def test_nothing_moves_while_redis_is_away_nor_when_it_is_back_without_its_data(partitions, services, redis):
     shared = partitions()
     workers = [shared.start(), shared.start()]
     before, agents = shared.owners(*workers), one_agent_per_partition()

@@ -31,8 +31,9 @@ def start(worker, queue, make_app):
 
 
 @pytest.fixture(scope="module", autouse=True)
-def stuck(tmp_path_factory, broker_url, backend_url):
+def stuck(services, tmp_path_factory):
     """(worker, result) of a body that outlives its limit by 12 s, which pass while the other tests run."""
+    broker_url, backend_url = services.broker, services.backend
     workers, queue = Workers(tmp_path_factory.mktemp("stuck"), broker_url, backend_url), f"stuck-{uuid.uuid4().hex[:10]}"
     process = workers({queue: catalogue.queue(time_limit=1)})
     app = Celery("stuck", broker=broker_url, backend=backend_url, set_as_current=False)

@@ -104,7 +104,7 @@ def shop_in(folder: Path, services, management, **settings) -> Iterator[PythonAp
         connection.execute(f"CREATE DATABASE {name}")
     management.make_vhost(name)
     environment = {**clean_environment(), "CHARD_PROCESSES_URL": f"{admin.rpartition('/')[0]}/{name}"}
-    shop = PythonApp(folder, f"{services.broker.rstrip('/')}/{name}", services.backend, CHARD, environment)
+    shop = PythonApp(folder, services.broker_at(name), services.backend, CHARD, environment)
     try:
         shop.write(TASKS, **settings)
         (folder / "processes").mkdir()

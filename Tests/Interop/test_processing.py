@@ -168,8 +168,9 @@ def test_wrong_input_is_a_clear_failure(wrong_input, task, kwargs, error, text):
 
 
 @pytest.fixture(scope="module")
-def wrong_input(services, sections, tmp_path_factory, broker_url, backend_url):
+def wrong_input(services, sections, tmp_path_factory):
     """One worker for all of them."""
+    broker_url, backend_url = services.broker, services.backend
     from celery import Celery
 
     from conftest import Command, Workers, remove

@@ -122,7 +122,7 @@ def deploy(services, management, tmp_path_factory):
         stack.callback(management.drop_vhost, name)
         execute(f"CREATE DATABASE {name} TEMPLATE {like.database.rsplit('/', 1)[1] if like else 'template0'}")
         stack.callback(execute, f"DROP DATABASE {name} WITH (FORCE)")
-        broker, database = f"{services.broker.rstrip('/')}/{name}", f"{server.rsplit('/', 1)[0]}/{name}"
+        broker, database = services.broker_at(name), f"{server.rsplit('/', 1)[0]}/{name}"
         return Deployment(stack, app, tmp_path_factory.mktemp(app), broker, database, services.backend)
 
     with contextlib.ExitStack() as stack:

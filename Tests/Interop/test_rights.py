@@ -31,7 +31,7 @@ def findings(chard: Command, config: Path, subject: str, **more: object) -> str:
 
 
 @pytest.fixture
-def user(management: Management, broker_url: str) -> Iterator[Callable[..., str]]:
+def user(services, management: Management, broker_url: str) -> Iterator[Callable[..., str]]:
     """user(configure, write, read) -> the broker's URL with the name of somebody who has these."""
     made: list[str] = []
 
@@ -39,7 +39,7 @@ def user(management: Management, broker_url: str) -> Iterator[Callable[..., str]
         made.append(f"user-{uuid.uuid4().hex[:8]}")
         management.call("PUT", f"/users/{made[-1]}", {"password": "secret", "tags": ""})
         allowed = dict(zip(("configure", "write", "read"), rights, strict=True))
-        management.call("PUT", f"/permissions/%2F/{made[-1]}", allowed)
+        management.call("PUT", f"/permissions/{services.vhost}/{made[-1]}", allowed)
         return re.sub("//.*?@", f"//{made[-1]}:secret@", broker_url)
 
     yield make
@@ -60,8 +60,9 @@ def test_rabbitmq(worker: Start, queue: str, make_app: Callable[..., Celery], ch
     assert not findings(chard, config, "broker rights", broker=url), "nor while the worker runs"
 
 
-def test_check_names_what_is_missing_at_rabbitmq(queue: str, bare: Bare, chard: Command, user: Callable[..., str],
-                                                 management: Management, tmp_path: Path) -> None:
+def test_check_names_what_is_missing_at_rabbitmq(services, queue: str, bare: Bare, chard: Command,
+                                                 user: Callable[..., str], management: Management,
+                                                 tmp_path: Path) -> None:
     """And takes, makes and changes nothing."""
     bare.declare(queue)
     bare.send_task(queue, "examples.add", (1, 2))
@@ -74,7 +75,7 @@ def test_check_names_what_is_missing_at_rabbitmq(queue: str, bare: Bare, chard: 
     assert "broker permissions" in table and "broker rights" not in table
     assert not findings(chard, config, "broker rights", broker=user(".*", ".*", ".*"))
     assert bare.ready(queue) == 1 and bare.ready(f"{queue}-new") is None
-    assert not [one for one in management.call("GET", "/exchanges/%2F") if one["name"].startswith(queue)]
+    assert not [one for one in management.call("GET", f"/exchanges/{services.vhost}") if one["name"].startswith(queue)]
 
 
 def test_check_publishes_nothing(queue: str, vhost: str, chard: Command, tmp_path: Path) -> None:

@@ -107,7 +107,7 @@ def test_the_documented_permissions_pass(chard: Command, services: Services, man
         management.call("PUT", f"/users/{name}", {"password": "s3cret", "tags": "monitoring"})
         undo.callback(management.call, "DELETE", f"/users/{name}")
         permissions = dict(zip(("configure", "write", "read"), patterns, strict=True))
-        management.call("PUT", f"/permissions/%2F/{name}", permissions)
+        management.call("PUT", f"/permissions/{services.vhost}/{name}", permissions)
         redis.execute_command("ACL", "SETUSER", name, *rules)
         undo.callback(redis.execute_command, "ACL", "DELUSER", name)
         sql(f"CREATE ROLE {name} LOGIN PASSWORD 's3cret'")
@@ -115,7 +115,7 @@ def test_the_documented_permissions_pass(chard: Command, services: Services, man
         tmp_path.chmod(0o700)
         config = catalogue.write(tmp_path / "queues.yaml", {"orders": catalogue.queue()}, relay={"url": own(admin)},
                                  broker={"tls": {"ca": services.environment["CHARD_TEST_TLS_CA"]}})
-        broker = own(services.environment["CHARD_TEST_BROKER_TLS_URL"])
+        broker = own(services.environment["CHARD_TEST_BROKER_TLS_URL"].removesuffix("/") + services.vhost)
         env = {"CELERY_RESULT_BACKEND": own(services.backend), "CHARD_MANAGEMENT_URL": own(services.management)}
         found = audit(chard, config, broker=broker, env=env)
         assert found["ok", "broker"] == f"verified TLS\nuser {name} cannot use arbitrary queues\n"

@@ -73,7 +73,7 @@ def site(tmp_path_factory, services, management):
         management.make_vhost(name)
         stack.callback(management.drop_vhost, name)
         receiver = stack.enter_context(contextlib.closing(Endpoint(tls=ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))))
-        site = Site(folder, f"{services.broker.rstrip('/')}/{name}", services.backend, receiver)
+        site = Site(folder, services.broker_at(name), services.backend, receiver)
         receiver.tls.load_cert_chain(site.authority.issue())
         for words in (["worker", "--without-mingle", "-n", "tls@test"], ["monitor"], ["gateway"]):
             process = WorkerProcess([CHARD, *words], folder / f"{words[0]}.log", clean_environment())

@@ -120,7 +120,7 @@ def test_a_child_process_does_not_repeat_a_write(counters, redis, tmp_path):
     assert [result.get(60) for result in results] == [1, 2]
 
 
-def test_writes_wait_in_order_while_redis_is_down(counters, services, redis, alone, tmp_path):
+def test_writes_wait_in_order_while_redis_is_down(counters, services, redis, tmp_path):
     worker, session, gate = counters.start(), uuid.uuid4().hex, tmp_path / "gate"
     counters.send("count", session, number=0, before=str(gate))
     counters.send("count", session, number=1)

@@ -36,12 +36,12 @@ def keys(tmp_path_factory):
 class Site:
     """A virtual host with one Swift worker of the queue `signed`."""
 
-    def __init__(self, folder, management, broker_url, backend_url):
-        self.folder, self.management, self.backend = folder, management, backend_url
+    def __init__(self, folder, management, services):
+        self.folder, self.management, self.backend = folder, management, services.backend
         self.name = f"signing-{uuid.uuid4().hex[:10]}"
         management.make_vhost(self.name)
-        self.url = f"{broker_url.rstrip('/')}/{self.name}"
-        self.workers, self.bare = Workers(folder, self.url, backend_url), Bare(self.url)
+        self.url = services.broker_at(self.name)
+        self.workers, self.bare = Workers(folder, self.url, self.backend), Bare(self.url)
 
     def start(self, **top):
         self.worker = self.workers("signed", top=top)
@@ -75,16 +75,16 @@ class Site:
 
 
 @pytest.fixture(scope="module")
-def required(keys, tmp_path_factory, management, broker_url, backend_url):
-    site = Site(tmp_path_factory.mktemp("required"), management, broker_url, backend_url)
+def required(services, keys, tmp_path_factory, management):
+    site = Site(tmp_path_factory.mktemp("required"), management, services)
     site.start(signing=keys.worker.settings(events=True), control={"allow": ["inspect", "revoke"]})
     yield site
     site.close()
 
 
 @pytest.fixture(scope="module")
-def strict(keys, tmp_path_factory, management, broker_url, backend_url):
-    site = Site(tmp_path_factory.mktemp("strict"), management, broker_url, backend_url)
+def strict(services, keys, tmp_path_factory, management):
+    site = Site(tmp_path_factory.mktemp("strict"), management, services)
     site.start(
         signing=keys.worker.settings(mode="strict"),
         tasks={

@@ -44,7 +44,7 @@ def train(app):
 
 
 def unacknowledged(services, queue):
-    return int(services.output("eval", f'{{ok, Queue}} = rabbit_amqqueue:lookup(rabbit_misc:r(<<"/">>, queue, <<"{queue}">>)), '
+    return int(services.output("eval", f'{{ok, Queue}} = rabbit_amqqueue:lookup(rabbit_misc:r(<<"{services.vhost}">>, queue, <<"{queue}">>)), '
                                "proplists:get_value(messages_unacknowledged, "
                                "rabbit_amqqueue:info(Queue, [messages_unacknowledged]))."))
 
@@ -285,7 +285,7 @@ def test_a_worker_that_cannot_reach_redis_loses_its_training(worker, queue, trai
 @pytest.mark.faults
 @pytest.mark.usefixtures("alone")
 @pytest.mark.parametrize("server", ["rabbit", "redis"])
-def test_a_server_is_killed_during_a_training(start, train, services, server, redis):
+def test_a_server_is_killed_during_a_training(start, train, services, server, redis, alone):
     """Longer than a lease holds; but nobody else can take it meanwhile."""
     process = start()
     result = train(parameters={**SLOW, "seconds_per_epoch": 0.2})

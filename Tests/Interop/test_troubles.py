@@ -40,14 +40,14 @@ def ready(process: WorkerProcess) -> tuple[int, str]:
 
 
 @pytest.fixture
-def user(management: Management, broker_url: str) -> Iterator[Callable[[str], str]]:
+def user(services, management: Management, broker_url: str) -> Iterator[Callable[[str], str]]:
     """user(rights) -> the broker's URL with the name of somebody who has these on all names."""
     made: list[str] = []
 
     def make(rights: str) -> str:
         made.append(f"user-{uuid.uuid4().hex[:8]}")
         management.call("PUT", f"/users/{made[-1]}", {"password": "secret", "tags": ""})
-        management.call("PUT", f"/permissions/%2F/{made[-1]}",
+        management.call("PUT", f"/permissions/{services.vhost}/{made[-1]}",
                         {"configure": rights, "write": f"{rights}|^amq.default$", "read": rights})
         return re.sub("//.*?@", f"//{made[-1]}:secret@", broker_url)
 
@@ -89,7 +89,7 @@ def test_a_new_password_in_its_file_is_taken(worker: Start, queue: str, make_app
     assert ":new@" not in process.log()
 
 
-def test_redis_that_takes_no_results(worker: Start, queue: str, make_app: MakeApp, redis: Redis, alone: None) -> None:
+def test_redis_that_takes_no_results(worker: Start, queue: str, make_app: MakeApp, redis: Redis) -> None:
     process = worker(queue, top={"health": {"port": 0}})
     app, before = make_app(queue), redis.config_get("maxmemory*")
     redis.config_set("maxmemory-policy", "noeviction")
@@ -157,7 +157,7 @@ def test_a_beat_that_can_send_nothing_says_so(queue: str, user: Callable[[str], 
 
 
 def test_a_message_above_the_broker_s_limit_fails_alone(worker: Start, queue: str, make_app: MakeApp, vhost: str,
-                                                        services: Services) -> None:
+                                                        services: Services, alone: None) -> None:
     """16 MiB since RabbitMQ 4. The broker does not say which of those in flight it was."""
     app = make_app(queue, broker=vhost)
     limit = services.output("eval", "application:get_env(rabbit, max_message_size, 134217728).").strip()

@@ -17,7 +17,7 @@ WORKFLOWS = int(os.environ.get("CHARD_TEST_WORKFLOWS", "1000"))
 
 @pytest.mark.load
 @pytest.mark.limit(500)
-def test_sigkill_during_300_chords_of_20(worker, queue, bare, redis, management, tmp_path, tell):
+def test_sigkill_during_300_chords_of_20(services, worker, queue, bare, redis, management, tmp_path, tell):
     """Two workers; one of them is killed again and again while parts are counted and bodies published."""
     dice, bodies, kills = random.Random(SEED), tmp_path / "bodies", 10
     bodies.touch()
@@ -34,7 +34,7 @@ def test_sigkill_during_300_chords_of_20(worker, queue, bare, redis, management,
         process.kill()
     eventually(lambda: not flows.missing(), 120, every=0.2, what="the end of every chord")
     # The broker counts every five seconds.
-    eventually(lambda: (management.queue("/", queue) or {}).get("message_stats", {}).get("redeliver", 0) >= kills, 60,
+    eventually(lambda: (management.queue(services.vhost, queue) or {}).get("message_stats", {}).get("redeliver", 0) >= kills, 60,
                what="kills that hit a worker that held tasks")
     lines = Counter(bodies.read_text().split())
     assert set(lines) == set(flows.lines)

@@ -25,11 +25,11 @@ RUN = (ROOT / ".run").resolve()
 KINDS = {
     "redis": Redis, "rabbit": Rabbit, "postgres1": Postgres, "postgres2": Postgres, "chroma1": Chroma, "chroma2": Chroma,
     "qdrant": Qdrant, "models1": Models, "models2": Models, "consul": Consul, **dict.fromkeys(Member.names, Member),
-    **redis_sets.KINDS,
+    **redis_sets.KINDS, "second-redis": Redis,
 }
 USUAL = ("rabbit", "redis")
 # Those that start together and by no other name.
-GROUPED = (*Member.names, *redis_sets.KINDS)
+GROUPED = (*Member.names, *redis_sets.KINDS, "second-redis")
 
 
 class Instance:
@@ -63,7 +63,7 @@ class Instance:
         return self
 
     def up(self, names=()):
-        """Starts the usual servers and those that are named."""
+        """Starts the servers that are named and, unless "only" is among the names, the usual ones."""
         self.open(make=True)
         running = [service for service in self.services.values() if service.process.pid]
         # A stopped instance keeps its ports only as long as nobody else has taken them.
@@ -71,7 +71,7 @@ class Instance:
             (self.folder / "ports").unlink()
             self.open(make=True)
         for name, service in self.services.items():
-            if name in USUAL or name in names and name not in GROUPED:
+            if name in USUAL and "only" not in names or name in names and name not in GROUPED:
                 self.start(service)
         for members, kind in (redis_sets.SETS[name] for name in redis_sets.SETS if name in names):
             for name in members:

@@ -13,6 +13,7 @@ OFFSETS = {
     "amqp": 0, "management": 1, "amqps": 2, "distribution": 3, "epmd": 4, "redis": 5, "cli_first": 6, "cli_last": 9,
     "postgres1": 10, "postgres2": 11, "chroma1": 12, "chroma2": 13, "qdrant": 14, "models1": 15, "models2": 16, "consul": 17,
     "consul_rpc": 18, "consul_serf": 19,
+    "second-redis": 31,
     # A second node of RabbitMQ, which some tests start.
     "second_amqp": 20, "second_distribution": 21,
     # The three nodes of a cluster.

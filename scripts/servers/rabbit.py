@@ -1,7 +1,6 @@
 """Private nodes of RabbitMQ with their own Erlang port mapper; nothing of them listens outside loopback."""
 import base64
 import os
-import re
 import urllib.request
 
 from servers import certificates
@@ -29,8 +28,6 @@ class Rabbit:
         self.epmd = Process(instance.folder / "epmd.pid")                # Erlang's port mapper, one for each instance
         # Fresh counts in the management API cost the broker work, which benchmarks don't want.
         self.statistics_interval = 5000 if instance.name == "bench" else 1000
-        # The further lanes of the tests have less than a processor each; more schedulers would only wake each other.
-        self.schedulers = " +S 1:1 +SDcpu 1:1 +SDio 2 +stbt u" if re.fullmatch(r"test-\d+", instance.name) else ""
 
     def port(self, name):
         return self.ports[name]
@@ -59,7 +56,7 @@ class Rabbit:
             "RABBITMQ_NODE_PORT": str(self.port("amqp")), "RABBITMQ_DIST_PORT": str(self.port("distribution")),
             "RABBITMQ_CTL_DIST_PORT_MIN": str(self.ports["cli_first"]),
             "RABBITMQ_CTL_DIST_PORT_MAX": str(self.ports["cli_last"]),
-            "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": self.distribution() + self.schedulers + RESEND_DELAYED,
+            "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": self.distribution() + RESEND_DELAYED,
             "RABBITMQ_CTL_ERL_ARGS": Rabbit.distribution(self),
             "RABBITMQ_CONF_ENV_FILE": "/dev/null", "RABBITMQ_CONFIG_FILE": f"{folder}/rabbitmq.conf",
             "RABBITMQ_CONFIG_FILES": f"{folder}/conf.d/*.conf", "RABBITMQ_ENABLED_PLUGINS_FILE": f"{folder}/plugins",

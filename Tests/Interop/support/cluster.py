@@ -13,6 +13,7 @@ class SecondNode:
     """Joins the cluster when it is made; `.kill()`, `.start()`; `.leave()` undoes all of it."""
 
     def __init__(self, services, folder):
+        assert services.may_disturb_broker, "this test needs the fixture `alone`"
         self.services, self.process = services, None
         rabbit = Instance(services.command[-1]).open().services["rabbit"]
         port, distribution = str(rabbit.ports["second_amqp"]), str(rabbit.ports["second_distribution"])

@@ -1,5 +1,4 @@
 """The fixtures of the tests with Flower, for import by them: a vhost, a worker and a Flower for each module."""
-import uuid
 
 import pytest
 from conftest import KIND, Workers, clean_environment
@@ -20,12 +19,9 @@ class Node:
 
 
 @pytest.fixture(scope="module")
-def place(broker_url, management):
+def place(services):
     """The URL of a vhost, where no other test's worker answers Flower's broadcasts."""
-    name = f"flower-{uuid.uuid4().hex[:8]}"
-    management.make_vhost(name)
-    yield f"{broker_url.rstrip('/')}/{name}"
-    management.drop_vhost(name)
+    return services.broker
 
 
 @pytest.fixture(scope="module")
@@ -39,8 +35,9 @@ def flower(place, services, tmp_path_factory):
 
 
 @pytest.fixture(scope="module")
-def new_node(flower, place, backend_url, tmp_path_factory):
+def new_node(services, flower, place, tmp_path_factory):
     """new_node(queue, options) -> Node: more workers in Flower's vhost, that it knows; ended after the module."""
+    backend_url = services.backend
     workers = Workers(tmp_path_factory.mktemp("flower-workers"), place, backend_url)
     always = ["--remote-control"] if KIND == "python" else []
 

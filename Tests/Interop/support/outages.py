@@ -50,7 +50,7 @@ class System:
         management.make_vhost(self.name)
         management.call("PUT", f"/users/{self.name}", {"password": "secret", "tags": ""})
         self.permit(".*")
-        self.admin_broker = f"{services.broker.rstrip('/')}/{self.name}"
+        self.admin_broker = services.broker_at(self.name)
         broker = re.sub("//.*?@", f"//{self.name}:secret@", self.admin_broker)
         top = {"processes": {"url": self.database("processes", "postgres1")}, **(self.others() if whole else {})}
         queues = {QUEUE: catalogue.queue(["examples.*"], concurrency=2)}

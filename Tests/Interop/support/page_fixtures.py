@@ -24,11 +24,11 @@ MARKS = [pytest.mark.chard,
 
 
 @pytest.fixture(scope="module")
-def place(services, broker_url, management):
+def place(services, management):
     """The URL of a vhost of the module's own."""
     name = f"looking-{uuid.uuid4().hex[:8]}"
     management.make_vhost(name)
-    yield f"{broker_url.rstrip('/')}/{name}"
+    yield services.broker_at(name)
     management.drop_vhost(name)
 
 

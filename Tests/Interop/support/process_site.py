@@ -105,8 +105,9 @@ def unique(prefix: str) -> str:
 
 
 @pytest.fixture(scope="module")
-def site(services: Services, management: Management, broker_url: str, backend_url: str,
+def site(services: Services, management: Management,
          tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
+    backend_url = services.backend
     admin, name = services.store("postgres1"), f"site_{uuid.uuid4().hex[:8]}"
     server = admin.rpartition("/")[0]
     with psycopg.connect(admin, autocommit=True) as connection:
@@ -115,7 +116,7 @@ def site(services: Services, management: Management, broker_url: str, backend_ur
     with psycopg.connect(f"{server}/{name}", autocommit=True) as connection:
         connection.execute(f"CREATE SCHEMA chard AUTHORIZATION {name}")
     management.make_vhost(name)
-    made = Site(f"postgres://{name}:secret@{server.rpartition('@')[2]}/{name}", f"{broker_url.rstrip('/')}/{name}",
+    made = Site(f"postgres://{name}:secret@{server.rpartition('@')[2]}/{name}", services.broker_at(name),
                 backend_url, tmp_path_factory.mktemp("site"))
     yield made
     close(made.app)

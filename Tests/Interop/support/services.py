@@ -26,26 +26,48 @@ BACK = {"stop": "start", "kill": "start", "freeze": "thaw"}
 #: These take processor time while nobody uses them.
 RESTLESS = {"consul", "redis-cluster", "redis-sentinel"}
 
+#: All lanes have these in common.
+BROKER_VARIABLES = ("CHARD_TEST_BROKER_URL", "CHARD_TEST_BROKER_TLS_URL", "CHARD_TEST_MANAGEMENT_URL", "CHARD_TEST_TLS_CA",
+                    "CHARD_TEST_TLS_CERT", "CHARD_TEST_TLS_KEY")
+
 
 class Services:
-    def __init__(self, name=None):
-        """`name`: of an instance that only the caller uses, with the usual servers."""
+    def __init__(self, name=None, isolation=None):
+        """`name`: of an instance that only the caller uses, with the usual servers.
+
+        With an `isolation`, `broker` and `backend` are those of its current sandbox.
+        """
         self.command = [] if name else shlex.split(os.environ.get("CHARD_TEST_SERVICES", ""))
         self.environment = {key: value for key, value in os.environ.items() if key.startswith("CHARD_TEST_")}
+        self.isolation, self.may_disturb_broker = isolation, isolation is None
         self._ours, self._away, self._asked = False, {}, set()
+        lane = "gw0" if name else os.environ.get("PYTEST_XDIST_WORKER", "gw0")
         name = name or os.environ.get("CHARD_INSTANCE", "interop")
-        lane = os.environ.get("PYTEST_XDIST_WORKER", "gw0")
+        self.broker_command = self.command or [str(SCRIPT), name]
         if lane != "gw0":
-            name, self.command = f"{name}-{int(lane[2:]) + 1}", []
-        if not self.command:
-            self.command = [str(SCRIPT), name]
+            self.command, self._ours = [str(SCRIPT), f"{name}-{int(lane[2:]) + 1}"], True
+            self._up()
+        elif not self.command:
+            self.command = self.broker_command
             self._ours = self("status", check=False) != 0
             self._up()
 
     def _up(self, *names: str) -> None:
-        for line in self.output("up", *names).splitlines():
+        has_broker = self.command == self.broker_command
+        for line in self.output("up", *([] if has_broker else ["only"]), *names).splitlines():
             key, _, value = line.removeprefix("export ").partition("=")
-            self.environment[key] = shlex.split(value)[0]
+            if has_broker or key not in BROKER_VARIABLES:
+                self.environment[key] = shlex.split(value)[0]
+
+    def _command(self, words):
+        if words[0] in ("eval", "ctl") or words[1:] == ("rabbit",):
+            return [*self.broker_command, *words]
+        if words[1:] == ("redis",) and self.isolation:
+            return [*self.command, words[0], self.isolation.current.redis_server]
+        return [*self.command, *words]
+
+    def _check_is_alone(self):
+        assert self.may_disturb_broker, "other tests use this broker: a test that stops or blocks it needs the fixture `alone`"
 
     def url(self, name: str) -> str:
         """Where a server is, or a set of them, by its name in scripts/services. It starts when it is first asked for."""
@@ -67,11 +89,13 @@ class Services:
 
     def __call__(self, *words, check=True, timeout=240):
         """Runs one command of scripts/services, e.g. ("restart", "rabbit"), and returns its exit status."""
+        if words[1:] == ("rabbit",) and words[0] in (*BACK, "restart"):
+            self._check_is_alone()
         if words[0] in BACK:
             self._away[words[1]] = BACK[words[0]]
         elif words[0] in ("start", "restart", "thaw"):
             self._away.pop(words[1], None)
-        done = subprocess.run([*self.command, *words], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+        done = subprocess.run(self._command(words), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT, text=True, timeout=timeout)
         assert not check or done.returncode == 0, f"services {' '.join(words)}: {done.stdout}"
         return done.returncode
@@ -83,12 +107,13 @@ class Services:
             self(back, server)
 
     def output(self, *words, timeout=240):
-        return subprocess.run([*self.command, *words], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+        return subprocess.run(self._command(words), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                               text=True, timeout=timeout, check=True).stdout
 
     @contextlib.contextmanager
     def alarm(self, kind):
         """The broker is short of "memory" or "disk" meanwhile."""
+        self._check_is_alone()
         begin, end = ALARMS[kind]
         self("eval", begin)
         try:
@@ -97,11 +122,20 @@ class Services:
             self("eval", end)
 
     @property
+    def vhost(self):
+        return self.isolation.current.vhost(self.management) if self.isolation else "/"
+
+    @property
     def broker(self):
-        return self.environment["CHARD_TEST_BROKER_URL"]
+        return self.broker_at(self.vhost)
+
+    def broker_at(self, vhost):
+        return f"{self.environment['CHARD_TEST_BROKER_URL'].rstrip('/')}/{vhost}"
 
     @property
     def backend(self):
+        if self.isolation:
+            return self.isolation.current.backend(self.command[-1])
         return self.environment["CHARD_TEST_REDIS_URL"]
 
     @property

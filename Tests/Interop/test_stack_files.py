@@ -8,10 +8,8 @@ import subprocess
 
 import pytest
 import yaml
-from stack_under_test import copy_files, prepare
 from support.services import ROOT
-
-pytestmark = [pytest.mark.short, pytest.mark.limit(300)]
+from support.stack_files import copy_files, prepare
 
 
 @pytest.fixture(scope="module")
@@ -50,18 +48,6 @@ def with_docker(folder, script):
 def test_names_of_configs_are_up_to_date(prepared):
     """Otherwise the next deploy of a user who does not run deploy/prepare would fail."""
     assert stack_file(prepared)["configs"] == stack_file(ROOT)["configs"], "run deploy/prepare"
-
-
-def test_the_files_are_clean(prepared):
-    done = subprocess.run(
-        ["docker", "stack", "config", "-c", "swarm-stack.yml", "-c", "deploy/admin-ports.yml"],
-        cwd=prepared,
-        capture_output=True,
-        text=True,
-    )
-    if "docker stack COMMAND" in done.stdout + done.stderr:
-        pytest.skip("this docker client has no `stack config`")
-    assert (done.returncode, done.stderr) == (0, "")
 
 
 def test_only_the_ports_for_applications_are_published():
