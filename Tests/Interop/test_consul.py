@@ -158,16 +158,19 @@ def test_a_worker_registers_and_deregisters(member, consul, queue, make_app):
     assert consul.services(process.service) == [] and f"{found['ID']}-sidecar-proxy" not in consul.call("GET", "agent/services")
 
 
+@pytest.mark.heavy
 def test_it_leaves_before_its_tasks_have_ended(member, consul, queue, make_app):
     """Nobody is sent to a worker that is to end, however long its last task takes."""
     process = member()
     eventually(lambda: consul.services(process.service), what="its registration")
-    result = make_app(queue).send_task("examples.sleep", (9,))
+    app = make_app(queue)
+    result = app.send_task("examples.sleep", (600,))
     eventually(lambda: result.state == "STARTED" or 'chard_worker_running 1' in ask(process, "/metrics")[1])
     process.signal(15)
-    eventually(lambda: not consul.services(process.service), timeout=8, what="its leaving")
+    eventually(lambda: not consul.services(process.service), timeout=1, what="its leaving")
     assert process.running and ask(process, "/ready")[0] == 503 and ask(process, "/health")[0] == 200
-    process.stop()
+    app.control.revoke(result.id, terminate=True)
+    assert process.wait() == 0
 
 
 @pytest.mark.faults

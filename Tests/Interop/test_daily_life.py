@@ -75,7 +75,7 @@ def test_chains_and_chords_go_through_several_queues(start: Start, client: Calla
     assert sums.get(timeout=WAIT) == ["end", [2 * number for number in range(10) for _ in range(2)]]
 
 
-def test_tasks_for_later_and_retries_come_in_time(start: Start, client: Callable[..., Celery]) -> None:
+def test_tasks_for_later_and_retries_do_not_come_early(start: Start, client: Callable[..., Celery]) -> None:
     """Both wait in the broker, for they take longer than a worker holds them."""
     start()
     app, begun = client(), time.monotonic()

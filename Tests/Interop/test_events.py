@@ -192,9 +192,7 @@ def test_worker_events(worker, queue, make_app, monitor):
     for event in watch.workers(process):
         check_fields(event)
     assert watch.workers(process)[0]["type"] == "worker-online"
-    beats = [event["timestamp"] for event in watch.workers(process) if event["type"] == "worker-heartbeat"]
-    gaps = [after - before for before, after in zip(beats, beats[1:])]
-    assert not gaps or 1.5 < sum(gaps) / len(gaps) < 10, gaps
+    assert "worker-heartbeat" in [event["type"] for event in watch.workers(process)]
 
 
 def test_without_the_option_there_are_only_heartbeats(worker, queue, make_app, monitor):

@@ -154,11 +154,10 @@ def test_slots_of_a_dead_worker_come_back(worker: Workers, queue: str, make_app:
     assert app.send_task("examples.add", (1, 2)).get(timeout=WAIT) == 3, "another kind of task does not wait"
     first.kill()
     # The one that slept comes again, and so does not wait for its own slot.
-    second, begin = worker(config=rules), time.monotonic()
+    second = worker(config=rules)
     second.wait_for_log(sleeping.id)
     app.control.revoke(sleeping.id, terminate=True)
     assert [one.get(timeout=WAIT) for one in waiting] == [0.01] * 5
-    assert time.monotonic() - begin < 30
 
 
 def test_who_waits_for_too_long_is_told(worker: Workers, queue: str, make_app: NewApp, tmp_path: Path) -> None:

@@ -110,7 +110,7 @@ def test_a_task_that_succeeded(flower, node):
 
 
 def test_a_task_that_waits_for_a_slot(flower, node, busy):
-    """Celery tells of it at once. Only then Flower offers to revoke it, and counts it as prefetched."""
+    """It is reported before it starts. Only then Flower offers to revoke it, and counts it as prefetched."""
     assert flower.wait_state(busy.waiting[0], "RECEIVED", timeout=20)["worker"] == node.name
     eventually(lambda: flower.metric("flower_worker_prefetched_tasks", worker=node.name, task="examples.add") == 2, 20,
                what="both of them")

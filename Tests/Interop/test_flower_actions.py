@@ -76,7 +76,7 @@ def test_a_new_rate_limit_holds(flower, node):
     assert found["message"] in ("new rate limit set successfully", "rate limit disabled successfully")
     sent = [flower.send("examples.echo", n) for n in range(10)]
     started = sorted(flower.wait_state(task_id, "SUCCESS")["started"] for task_id in sent)
-    assert started[-1] - started[0] < 15, started
+    assert started[-1] - started[0] < 15, "under the limit, ten starts take 18 s"
 
 
 def test_refusals_name_the_reason(flower, node):

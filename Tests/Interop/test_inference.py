@@ -437,6 +437,7 @@ def test_a_loading_instance_is_waited_for(start, send, models):
     assert result.get(timeout=WAIT)["text"]
 
 
+@pytest.mark.heavy
 def test_a_frozen_instance_is_left_after_its_time(start, send, models):
     worker = start(timeout="600ms", retry=HANGING["retry"])
     send(worker, "generate", model="chard-test", prompt=text()).get(timeout=WAIT)
@@ -444,7 +445,7 @@ def test_a_frozen_instance_is_left_after_its_time(start, send, models):
     begin = time.monotonic()
     results = [send(worker, "generate", model="chard-test", prompt=text()) for _ in range(30)]
     assert {result.get(timeout=WAIT)["instance"] for result in results} == {models[1].url}
-    assert time.monotonic() - begin < 10
+    assert time.monotonic() - begin < 3, "a failed health check, the timeout and one retry take about a second"
 
 
 def test_without_any_instance_tasks_wait_as_the_queue_says(start, send, models):

@@ -56,16 +56,20 @@ def resident(monitor):
     return 0
 
 
+@pytest.mark.heavy
 def test_a_page_is_sent_at_once_and_when_it_changes(monitor):
+    """Changes are sent at most once a second, so a change right after the first page waits for that long."""
+    begin = time.monotonic()
     stream = Stream(monitor)
     assert stream.response.headers["content-type"] == "text/event-stream"
     name, data = stream.event()
     assert name == "main" and "<h1>Audit</h1>" in data and "<html" not in data
+    first = time.monotonic()
+    assert first - begin < 1
     monitor.post("/api/task/revoke/x", {}, None)                          # refused: no credentials for the API
     monitor.post("/actions/worker-shutdown", {"csrf": "wrong"}, None)     # refused, and written down
-    begin = time.monotonic()
     name, data = stream.event()
-    assert name == "main" and "worker-shutdown" in data and time.monotonic() - begin < 15
+    assert name == "main" and "worker-shutdown" in data and 0.8 < time.monotonic() - first < 1.5
     stream.close()
 
 

@@ -196,6 +196,7 @@ def test_a_retry_waits_for_the_quota(site: Site) -> None:
     assert site.chard("process", "retry", first).strip() == "queued"
 
 
+@pytest.mark.heavy
 @pytest.mark.faults
 def test_timers_do_not_wait_for_redis(site: Site, drivers: list[WorkerProcess],
                                       proxy: Callable[[str], FaultProxy]) -> None:
@@ -214,8 +215,8 @@ def test_timers_do_not_wait_for_redis(site: Site, drivers: list[WorkerProcess],
         assert site.ended(process, 30) == "completed"
         gaps = site.sql("""SELECT extract(epoch FROM time - lag(time) OVER (ORDER BY number))::float
                            FROM chard.process_events WHERE process = %s OFFSET 1""", process)
-        # Waiting for Redis would take 10 s. Benchmarks/processes.py measures the lateness on an idle machine.
-        assert len(gaps) == 5 and all(0.2 <= gap < 9 for (gap,) in gaps), gaps
+        # Each timer is set to 200 ms, and may fire half a second late.
+        assert len(gaps) == 5 and all(0.2 <= gap < 0.7 for (gap,) in gaps), gaps
         redis.cut()
         site.app.AsyncResult(ending).get(timeout=30)
     finally:

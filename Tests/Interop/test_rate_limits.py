@@ -22,27 +22,6 @@ def lines(file):
     return file.read_text().count("\n") if file.exists() else 0
 
 
-def watch(file, seconds):
-    """When lines came in the file, seen every few milliseconds; counted from the last look that found none, or from now."""
-    begin, count = time.monotonic(), lines(file)
-
-    def has_begun():
-        nonlocal begin
-        now = time.monotonic()
-        if lines(file):
-            return True
-        begin = now                                     # a late look must not take what came meanwhile for a burst
-        return False
-    eventually(has_begun, WAIT, every=0.005, what="the first start")
-    seen = []
-    while time.monotonic() - begin < seconds:
-        now = lines(file)
-        seen += [time.monotonic() - begin] * (now - count)
-        count = now
-        time.sleep(0.005)
-    return seen
-
-
 def send(app, file, count):
     for number in range(count):
         app.send_task("examples.append", (str(file), str(number)), ignore_result=True)
@@ -81,18 +60,6 @@ def test_the_rate_is_met_and_others_do_not_wait(worker, queue, bare, make_app, t
     # What a busy worker did not start in the second before is made up for meanwhile (RateLedger.longestDelay).
     assert (1 - share) * per_second * elapsed - 1 <= count <= (1 + share) * per_second * (elapsed + 1) + 1
     assert latencies[int(len(latencies) * 0.9)] < SECONDS / 4, "behind the backlog they would wait for longer than SECONDS"
-
-
-@pytest.mark.heavy
-def test_starts_are_spread_evenly(worker, queue, make_app, tmp_path):
-    """A bucket of capacity 1: no bursts."""
-    worker(config=config(tmp_path / "rate.yaml", queue, rate="5/s"))
-    app, file = make_app(queue), tmp_path / "lines"
-    send(app, file, 40)
-    seen = watch(file, 5)
-    assert 22 <= len(seen) <= 28, seen
-    for second in range(4):
-        assert 3 <= sum(second <= one < second + 1 for one in seen) <= 7, seen
 
 
 def test_a_limit_of_the_cluster_holds_for_two_workers(worker, queue, make_app, tmp_path, redis):

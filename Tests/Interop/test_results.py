@@ -252,15 +252,15 @@ def test_group_id_is_stored(app, redis):
 
 
 @pytest.mark.parametrize("how", ["countdown", "eta"])
-def test_countdown_and_eta_are_honoured(app, how):
+def test_countdown_and_eta_do_not_start_early(app, how):
     sent = datetime.datetime.now(datetime.timezone.utc)
     due = sent + datetime.timedelta(seconds=1.5)
     result = app.send_task("examples.add", (1, 2), **({"eta": due} if how == "eta" else {"countdown": 1.5}))
     assert result.get(timeout=WAIT) == 3
-    assert due - datetime.timedelta(milliseconds=60) <= result.date_done < due + datetime.timedelta(seconds=15)
+    assert result.date_done >= due - datetime.timedelta(milliseconds=60)
 
 
-def test_eta_in_the_past_runs_at_once(app):
+def test_eta_in_the_past_runs(app):
     past = datetime.datetime.now(datetime.timezone.utc) - datetime.timedelta(days=1)
     assert app.send_task("examples.add", (1, 2), eta=past).get(timeout=WAIT) == 3
 

@@ -1,6 +1,5 @@
 """Traces: from Python's instrumented client over Chard's workers to a receiver, whatever becomes of that."""
 import re
-import time
 
 import pytest
 from celery import chord, signature
@@ -141,13 +140,20 @@ def test_a_worker_that_is_stopped_has_sent_all_spans(traced, collector):
     assert not TROUBLE.search(worker.log())
 
 
+def test_tasks_do_not_wait_for_a_silent_receiver(traced, collector):
+    collector.on(PATH, (200, 2.0 * WAIT))
+    worker, app = traced(timeout=f"{2 * WAIT}s")
+    assert app.send_task("examples.add", (1, 2)).get(timeout=WAIT) == 3
+    eventually(lambda: collector.asked(PATH), what="an export")
+    assert app.send_task("examples.add", (2, 2)).get(timeout=WAIT) == 4
+    worker.kill()                                         # a shutdown would wait for the export
+
+
 @pytest.mark.parametrize("answers", [[(503, b"", {"Retry-After": "1"})] * 2, [(200, 2.0)]], ids=["busy", "silent"])
 def test_a_receiver_in_trouble_gets_the_spans_later(traced, collector, answers):
     collector.on(PATH, *answers, (200, b""))
     worker, app = traced(timeout="1s")
-    began = time.monotonic()
     assert app.send_task("examples.add", (1, 2)).get(timeout=WAIT) == 3
-    assert time.monotonic() - began < 10, "work does not wait for it"
     worker.wait_for_log("traces: export to", WAIT)
     times = [request[3] for request in collector.asked(PATH)]
     assert len(times) == len(answers) + 1 and all(b - a > 0.95 for a, b in zip(times, times[1:]))

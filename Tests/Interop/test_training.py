@@ -354,6 +354,7 @@ def test_no_message_waits_behind_trainings(start, train, app, management, queue,
     second = start(concurrency=1)
     assert [one.get(timeout=WAIT)["epochs"] for one in short] == [1, 1, 1]
     assert all(starts(second, one.id) for one in short)
+    assert not long.ready() and len(starts(first, long.id)) == 1 and not starts(second, long.id)
     app.control.revoke(long.id, terminate=True)
     eventually(lambda: bare.consumers(queue) == 2, WAIT, what="two consumers")
 
