@@ -300,3 +300,22 @@ def test_a_request_waits_for_a_frozen_broker_as_long_as_the_gateway_timeout(prox
         assert gateway.call("POST", "/v1/tasks", task).status == 503
         assert 1 <= time.monotonic() - began < 1 + MARGIN
         broker.up()
+
+
+# --- the monitor ------------------------------------------------------------------------------------------------------
+
+
+def test_the_monitor_names_a_frozen_redis_after_two_checks_and_no_page_waits(new_monitor, proxy, vhost, backend_url):
+    redis = proxy(backend_url)
+    monitor = new_monitor({"page_timeout": "750ms"}, broker=vhost, backend=redis.url)
+    monitor.eventually("/metrics", lambda answer: '{dependency="redis",state="ok"} 1' in answer.text)
+    redis.change(mode="hang")
+    frozen = time.monotonic()
+    for page in ("/", "/flow", "/schedules"):
+        began = time.monotonic()
+        assert monitor.get(page, None).status in (200, 503)
+        assert time.monotonic() - began < 1, page
+    monitor.eventually("/", lambda answer: "Redis is not responding" in answer.text, WAIT)
+    # Up to 5 s until the next check, which takes 3 s to fail. The second check follows a second later.
+    assert time.monotonic() - frozen < 5 + 3 + 1 + 3 + MARGIN
+    redis.up()
