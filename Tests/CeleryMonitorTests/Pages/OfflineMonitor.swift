@@ -1,0 +1,71 @@
+import CeleryProtocol
+import CeleryWorker
+import ChardAMQP
+import Foundation
+import Logging
+import Testing
+
+@testable import CeleryMonitor
+
+/// A monitor without servers or background loops. Its pages show the events that a test gives it.
+final class OfflineMonitor {
+    let monitor: Monitor
+    private let templates: Templates
+    /// Stands in for the broker. It is bound but never listens, so every connection is refused at once.
+    private let brokerSocket = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+
+    init() async throws {
+        var configuration = WorkerConfiguration()
+        configuration.broker.urls = [try BrokerURL("amqp://127.0.0.1:\(try Self.bind(brokerSocket))")]
+        configuration.resultBackend.url = nil
+        let assets = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appending(path: "../../../monitor")
+        let settings = Fixture.settings { $0.assets = assets.standardized.path }
+        let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
+        let celery = Celery(configuration: configuration, logger: logger)
+        monitor = try MonitorServer(celery: celery, settings: settings, shards: nil, logger: logger) { _ in }.monitor
+        templates = try await Templates(WebAssets(settings))
+    }
+
+    deinit { close(brokerSocket) }
+
+    /// Returns the port.
+    private static func bind(_ socket: Int32) throws -> UInt16 {
+        var address = sockaddr_in()
+        address.sin_family = sa_family_t(AF_INET)
+        address.sin_addr.s_addr = INADDR_LOOPBACK.bigEndian
+        var size = socklen_t(MemoryLayout<sockaddr_in>.size)
+        let isBound = withUnsafeMutablePointer(to: &address) {
+            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+                Glibc.bind(socket, $0, size) == 0 && getsockname(socket, $0, &size) == 0
+            }
+        }
+        try #require(isBound)
+        return UInt16(bigEndian: address.sin_port)
+    }
+
+    func hear(_ events: [CeleryMap]) async throws {
+        let now = Date().timeIntervalSince1970
+        monitor.fleet.hear(events, now: now)
+        monitor.fleet.count(try await monitor.history.add(events, now: now).counts)
+    }
+
+    /// The contents of the page's `<main>`.
+    ///
+    /// - Parameter query: As in a link, with or without its question mark.
+    func show<P: Page>(
+        _ type: P.Type,
+        _ parameters: [String: String] = [:],
+        query: String = "",
+        as role: Role = .operator_
+    ) async throws -> HTML {
+        let request = PageRequest(
+            path: P.path,
+            parameters: parameters,
+            query: FormFields.decode(String(query.trimmingPrefix("?"))),
+            identity: Identity(name: "ann", role: role, method: .basic),
+            isReadOnly: role < .operator_
+        )
+        let model = try await P(request).model(monitor)
+        return HTML(try templates.main(P.template, model, Templates.Surroundings(prefix: "", csrf: "", here: P.path)))
+    }
+}
