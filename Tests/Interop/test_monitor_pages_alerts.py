@@ -1,73 +1,46 @@
-"""The monitor's pages of alerts and of the audit, in headless Chromium, with real conditions on a real broker; and what
-those see who may change nothing."""
+"""The monitor's pages of alerts and of the audit, with real conditions on a real broker; and what those see who may
+change nothing."""
 import json
 import subprocess
 import urllib.parse
+import uuid
 
 import pytest
 from conftest import CHARD, clean_environment
 
-from support.http_server import Endpoint
-from support.looking import QUEUE, House
-from support.page_fixtures import (  # noqa: F401
-    LOOK_CASES, MARKS, _browser, browser, flaws, moves, place, submit)
+from support import sites
+from support.looking import QUEUE
+from support.page_fixtures import page  # noqa: F401
 
-pytestmark = MARKS
-
-IDLE, QUIET = "nobody-reads", "nobody-reads-either"
-USERS = {"eve": {"password": "viewer-password"}, "oscar": {"password": "operator-password", "role": "operator"}}
+pytestmark = pytest.mark.chard
 
 
 @pytest.fixture(scope="module")
-def told():
-    """Where the monitor's webhook posts to."""
-    server = Endpoint()
-    server.on("/hook", (200, {}))
-    yield server
-    server.close()
-
-
-@pytest.fixture(scope="module")
-def house(place, services, told, tmp_path_factory):
-    """Its monitor has a webhook that works and a Slack that does not answer, and asks who one is."""
-    alerts = {"interval": "200ms", "resolve_after": "300ms", "webhook": {"url": f"{told.url}/hook"},
-              "slack": {"url": "http://127.0.0.1:9/services/T0/B0/very-secret"},
-              "rules": {"no-consumer": {"for": 0}, "dead-letters": {"for": 0}, "error-rate": {"for": "1h"}}}
-    access = {"users": USERS, "login_rate": 10000}
-    house = House(tmp_path_factory.mktemp("looking"), place, services.backend, services.management,
-                  {"broker_interval": "300ms", "alerts": alerts, "access": access},
-                  basic=("oscar", "operator-password"))
-    yield house
-    house.close()
-
-
-def log_in(browser, house, name):
-    browser.open(f"{house.url}/alerts")
-    browser.fill("input[name=name]", name)
-    browser.fill("input[name=password]", USERS[name]["password"])
-    browser.press("Enter")
-    browser.wait_text(".side:has(.who)", name)  # on a phone, the name is in the closed menu
+def house(services, tmp_path_factory):
+    with sites.with_alerts(services, tmp_path_factory.mktemp("site")) as made:
+        yield made
 
 
 @pytest.fixture
-def operator(house, browser):
-    log_in(browser, house, "oscar")
-    return browser
+def operator(house, page):
+    sites.log_in(page, house.url, "oscar")
+    return page
 
 
 @pytest.fixture
-def viewer(house, browser):
-    log_in(browser, house, "eve")
-    return browser
+def viewer(house, page):
+    sites.log_in(page, house.url, "eve")
+    return page
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def firing(house):
-    """Two queues that nobody consumes: two alerts."""
-    for queue in (IDLE, QUIET):
-        house.bare.declare(queue)
-        house.bare.publish(queue, b"{}")
-    house.monitor.eventually("/alerts", lambda answer: f'no-consumer {QUIET}"' in answer.text and IDLE in answer.text)
+    """The names of two queues that nobody consumes. Theirs are the only alerts."""
+    house.eventually(lambda: not alerts(house), "the end of earlier alerts")
+    queues = [f"unread-{uuid.uuid4().hex[:6]}" for _ in range(2)]
+    sites.fire_alerts(house, *queues)
+    yield queues
+    house.bare.delete(*queues)
 
 
 def fired(told, subject):
@@ -84,70 +57,49 @@ FIRING, SILENCES = "section:has(h2:text-is('Firing')) table", "section:has(h2:te
 
 # --- alerts -----------------------------------------------------------------------------------------------------------
 
-def test_what_fires_is_shown_and_told(house, firing, told, operator):
+def test_what_fires_is_shown_and_told(house, firing, operator):
+    idle, quiet = firing
     operator.open(f"{house.url}/alerts")
     operator.wait_text(".verdict.critical h2", "2 alerts firing")
     assert {tuple(row[:2]) for row in operator.rows(FIRING)} == {("no-consumer", "critical")}
-    keys = "[...document.querySelectorAll('tr[data-key^=\"no-consumer \"]')].map(one => one.dataset.key.split(' ')[1])"
-    assert set(operator.evaluate(keys)) == {IDLE, QUIET} == set(alerts(house))
-    assert alerts(house)[IDLE]["text"] in operator.text(f"tr[data-key='no-consumer {IDLE}']")
+    keys = {row["data-key"].split(" ")[1] for row in operator.all(f"{FIRING} tr[data-key]")}
+    assert keys == {idle, quiet} == set(alerts(house))
+    assert alerts(house)[idle]["text"] in operator.text(f"tr[data-key='no-consumer {idle}']")
     assert operator.text(".menu .badge").endswith("2")
-    operator.click("#rules > summary")
     line = operator.text("tr[data-key='no-consumer']")
-    assert "firing" in line and IDLE in line
-    house.eventually(lambda: fired(told, IDLE), "what the webhook is told")
+    assert "firing" in line and idle in line
+    house.eventually(lambda: fired(house.webhook, idle), "what the webhook is told")
     operator.wait_text("tr[data-key=webhook] .state.good", "working")
     operator.wait_text("tr[data-key=slack] .state.critical", "failing")
     assert "very-secret" not in operator.text("body")
 
 
 def test_an_alert_is_acknowledged_and_silenced(house, firing, operator):
+    idle, quiet = firing
     operator.open(f"{house.url}/alerts")
-    submit(operator, f"[aria-label='Acknowledge no-consumer {IDLE}']", "acknowledged")
+    operator.submit(f"[aria-label='Acknowledge no-consumer {idle}']", "acknowledged")
     operator.wait_text(".verdict h2", "1 acknowledged")
     assert operator.text(".menu .badge").endswith("1")
-    menu = f"details:has([aria-label='Silence no-consumer {QUIET}'])"
-    operator.click(f"{menu} summary")
+    menu = f"details:has([aria-label='Silence no-consumer {quiet}'])"
     operator.choose(f"{menu} select", "1440")
     operator.fill(f"{menu} input[name=reason]", "<b>the move</b>")
-    submit(operator, f"{menu} button", "silenced for 1 d")
-    assert [row[:2] + row[3:5] for row in operator.rows(SILENCES)] == [["no-consumer", QUIET, "oscar", "<b>the move</b>"]]
-    operator.click("#rules > summary")
-    operator.click("[aria-label='Silence error-rate ']")
-    submit(operator, "details:has([aria-label='Silence error-rate ']) button", "silenced for 1 h")
+    operator.submit(f"{menu} button", "silenced for 1 d")
+    assert [row[:2] + row[3:5] for row in operator.rows(SILENCES)] == [["no-consumer", quiet, "oscar", "<b>the move</b>"]]
+    operator.submit("details:has([aria-label='Silence error-rate ']) button", "silenced for 1 h")
     assert len(operator.rows(SILENCES)) == 2
-    for rule, subject in (("no-consumer", QUIET), ("error-rate", "")):
-        submit(operator, f"[aria-label='End the silence of {rule} {subject}']", "no longer silenced")
-    assert "End the silence" not in operator.evaluate("document.body.innerHTML")
+    for rule, subject in (("no-consumer", quiet), ("error-rate", "")):
+        operator.submit(f"[aria-label='End the silence of {rule} {subject}']", "no longer silenced")
+    assert not operator.all("[aria-label^='End the silence']")
 
 
-@pytest.mark.parametrize("look", LOOK_CASES)
-def test_every_page_can_be_read_and_used(house, firing, browser, look):
-    found = flaws(browser, house.url, {"login": "/login"}, look)
-    for who in USERS:
-        found |= flaws(browser, house.url, {
-            f"alerts-{who}": "/alerts", f"audit-{who}": "/audit", f"audit-failed-{who}": "/audit?failed=1",
-            f"audit-none-{who}": "/audit?who=nobody"}, look, lambda: log_in(browser, house, who))
-    assert not found, json.dumps(found, indent=1)
-
-
-def test_what_changes_moves_nothing(house, firing, operator):
-    def more():
-        house.bare.publish(IDLE, b"{}")
-        house.monitor.act("alert-silence", rule="redis-lag", minutes="10")
-    moved = moves(operator, f"{house.url}/audit", more, updates=1)
-    assert not moved, moved
-    moved = moves(operator, f"{house.url}/alerts", lambda: house.bare.publish(IDLE, b"{}"), updates=1)
-    assert not moved, moved
-
-
-def test_an_alert_is_over_when_its_cause_is(house, firing, told, operator):
+def test_an_alert_is_over_when_its_cause_is(house, firing, operator):
+    idle, quiet = firing
     operator.open(f"{house.url}/alerts")
-    operator.wait_text(FIRING, IDLE)
-    house.bare.delete(IDLE, QUIET)
+    operator.wait_text(FIRING, idle)
+    house.bare.delete(idle, quiet)
     operator.wait_text(".verdict.good h2", "No alerts firing")
-    assert IDLE in operator.wait_text("section:has(h2:text-is('Resolved'))", QUIET)
-    submit(operator, "button:text-is('Send a test')", "sending a test notification by webhook")
+    assert idle in operator.wait_text("section:has(h2:text-is('Resolved'))", quiet)
+    operator.submit("button:text-is('Send a test')", "sending a test notification by webhook")
 
 
 # --- audit ------------------------------------------------------------------------------------------------------------
@@ -155,8 +107,7 @@ def test_an_alert_is_over_when_its_cause_is(house, firing, told, operator):
 def test_the_audit_has_who_did_what(house, operator):
     task_id = house.seen(house.send("sleep", 60), "STARTED")
     operator.open(f"{house.url}/tasks/{task_id}")
-    operator.click("#stop > summary")
-    submit(operator, "#stop button:text-is('Terminate')", "asked to terminate")
+    operator.submit("#stop button:text-is('Terminate')", "asked to terminate")
     operator.open(f"{house.url}/audit")
     row = next(row for row in operator.rows("table.data") if row[3] == "task-revoke")
     assert row[1] == "oscar" and row[2].startswith("127.0.0.1") and task_id in row[4]
@@ -165,7 +116,7 @@ def test_the_audit_has_who_did_what(house, operator):
     house.monitor.act("queue-purge", "/audit", 404, queue="no-such", confirm="no-such")
     operator.click("input[name=failed]")
     operator.click("button:text-is('Show')")
-    operator.wait_url("**failed=1**")
+    assert "failed=1" in operator.url
     rows = operator.rows("table.data")
     assert rows and all("denied or failed" in row[5] for row in rows)
     assert any(row[3] == "queue-purge" and "the broker has no such queue" in row[5] for row in rows)
@@ -191,26 +142,18 @@ def actions(monitor):
     return found
 
 
-def nothing_is_offered(browser, url, pages):
+def nothing_is_offered(page, url, pages):
     for path in pages:
-        browser.open(url + path)
-        assert browser.text("h1"), path
-        offered = browser.evaluate("[...document.querySelectorAll('main form[method=post] :is(button, input:not([type=hidden]))')]"
-                                   ".map(one => one.outerHTML)")
+        page.open(url + path)
+        assert page.text("h1"), path
+        offered = page.all("main form[method=post] :is(button, input:not([type=hidden]))")
         assert not offered, f"{path} offers {offered}"
 
 
-def forge(browser, paths):
+def forge(page, paths):
     """The statuses of posts with the token of a page that this person has."""
-    return browser.evaluate("""async () => {
-        const token = document.querySelector('input[name=csrf]')?.value ?? 'none';
-        const statuses = {};
-        for (const path of %s) {
-            const body = new URLSearchParams({csrf: token, queue: 'looked', confirm: 'looked', worker: 'x'});
-            statuses[path] = (await fetch(path, {method: 'POST', body})).status;
-        }
-        return statuses;
-    }""" % json.dumps(paths))
+    fields = {"csrf": page.value("input[name=csrf]"), "queue": QUEUE, "confirm": QUEUE, "worker": "x"}
+    return {path: page.client.post(path, fields, None).status for path in paths}
 
 
 def test_a_viewer_is_offered_nothing_and_refused_everything(house, viewer):
@@ -220,9 +163,7 @@ def test_a_viewer_is_offered_nothing_and_refused_everything(house, viewer):
     task_id = house.seen(house.send("sleep", 60), "STARTED")
     nothing_is_offered(viewer, house.url, all_pages(house, task_id))
     viewer.open(f"{house.url}/audit")
-    assert viewer.evaluate("document.querySelector('input[name=csrf]') !== null"), "the token counts for logging out"
     assert set(forge(viewer, actions(house.monitor)).values()) == {403}
-    viewer.problems()
     assert house.inspect().ping() and house.bare.ready(f"{QUEUE}.dead") == 1
     viewer.open(f"{house.url}/dead-letters/{QUEUE}.dead")
     viewer.click("td.name a.mono")
@@ -234,15 +175,15 @@ def test_a_viewer_is_offered_nothing_and_refused_everything(house, viewer):
     house.bare.delete(f"{QUEUE}.dead")
 
 
-def test_read_only_offers_nothing_to_anybody(house, new_monitor, browser):
+def test_read_only_offers_nothing_to_anybody(house, new_monitor, page):
     one = new_monitor({"broker_interval": "300ms"}, broker=house.broker, options=["--read-only"])
     one.eventually("/workers", lambda answer: house.node in answer.text, what="the worker")
     url = one.url.rstrip("/")
     task_id = house.seen(house.send("add", 1, 1), "SUCCESS")
     one.eventually(f"/tasks/{task_id}", lambda answer: answer.status == 200)
-    nothing_is_offered(browser, url, [path for path in all_pages(house, task_id) if "looked.dead" not in path])
-    assert "read-only" in browser.text(".version")
-    assert set(forge(browser, actions(one)).values()) == {403}
-    browser.problems()
-    browser.open(f"{url}/audit")
-    browser.wait_text("table.data", "the monitor is read-only")
+    nothing_is_offered(page, url, [path for path in all_pages(house, task_id) if "looked.dead" not in path])
+    assert "read-only" in page.text(".version")
+    page.open(f"{url}/audit")
+    assert set(forge(page, actions(one)).values()) == {403}
+    page.open(f"{url}/audit")
+    page.wait_text("table.data", "the monitor is read-only")

@@ -1,91 +1,71 @@
-"""The monitor's pages in headless Chromium where there is nothing yet, or nobody answers: they say what to do."""
+"""The monitor's pages where there is nothing yet, or nobody answers: they say what to do."""
 import json
-from types import SimpleNamespace
 
 import pytest
-from conftest import CHARD, clean_environment
 
-from support.monitor import Monitor
-from support.page_fixtures import LOOK_CASES, MARKS, _browser, browser, flaws, place, shoot  # noqa: F401
+from support import sites
+from support.page_fixtures import page  # noqa: F401
+from support.ports import own_port
 
-pytestmark = MARKS
+pytestmark = pytest.mark.chard
 
-#: What each page says before anything was done.
+#: What the pages that ask a server say before anything was done. EmptyPagesTests has the others.
 ADVICE = {
-    "/": "chard worker -E", "/queues": "chard topology apply", "/workers": "Start one with chard worker -E",
-    "/tasks": "Start workers with -E", "/workflows": "chain",
-    "/processes": "processes.url",
-    "/dead-letters": "A message is dead-lettered if",
-    "/schedules": "beat.entries", "/flow": "No tasks are paused", "/alerts": "Set webhook, slack or email", "/audit": "will appear here",
-    "/sessions": "No worker holds sessions", "/shards": "shards.servers", "/services": "consul.url", "/autoscaler": "run chard autoscale",
+    "/": "chard worker -E", "/queues": "chard topology apply", "/dead-letters": "A message is dead-lettered if",
+    "/schedules": "beat.entries", "/flow": "No tasks are paused", "/sessions": "No worker holds sessions",
 }
 
 
 @pytest.fixture(scope="module")
-def house(place, services, tmp_path_factory):
-    """A monitor in an empty vhost, with nothing configured: `.monitor`, `.url`."""
-    monitor = Monitor(CHARD, tmp_path_factory.mktemp("empty"), clean_environment(), place, services.backend,
-                      services.management, {"broker_interval": "300ms", "alerts": {"enabled": True}}, {"lonely": {}},
-                      top={"beat": {"key_prefix": place.rsplit("/", 1)[1]}})  # other tests leave schedules in Redis
-    yield SimpleNamespace(monitor=monitor, url=monitor.url.rstrip("/"), broker=place)
-    monitor.stop()
+def house(services, tmp_path_factory):
+    with sites.empty(services, tmp_path_factory.mktemp("site")) as made:
+        yield made
 
 
-@pytest.mark.parametrize("look", LOOK_CASES)
-def test_empty_pages_can_be_read(house, browser, look):
-    names = {f"empty{path.replace('/', '-')}": path for path in [*ADVICE, "/broker", "/dependencies"]}
-    found = flaws(browser, house.url, names, look)
-    assert not found, json.dumps(found, indent=1)
-
-
-def test_empty_pages_say_what_to_do(house, browser):
+def test_empty_pages_say_what_to_do(house, page):
     silent = {}
     for path, advice in ADVICE.items():
-        browser.open(house.url + path)
-        if advice not in " ".join(browser.text("main").split()):
-            silent[path] = browser.text("main")
+        page.open(house.url + path)
+        if advice not in page.text("main"):
+            silent[path] = page.text("main")
     assert not silent, json.dumps(silent, indent=1)
 
 
-def test_unconfigured_pages_are_not_in_the_menu(house, browser):
+def test_unconfigured_pages_are_not_in_the_menu(house, page):
     def menu(path):
-        browser.open(house.url + path)
-        return set(browser.evaluate("[...document.querySelectorAll('.menu a')].map(link => link.pathname)"))
+        page.open(house.url + path)
+        return {link["href"] for link in page.all(".menu a")}
     assert not menu("/") & {"/processes", "/approvals", "/services", "/autoscaler", "/shards"}
     assert "/services" in menu("/services")
 
 
-def test_what_is_not_there_is_told(house, browser):
+def test_what_is_not_there_is_told(house, page):
     for path, words in (("/tasks/no-such-task", "no-such-task"), ("/workers/nobody@nowhere", "nobody@nowhere"),
                         ("/workflows/no-such-root", "no-such-root"), ("/queues/none", "none"),
                         ("/dead-letters/none.dead", "none.dead"), ("/no/such/page", "page does not exist")):
-        browser.open(house.url + path)
-        assert words in browser.text("main"), f"{path}: {browser.text('main')}"
-        assert len(browser.evaluate("[...document.querySelectorAll('.menu a')]")) >= 10, path
-        shoot(browser, f"missing{path.replace('/', '-')}")
-    browser.problems()
+        page.open(house.url + path, 404)
+        assert words in page.text("main"), f"{path}: {page.text('main')}"
+        assert len(page.all(".menu a")) >= 10, path
 
 
-def test_without_the_management_api_pages_say_so(house, new_monitor, browser):
-    one = new_monitor({"broker_interval": "300ms"}, broker=house.broker, management="http://guest:guest@127.0.0.1:9")
+def test_without_the_management_api_pages_say_so(house, new_monitor, page):
+    one = new_monitor({"broker_interval": "300ms"}, broker=house.broker,
+                      management=f"http://guest:guest@127.0.0.1:{own_port()}")
     one.eventually("/queues", lambda answer: "is unavailable" in answer.text, what="the reason")
     for path in ("/", "/queues", "/broker", "/dead-letters"):
-        browser.open(one.url.rstrip("/") + path)
-        said = browser.wait_text("main", "management API is unavailable")
+        page.open(one.url.rstrip("/") + path)
+        said = page.wait_text("main", "management API is unavailable")
         assert "Connection refused" in said and "management.url (CHARD_MANAGEMENT_URL)" in said, f"{path}: {said}"
-        shoot(browser, f"no-management{path.replace('/', '-')}")
 
 
-def test_without_redis_pages_say_so(house, new_monitor, browser):
+def test_without_redis_pages_say_so(house, new_monitor, page):
+    address = f"127.0.0.1:{own_port()}"
     beat = {"entries": {"tick": {"task": "some.tick", "schedule": "1h"}}}
-    one = new_monitor({"broker_interval": "300ms"}, broker=house.broker, backend="redis://127.0.0.1:9/0",
+    one = new_monitor({"broker_interval": "300ms"}, broker=house.broker, backend=f"redis://{address}/0",
                       top={"beat": beat})
-    browser.open(one.url.rstrip("/") + "/schedules")
-    said = browser.wait_text("main", "127.0.0.1:9")
-    shoot(browser, "no-redis-schedules")
+    page.open(one.url.rstrip("/") + "/schedules", 200, 503)
+    said = page.wait_text("main", address)
     assert "Redis" in said
     for path in ("/", "/tasks", "/workers", "/alerts"):
-        browser.open(one.url.rstrip("/") + path)
-        assert browser.text("h1"), path
-        shoot(browser, f"no-redis{path.replace('/', '-')}")
-    assert [line for line in browser.problems() if not ("503" in line or "ERR_ABORTED" in line)] == []
+        page.open(one.url.rstrip("/") + path, 200, 503)
+        assert page.text("h1"), path

@@ -16,8 +16,9 @@ from conftest import CHARD, Command, Workers, clean_environment, close
 from kombu.utils import json as kombu_json
 from support import catalogue, redis_tls
 from support.monitor import Monitor
-from support.page_fixtures import LOOKS, MARKS, _browser, browser, flaws, place, submit  # noqa: F401
+from support.page_fixtures import place  # noqa: F401
 from support.process import WorkerProcess
+from support.reader import Reader
 from support.services import ROOT
 from support.waiting import eventually
 
@@ -39,7 +40,6 @@ from chard_worker.state.commit_script import COMMIT  # noqa: E402
 pytestmark = pytest.mark.chard
 WAIT = 60
 LARGE = {"text": "compressible " * 500}
-in_browser = MARKS[1]
 
 
 @pytest.fixture(scope="module")
@@ -304,17 +304,14 @@ def test_the_monitor_deletes_only_the_version_that_it_showed(house, id):
     house.monitor.act("agent-delete", status=404, id=id)
 
 
-@in_browser
-def test_the_page_can_be_read_and_used(house, browser, cached, id):  # noqa: F811
-    for look in LOOKS:
-        found = flaws(browser, house.url, {"sessions": f"/sessions?id={cached}"}, look)
-        assert not found, json.dumps(found, indent=1)
+def test_a_session_is_looked_up_and_deleted_on_its_page(house, id):
     house.state.session(id).create({"n": 1})
-    browser.fill("#lookup input", id)
-    browser.click("#lookup button")
-    browser.wait_text("#document h2", id)
-    browser.click("#delete summary")
-    submit(browser, "#delete button", "Deleted the session")
+    page = Reader()
+    page.open(f"{house.url}/sessions")
+    page.fill("#lookup input", id)
+    page.click("#lookup button")
+    page.wait_text("#document h2", id)
+    page.submit("#delete button", "Deleted the session")
     assert house.state.session(id).read() is None
 
 

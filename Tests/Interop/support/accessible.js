@@ -1,4 +1,4 @@
-// What makes a page hard to use, as a list of lines: evaluated in the page by test_monitor_pages.py.
+// What makes a page hard to use, as a list of lines: evaluated in the page by page_fixtures.py.
 () => {
   const found = [];
   const visible = (element) => element.checkVisibility?.({ opacityProperty: true, visibilityProperty: true }) ?? true;

@@ -93,6 +93,10 @@ class Browser:
         """Until the expression is true. It is asked from here: a page's policy may forbid to evaluate texts in it."""
         eventually(lambda: self.evaluate(script), 30, every=0.05, what=script)
 
+    def until(self, condition, what, seconds=30):
+        """Until `condition()` is true on the open page, by its live updates; returns its value."""
+        return eventually(condition, seconds, every=0.2, what=what)
+
     @property
     def url(self):
         return self._do("url")

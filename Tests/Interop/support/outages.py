@@ -1,6 +1,7 @@
 """A whole system under one monitor, every way to break it, and what the Overview must then say.
 
-Tests/Cluster/test_outages.py runs the whole table, and test_monitor_outages.py a few rows.
+Tests/Cluster/test_outages.py runs the whole table, and test_monitor_outages.py and test_browser_incidents.py
+one row each.
 """
 import contextlib
 import json
@@ -29,6 +30,7 @@ from .monitor import Monitor
 from .page_fixtures import LOOKS, shoot
 from .process import WorkerProcess
 from .proxy import FaultProxy
+from .reader import Reader
 from .services import Services
 from .waiting import eventually
 
@@ -310,10 +312,10 @@ OUTAGES = {
 }
 
 
-def wait_for_headline(browser: Browser, wanted: str, seconds: float) -> None:
+def wait_for_headline(browser: Browser | Reader, wanted: str, seconds: float) -> None:
     """On the open page, by its live updates."""
     try:
-        eventually(lambda: wanted in browser.text(".verdict h1"), seconds, 0.2, f"the headline {wanted!r}")
+        browser.until(lambda: wanted in browser.text(".verdict h1"), f"the headline {wanted!r}", seconds)
     except AssertionError as error:
         raise AssertionError(f"{error}\n{browser.text('.verdict')}\n{browser.text('.strip')}") from None
 
@@ -328,10 +330,11 @@ def slow_pages(monitor: Monitor, pages: list[str], limit: float) -> dict[str, fl
     return slow
 
 
-def check(system: System, browser: Browser, name: str, headline_seconds: float, page_seconds: float) -> str:
-    """Runs one row of the table, and returns its times."""
+def check(system: System, browser: Browser | Reader, name: str, headline_seconds: float, page_seconds: float) -> str:
+    """Runs one row of the table, and returns its times. A row with a button needs a `Browser`."""
     outage, monitor, pages = OUTAGES[name], system.monitor, system.pages()
-    browser.look()
+    if isinstance(browser, Browser):
+        browser.look()
     browser.open(monitor.url)
     wait_for_headline(browser, "No problems", 90)
     with outage.fault(system):
@@ -344,14 +347,15 @@ def check(system: System, browser: Browser, name: str, headline_seconds: float, 
         assert outage.headline in monitor.json("/api/v1/overview")["status"]["headline"]
         if outage.dependency:
             dependency, state = outage.dependency.split()
-            browser.wait_for(f"!!document.querySelector('[data-key=\"d-{dependency}\"][data-state={state}]')")
+            browser.wait_text(f"[data-key='d-{dependency}'][data-state={state}]", "")
             sample = f'chard_dependency_state{{dependency="{dependency}",state="{state}"}} 1'
             assert sample in monitor.get("/metrics").text
         if outage.alert:
             subject = outage.dependency.partition(" ")[0] if outage.alert == "dependency" else ""
             monitor.eventually("/api/v1/alerts", lambda answer: any(
                 one["rule"] == outage.alert and subject in one["subject"] for one in answer.json["alerts"]), 30)
-        shoot(browser, f"outage-{name}")
+        if isinstance(browser, Browser):
+            shoot(browser, f"outage-{name}")
         if outage.button:
             # On a phone, the cause, the button and all dependencies are on the first screen.
             browser.look(**LOOKS["phone"])

@@ -11,14 +11,15 @@ import pytest
 
 from . import browser as browser_module
 from .looking import House
+from .reader import Reader
 
 SHOTS = os.environ.get("CHARD_TEST_SHOTS")
 FLAWS = (Path(__file__).parent / "accessible.js").read_text()
 # Not by a selector, for which Playwright puts a large script into each page.
+BURIED = (Path(__file__).parent / "buried_buttons.js").read_text()
 HEADING = """[document.querySelector('h1')].every(one =>
     one?.checkVisibility({visibilityProperty: true}) && one.offsetWidth > 0 && one.offsetHeight > 0)"""
 LOOKS = {"desk": {}, "phone": {"width": 390, "height": 844}}
-LOOK_CASES = list(LOOKS)
 MARKS = [pytest.mark.chard,
          pytest.mark.skipif(browser_module.missing() is not None, reason=str(browser_module.missing()))]
 
@@ -39,6 +40,13 @@ def house(place, services, tmp_path_factory, request):
                   **getattr(request.module, "HOUSE", {}))
     yield house
     house.close()
+
+
+@pytest.fixture
+def page(house, request):
+    """A `Reader` without cookies. The monitor's log is shown if the test fails."""
+    request.node.workers = [*getattr(request.node, "workers", []), house.monitor.process]
+    return Reader()
 
 
 @pytest.fixture(scope="module")
@@ -101,6 +109,8 @@ def flaws(browser, url, pages, look, enter=None):
             if lines:
                 found[f"{name}-{scheme}"] = lines
             shoot(browser, f"{name}-{look}-{scheme}")
+        if look == "desk" and (lines := browser.evaluate(BURIED)):
+            found[f"{name}-buttons"] = lines
     return found
 
 
