@@ -264,7 +264,7 @@ class TestOutage:
         return closing(outages.System(services, Management(services.management), folder, whole=False))
 
     def test_the_overview_names_a_pause_and_ends_it(self, house, browser):
-        outages.check(house, browser, "tasks paused", headline_seconds=60, page_seconds=5)
+        outages.check(house, browser, "tasks paused", headline_seconds=30, page_seconds=5)
 
 
 def row_of(browser: Browser, selector: str, text: str) -> list[str]:

@@ -1,7 +1,6 @@
 """A whole system under one monitor, every way to break it, and what the Overview must then say.
 
-Tests/Cluster/test_outages.py runs the whole table, and test_monitor_outages.py and test_browser_incidents.py
-one row each.
+test_monitor_outages.py runs the table, except for one row in test_browser_incidents.py.
 """
 import contextlib
 import json
