@@ -276,10 +276,14 @@ let package = Package(
             ],
             path: "Benchmarks/store-bench"
         ),
+        .target(name: "ChardTestClock", dependencies: ["ChardClient", "ChardIO"], path: "Tests/Clock"),
         .target(name: "ChardTestPorts", path: "Tests/Ports"),
         .target(name: "ChardTestPrograms", dependencies: ["ChardChildProcesses"], path: "Tests/Programs"),
         .testTarget(name: "ChardTestingTests", dependencies: ["ChardTesting", "CeleryWorker"]),
-        .testTarget(name: "SimulationTests", dependencies: ["ChardAMQP", "ChardEngine", "ChardIO", "ChardMemory", "ChardRedis"]),
+        .testTarget(
+            name: "SimulationTests",
+            dependencies: ["ChardAMQP", "ChardEngine", "ChardIO", "ChardMemory", "ChardRedis", "ChardTestClock"]
+        ),
         .testTarget(name: "CeleryProtocolTests", dependencies: ["CeleryProtocol"], resources: [.copy("Fixtures")]),
         .testTarget(
             name: "ConnectionsTests",
@@ -348,12 +352,18 @@ let package = Package(
             name: "SecurityTests",
             dependencies: ["ChardCrypto", "ChardMemory", "ChardTestPrograms", "ChardTesting", "ChardWeb"]
         ),
-        .testTarget(name: "GatewayTests", dependencies: ["ChardGateway", "ChardMemory", "ChardWeb"]),
+        .testTarget(
+            name: "GatewayTests",
+            dependencies: [
+                "ChardGateway", "ChardMemory", "ChardTestClock", "ChardWeb",
+                .product(name: "NIOEmbedded", package: "swift-nio"),
+            ]
+        ),
         .testTarget(
             name: "CeleryMonitorTests",
             dependencies: [
                 "CeleryMonitor", "CeleryProtocol", "CeleryWorker", "ChardAMQP", "ChardCompression", "ChardHTTP",
-                "ChardIO", "ChardRedis", "ChardWeb",
+                "ChardIO", "ChardMemory", "ChardRedis", "ChardTestClock", "ChardWeb",
                 .product(name: "GRDB", package: "GRDB.swift"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "Logging", package: "swift-log"),
@@ -363,7 +373,7 @@ let package = Package(
             name: "CeleryWorkerTests",
             dependencies: [
                 "CeleryProtocol", "CeleryWorker", "ChardAMQP", "ChardChildProcesses", "ChardCompression", "ChardHTTP",
-                "ChardIO", "ChardMemory", "ChardRedis",
+                "ChardIO", "ChardMemory", "ChardRedis", "ChardTestClock",
             ],
             resources: [.copy("Fixtures")]
         ),

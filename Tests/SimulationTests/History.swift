@@ -1,5 +1,6 @@
 import ChardEngine
 import ChardMemory
+import ChardTestClock
 import Synchronization
 
 /// Plays one scenario on the calling thread. The seed decides every choice, so a history can be repeated.

@@ -1,4 +1,5 @@
 import ChardEngine
+import ChardTestClock
 import Synchronization
 
 /// The code of every simulated task, in Swift or in Python. It records its runs in the ledger.

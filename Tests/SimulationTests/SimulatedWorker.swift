@@ -1,4 +1,5 @@
 import ChardMemory
+import ChardTestClock
 import Synchronization
 
 @testable import ChardEngine

@@ -1,4 +1,5 @@
 import ChardEngine
+import ChardTestClock
 import Foundation
 import Testing
 
@@ -13,7 +14,7 @@ struct SimulationTests {
             return
         }
         let count = Self.environment["CHARD_TEST_HISTORIES"].flatMap(Int.init) ?? 2000
-        let failures = try await Self.onThread {
+        let failures = try await VirtualClock.onThread {
             try stride(from: thread, to: count, by: Self.threads).compactMap { seed in
                 try History(seed: seed).play().first.map { "CHARD_TEST_SEED=\(seed): \($0)" }
             }
@@ -22,7 +23,7 @@ struct SimulationTests {
     }
 
     @Test func aSeedAlwaysGivesTheSameHistory() async throws {
-        let plays = try await Self.onThread {
+        let plays = try await VirtualClock.onThread {
             try (0..<2).map { _ in
                 try (0..<30).map { seed in
                     let history = History(seed: seed)
@@ -36,7 +37,7 @@ struct SimulationTests {
     }
 
     private static func explain(_ seed: Int) async throws {
-        let problems = try await onThread {
+        let problems = try await VirtualClock.onThread {
             var logger = Logger(label: "", factory: { StreamLogHandler.standardOutput(label: $0) })
             logger.logLevel = .debug
             let history = History(seed: seed, logger: logger)
@@ -52,13 +53,5 @@ struct SimulationTests {
             return problems
         }
         #expect(problems == [])
-    }
-
-    /// A history runs Swift tasks itself, so it must not be inside one.
-    private static func onThread<Value: Sendable>(_ body: @escaping @Sendable () throws -> Value) async throws -> Value
-    {
-        try await withCheckedThrowingContinuation { continuation in
-            Thread { continuation.resume(with: Result(catching: body)) }.start()
-        }
     }
 }

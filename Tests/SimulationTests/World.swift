@@ -1,6 +1,7 @@
 import ChardEngine
 import ChardMemory
 import ChardRedis
+import ChardTestClock
 import Synchronization
 
 /// What the processes of one history share.

@@ -1,0 +1,137 @@
+import ChardMemory
+import ChardTestClock
+import Synchronization
+
+@testable import ChardConfig
+@testable import ChardEngine
+
+struct TimedTask: CeleryTask {
+    typealias Output = Int
+    static let name = "timed"
+    /// How long it runs, in seconds.
+    var work = 0
+    var retries = 0
+}
+
+/// Real engines without faults or random choices, on which nothing takes time but a sleep. Times are milliseconds.
+final class TimedWorld {
+    private struct Worker {
+        let engine: Engine
+        let link: MemoryLink
+        let loops: [Task<Void, Never>]
+    }
+
+    private final class Record: Sendable {
+        let starts = Mutex<[Double]>([])
+        let interruptions = Atomic(0)
+    }
+
+    let clock = VirtualClock()
+    private let servers: MemoryServers
+    private let configuration: WorkerConfiguration
+    private let record = Record()
+    private var workers: [Worker] = []
+    private var tag: UInt64 = 0
+
+    /// When each attempt began.
+    var starts: [Double] { record.starts.withLock { $0 } }
+    /// The attempts that were told to stop.
+    var interruptions: Int { record.interruptions.load(ordering: .relaxed) }
+    var engine: Engine { workers[0].engine }
+    /// The states that workers have stored.
+    private(set) var states: [TaskState] = []
+
+    init(_ change: (inout TaskSettings, inout WorkerConfiguration) -> Void = { _, _ in }) throws {
+        var (task, queue, configuration) = (
+            TaskSettings(TimedTask.name), QueueSettings(name: "q"), WorkerConfiguration()
+        )
+        queue.retry.jitter = false
+        change(&task, &configuration)
+        configuration.catalogue = QueueCatalogue(queues: [queue], tasks: [task], defaultQueue: queue)
+        configuration.consumedQueues = [queue]
+        self.configuration = configuration
+        servers = MemoryServers(clock: clock)
+        try addWorker()
+    }
+
+    deinit {
+        while !workers.isEmpty { crash() }
+        run(until: Int(clock.elapsed))
+    }
+
+    func addWorker() throws {
+        let link = MemoryLink(to: servers)
+        let celery = celery(link)
+        celery.register(TimedTask.self) { [clock, record] task, context in
+            record.starts.withLock { $0.append(clock.elapsed) }
+            if context.retries < task.retries { throw context.retry() }
+            do {
+                if task.work > 0 { try await clock.sleep(for: .seconds(task.work)) }
+            } catch {
+                record.interruptions.add(1, ordering: .relaxed)
+                // Slow cleanup, so that only the hard time limit ends the attempt.
+                await clock.spawn { try? await clock.sleep(for: .seconds(task.work)) }.value
+            }
+            return 0
+        }
+        var options = Engine.Options()
+        options.isStepped = true
+        let engine = try Engine(celery, queues: configuration.consumedQueues, nodename: "w@\(tag)", options: options)
+        let loops = [clock.spawn { await engine.keepFlow() }, clock.spawn { await engine.keepLeases() }]
+        workers.append(Worker(engine: engine, link: link, loops: loops))
+    }
+
+    /// Cuts the oldest worker off from the servers for good.
+    func crash() {
+        let worker = workers.removeFirst()
+        worker.link.servers = MemoryServers(clock: clock)
+        for loop in worker.loops { loop.cancel() }
+    }
+
+    /// Runs a client's operation now. If it fails, the task that the test expects is missing.
+    func perform(_ operation: @escaping @Sendable (Celery) async throws -> Void) {
+        let client = celery(MemoryLink(to: servers))
+        clock.spawn { try? await operation(client) }
+        settle()
+    }
+
+    func send(_ task: TimedTask = TimedTask(), _ options: SendOptions = SendOptions()) {
+        perform { try await $0.send(task, options) }
+    }
+
+    func run(until time: Int) {
+        let end = VirtualClock.start + Int64(time) * 1000
+        settle()
+        while clock.wallTime < end {
+            clock.advance(to: min(end, clock.nextWakeUp ?? end, servers.broker { $0.nextDue } ?? end))
+            settle()
+        }
+    }
+
+    private func celery(_ link: MemoryLink) -> Celery {
+        let logger = Logger(label: "") { _ in SwiftLogNoOpLogHandler() }
+        return Celery(configuration: configuration, logger: logger, stores: link.stores(withLeases: true))
+    }
+
+    private func settle() {
+        servers.broker { $0.advance(to: clock.wallTime) }
+        while clock.step(choice: 0) || workers.contains(where: { $0.engine.step() || exchange($0.engine) }) {}
+    }
+
+    /// One turn of a worker's connection. Returns whether anything moved.
+    private func exchange(_ engine: Engine) -> Bool {
+        let output = engine.takeOutput()
+        for document in output.documents { servers.results { $0.store(document) } }
+        states += output.documents.map(\.status)
+        for answer in output.answers { engine.cleanUp(answer.cleanup, isConfirmed: true) }
+        for consumer in engine.consumers {
+            for queue in consumer.queues {
+                guard let entry = servers.broker({ $0.take(from: queue) }) else { continue }
+                tag += 1
+                engine.deliver(entry.message, redelivered: false, tag: tag, lane: consumer.lane)
+                return true
+            }
+        }
+        return !output.documents.isEmpty || !output.answers.isEmpty
+    }
+}
