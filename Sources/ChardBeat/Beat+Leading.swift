@@ -6,7 +6,7 @@ import Synchronization
 extension Beat {
     /// Sends what is due until the lease is lost or the task is cancelled.
     func sendWhileHeld(_ keeper: LeaseKeeper) async {
-        let watching = Task { await watchRuns() }
+        let watching = clock.spawn { await self.watchRuns() }
         defer { watching.cancel() }
         var term: BeatTerm?
         while keeper.isHeld, !Task.isCancelled {
@@ -19,7 +19,7 @@ extension Beat {
                     current = try await BeatTerm(self, keeper)
                 }
                 // What has begun is ended in order, even when the beat is told to stop meanwhile.
-                (current, pause) = try await Task { [current] in
+                (current, pause) = try await Task(executorPreference: clock.executor) { [current] in
                     var next = current
                     let pause = try await next.tick()
                     return (next, pause)
@@ -35,7 +35,7 @@ extension Beat {
                 note(problem: "the scheduler failed: \(error)")
                 if !Task.isCancelled { logger.error("beat: The scheduler failed, trying again: \(error)") }
             }
-            try? await Task.sleep(for: min(pause, maxInterval))
+            try? await clock.sleep(for: min(pause, maxInterval))
         }
     }
 }

@@ -15,6 +15,7 @@ public final class Beat: Service {
     let store: any BeatStore
     let sender: BeatSender
     let logger: Logger
+    let clock: any EngineClock
     let shutdown = Shutdown()
     let condition = Mutex(BeatCondition())
     /// Runs that the broker has confirmed, and when the last of them was, in seconds since 1970.
@@ -56,6 +57,7 @@ public final class Beat: Service {
         self.store = store
         sender = BeatSender(celery: celery, prefix: configuration.beatPrefix)
         logger = celery.logger
+        clock = celery.clock
         name = "beat-\(celery.processID)@\(Hostname.full)"
     }
 
@@ -65,7 +67,7 @@ public final class Beat: Service {
         if settings.entries.isEmpty {
             logger.warning("beat: beat.entries is empty; only periodic tasks added with `chard beat set` will be sent")
         }
-        let leading = Task { await contend() }
+        let leading = clock.spawn { await self.contend() }
         shutdown.onBegin { leading.cancel() }
         await withTaskCancellationHandler {
             await withGracefulShutdownHandler {
@@ -89,7 +91,8 @@ public final class Beat: Service {
             ttl: settings.lockTTL,
             logger: logger,
             name: "beat",
-            deed: "is the leader"
+            deed: "is the leader",
+            clock: clock
         )
         await election.run { standing in
             condition.withLock { condition in

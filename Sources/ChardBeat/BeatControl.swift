@@ -69,10 +69,12 @@ public struct BeatControl: Sendable {
         return true
     }
 
-    func isPaused(_ name: String) async throws -> Bool { try await store.pauses()[name]?.isOver(at: Self.now) == false }
+    func isPaused(_ name: String) async throws -> Bool {
+        try await store.pauses()[name]?.isOver(at: sender.now) == false
+    }
 
     /// Stores a pause that ends now. It tells a scheduler that was down not to catch up on the time before.
-    func skipMissedRuns(of name: String) async throws { try await store.set(BeatPause(until: Self.now), of: name) }
+    func skipMissedRuns(of name: String) async throws { try await store.set(BeatPause(until: sender.now), of: name) }
 
     /// All entries: those of queues.yaml, and what was set while beats run.
     ///

@@ -57,7 +57,7 @@ public struct BeatListing: Sendable {
         } else {
             memory = BeatMemory()
         }
-        let now = Timestamp(microsecondsSince1970: WallClock.microseconds)
+        let now = Timestamp(microsecondsSince1970: celery.clock.wallTime)
         let resumed = pauses.compactMapValues { $0.isOver(at: now) ? $0.until : nil }
         pauses = pauses.filter { !$0.value.isOver(at: now) }
         rows = entries.map { entry in

@@ -11,6 +11,8 @@ struct BeatSender: Sendable {
     /// The time for which a run is that was sent later for a span of the past.
     static let timeHeader = "scheduled_at"
 
+    var now: Timestamp { Timestamp(microsecondsSince1970: celery.clock.wallTime) }
+
     /// Publishes the run; returns when the broker has confirmed it.
     ///
     /// - Parameters:

@@ -12,10 +12,10 @@ struct BeatTerm: Sendable {
         /// A run that was begun and not confirmed; no other is begun before it is sent.
         var pending: Timestamp?
         /// Pending runs are not sent again before that.
-        var retryAt: ContinuousClock.Instant?
+        var retryAt: MonotonicTime?
         var failures = 0
         /// The entry waits for the end of its last run, and is looked at again then.
-        var waitsUntil: ContinuousClock.Instant?
+        var waitsUntil: MonotonicTime?
     }
 
     private let beat: Beat
@@ -39,13 +39,13 @@ struct BeatTerm: Sendable {
                 if memory.last[entry.name] != nil { try await beat.store.forget(entry.name, lease: keeper.lease) }
                 continue
             }
-            var last = Self.now
+            var last = beat.sender.now
             if let stored = memory.last[entry.name], stored.fingerprint == entry.fingerprint {
                 last = stored.time
             } else {
                 try await reset(entry, to: last)
             }
-            try await beat.store.noteGrid(of: entry, last: last, now: Self.now)
+            try await beat.store.noteGrid(of: entry, last: last, now: beat.sender.now)
             var item = Item(entry: entry, last: last, pending: memory.pending[entry.name])
             item.next = entry.next(after: last, anchor: last)
             try await beat.overlaps.adopt(entry, lastRun: memory.begun[entry.name] ?? nil)
@@ -64,7 +64,7 @@ struct BeatTerm: Sendable {
         } else if try await beat.store.importMark() != importMark {
             self = try await BeatTerm(beat, keeper)
         }
-        let now = Self.now
+        let now = beat.sender.now
         var jobs: [Int: [Timestamp]] = [:]
         let pauses = try await beat.store.pauses()
         for index in items.indices {
@@ -88,7 +88,7 @@ struct BeatTerm: Sendable {
     private mutating func isHeldUp(_ index: Int, _ now: Timestamp) async throws -> Bool {
         let (item, entry) = (items[index], items[index].entry)
         guard entry.overlap != .allow, item.pending == nil, let next = item.next, next <= now else { return false }
-        if let waitsUntil = item.waitsUntil, waitsUntil > .now { return true }
+        if let waitsUntil = item.waitsUntil, waitsUntil > beat.clock.now { return true }
         items[index].waitsUntil = nil
         guard let time = dueRuns(item, now).runs.first else { return false }
         let run = beat.sender.run(beat.sender.id(of: entry.name, at: time), of: entry)
@@ -106,7 +106,7 @@ struct BeatTerm: Sendable {
             try await leaveOut(index, now, reason)
         case .queue, .allow:
             if item.waitsUntil == nil { beat.logger.notice("Scheduler: \(entry.name) is waiting because \(reason)") }
-            items[index].waitsUntil = .now + .seconds(1)
+            items[index].waitsUntil = beat.clock.now.advanced(by: .seconds(1))
         }
         return true
     }
@@ -127,7 +127,7 @@ struct BeatTerm: Sendable {
     /// The runs to send of one entry; nil when nothing is to be done.
     private mutating func due(_ index: Int, _ now: Timestamp) -> [Timestamp]? {
         let item = items[index]
-        if item.pending != nil { return (item.retryAt ?? .now) <= .now ? [] : nil }
+        if item.pending != nil { return item.retryAt.map { $0 > beat.clock.now } == true ? nil : [] }
         guard let next = item.next, next <= now else { return nil }
         let due = dueRuns(item, now)
         if due.dropped > 0 {
@@ -179,18 +179,18 @@ struct BeatTerm: Sendable {
         }
         items[index].failures += 1
         // An attempt waits for the broker by itself; once that is there again, this is how late the run may be.
-        items[index].retryAt = .now + .seconds(min(2, items[index].failures))
+        items[index].retryAt = beat.clock.now.advanced(by: .seconds(min(2, items[index].failures)))
         items[index].last = pending
         let entry = items[index].entry
         items[index].next = entry.next(after: pending, anchor: pending)
     }
 
     private func pause() -> Duration {
-        let now = Self.now
-        let instant = ContinuousClock.now
+        let now = beat.sender.now
+        let instant = beat.clock.now
         let pauses = items.compactMap { item -> Duration? in
-            if item.pending != nil { return (item.retryAt ?? instant) - instant }
-            if let waitsUntil = item.waitsUntil { return waitsUntil - instant }
+            if item.pending != nil { return .nanoseconds((item.retryAt ?? instant).nanoseconds(since: instant)) }
+            if let waitsUntil = item.waitsUntil { return .nanoseconds(waitsUntil.nanoseconds(since: instant)) }
             return item.next.map { .microseconds($0.microsecondsSince1970 - now.microsecondsSince1970) }
         }
         return max(.zero, pauses.min() ?? .seconds(3600))
@@ -213,6 +213,4 @@ struct BeatTerm: Sendable {
     private func reset(_ entry: BeatEntry, to time: Timestamp) async throws {
         try await beat.store.reset(entry.name, to: time, fingerprint: entry.fingerprint, lease: keeper.lease)
     }
-
-    private static var now: Timestamp { Timestamp(microsecondsSince1970: WallClock.microseconds) }
 }

@@ -54,9 +54,9 @@ extension BeatControl {
         // A run that Chard has sent is more recent than the old scheduler's.
         if case .create = plan.action {} else if try await store.memory().begun[name] ?? nil != nil { return plan }
         guard let last = schedule.lastRun else { return plan }
-        plan.lastRun = min(last, Self.now)
-        if plan.entry.isEnabled, let next = plan.entry.next(after: last, anchor: last), next <= Self.now,
-            plan.entry.endTime.map({ $0 > Self.now }) != false
+        plan.lastRun = min(last, sender.now)
+        if plan.entry.isEnabled, let next = plan.entry.next(after: last, anchor: last), next <= sender.now,
+            plan.entry.endTime.map({ $0 > sender.now }) != false
         {
             plan.notes.append(
                 "it has been due since \(BeatListing.text(next, in: plan.entry.zone)) and will run at once"

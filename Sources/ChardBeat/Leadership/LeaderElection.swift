@@ -19,9 +19,18 @@ package struct LeaderElection: Sendable {
     let name: String
     /// What the leader does, e.g. `sends`.
     let deed: String
+    private let clock: any EngineClock
     private let troubles: Troubles
 
-    package init(lock: any LeaderLock, ttl: Duration, logger: Logger, name: String, deed: String) {
+    package init(
+        lock: any LeaderLock,
+        ttl: Duration,
+        logger: Logger,
+        name: String,
+        deed: String,
+        clock: any EngineClock
+    ) {
+        self.clock = clock
         self.lock = lock
         self.ttl = ttl
         self.logger = logger
@@ -48,7 +57,7 @@ package struct LeaderElection: Sendable {
             var pause = Duration.seconds(1)
             guard isFit() else {
                 note(.waiting)
-                try? await Task.sleep(for: pause)
+                try? await clock.sleep(for: pause)
                 continue
             }
             do {
@@ -69,19 +78,19 @@ package struct LeaderElection: Sendable {
                 note(.failing("cannot acquire the leader lock: \(error)"))
                 if !Task.isCancelled { troubles.note("\(name): Cannot acquire the leader lock", error) }
             }
-            if pause > .zero { try? await Task.sleep(for: pause) }
+            if pause > .zero { try? await clock.sleep(for: pause) }
         }
     }
 
     private func hold(_ lease: LeaderLease, _ lead: (LeaseKeeper) async -> Void) async {
         let keeper = LeaseKeeper(lease, lock: lock, troubles: troubles)
-        let renewal = Task { await keeper.run(every: ttl / 3) }
+        let renewal = clock.spawn { await keeper.run(every: ttl / 3, on: clock) }
         await lead(keeper)
         let isGivenUp = keeper.isHeld
         renewal.cancel()
         await renewal.value
         // Not cancelled with us: the others should not have to wait for the end of the lease.
-        if keeper.isHeld { await Task { await lock.release(keeper.lease) }.value }
+        if keeper.isHeld { await clock.spawn { await lock.release(keeper.lease) }.value }
         guard !Task.isCancelled else { return }
         let event = isGivenUp ? "Released the leader lock so that another instance can lead" : "Lost the leader lock"
         logger.warning("\(name): \(event); on standby until the lock is acquired again")

@@ -3,6 +3,9 @@
 /// What the leader writes to must not trust it blindly. Each lease has a fencing number, larger than that of all leases
 /// before it, and a store such as ``BeatStore`` refuses the holder of an older one, however long it had been asleep.
 package protocol LeaderLock: Sendable {
+    /// The time on the clock of its leases. That clock must go on while the machine is suspended, as the lock's own does.
+    var now: ContinuousClock.Instant { get }
+
     /// Tries to take the lock, without waiting for it.
     func acquire() async throws -> LeaderLockAttempt
 

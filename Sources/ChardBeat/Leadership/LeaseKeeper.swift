@@ -15,7 +15,7 @@ package final class LeaseKeeper: Sendable {
     package var lease: LeaderLease { state.withLock { $0.lease } }
 
     /// A process that was stopped finds its lease run out when it wakes, before it has asked anybody.
-    package var isHeld: Bool { state.withLock { !$0.isLost && ContinuousClock.now < $0.lease.validUntil } }
+    package var isHeld: Bool { state.withLock { !$0.isLost && lock.now < $0.lease.validUntil } }
 
     func checkHeld() throws(BeatError) {
         guard isHeld else { throw .fenced }
@@ -24,9 +24,9 @@ package final class LeaseKeeper: Sendable {
     func lose() { state.withLock { $0.isLost = true } }
 
     /// Renews until the lease is lost or the task is cancelled.
-    func run(every interval: Duration) async {
+    func run(every interval: Duration, on clock: any EngineClock) async {
         var pause = interval
-        while isHeld, (try? await Task.sleep(for: pause)) != nil {
+        while isHeld, (try? await clock.sleep(for: pause)) != nil {
             do {
                 guard let renewed = try await lock.renew(lease) else { return lose() }
                 state.withLock { $0.lease = renewed }

@@ -35,7 +35,7 @@ extension BeatControl {
         let entry = try await entry(name)
         try Self.checkPast(from)
         var (times, last) = ([Timestamp](), from.advanced(by: .microseconds(-1)))
-        let (grids, end) = (try await grids(of: entry, start: from), min(to, Self.now))
+        let (grids, end) = (try await grids(of: entry, start: from), min(to, sender.now))
         while let next = entry.pastTime(after: last, on: grids), next < end {
             guard times.count < limit else {
                 throw CeleryError.notRunning(
@@ -167,7 +167,7 @@ extension BeatControl {
             } else if !hasYielded, try await isDue(entry) {
                 // The scheduler tries every second, and its run goes first.
                 hasYielded = true
-                try await Task.sleep(for: .milliseconds(1500))
+                try await celery.clock.sleep(for: .milliseconds(1500))
             } else {
                 let attempt = try await attempt(of: entry, at: time, lost: lost)
                 guard attempt.state.isNeeded else { return attempt }
@@ -180,7 +180,7 @@ extension BeatControl {
 
     private func isDue(_ entry: BeatEntry) async throws -> Bool {
         guard let last = try await store.memory().last[entry.name]?.time else { return false }
-        return entry.next(after: last, anchor: last).map { $0 <= Self.now } == true
+        return entry.next(after: last, anchor: last).map { $0 <= sender.now } == true
     }
 
     private static func checkPast(_ time: Timestamp) throws {

@@ -115,7 +115,7 @@ extension BeatControl {
         let isInFile = settings.entries.contains { $0.name == name }
         var since = isInFile ? nil : try await store.liveEntries()[name].flatMap { LiveEntry(text: $0)?.since }
         let isNew = !isInFile && since == nil
-        if isNew { since = Self.now }
+        if isNew { since = sender.now }
         let live = LiveEntry(since: since, map)
         var entry = try BeatEntry(name, definition: live.definition, in: settings.zone)
         (entry.isLive, entry.since) = (true, since)

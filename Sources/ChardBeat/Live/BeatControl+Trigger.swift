@@ -20,7 +20,7 @@ extension BeatControl {
         waiting: ((BeatBlocker) -> Void)? = nil
     ) async throws -> String {
         let entry = try await entry(name)
-        let now = Self.now
+        let now = sender.now
         let id = sender.id(of: name, at: now)
         var replaced: String?
         while entry.overlap != .allow,
@@ -69,7 +69,7 @@ extension BeatControl {
     func waitForEnd(of run: CurrentRun, _ entry: BeatEntry, _ waiting: (BeatBlocker) -> Void) async throws {
         waiting(BeatBlocker(run))
         while try await overlaps.refresh(entry)?.id == run.id, try await !overlaps.finder.hasResult(run.id) {
-            try await Task.sleep(for: .milliseconds(200))
+            try await celery.clock.sleep(for: .milliseconds(200))
         }
     }
 
@@ -77,7 +77,7 @@ extension BeatControl {
     private func confirmed(_ entry: BeatEntry) async throws -> CurrentRun? {
         while let run = try await overlaps.refresh(entry) {
             guard run.state == .missing else { return run }
-            try await Task.sleep(for: .milliseconds(200))
+            try await celery.clock.sleep(for: .milliseconds(200))
         }
         return nil
     }

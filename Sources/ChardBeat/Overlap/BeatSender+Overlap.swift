@@ -2,8 +2,8 @@ import CeleryProtocol
 
 extension BeatSender {
     /// The record of a run that is about to be sent.
-    func run(_ id: String, of entry: BeatEntry, sent: Timestamp = BeatControl.now) -> CurrentRun {
-        let options = entry.options
+    func run(_ id: String, of entry: BeatEntry, sent: Timestamp? = nil) -> CurrentRun {
+        let (options, sent) = (entry.options, sent ?? now)
         let queue = try? celery.configuration.catalogue.destination(
             ofTask: entry.task,
             queue: options.queue,

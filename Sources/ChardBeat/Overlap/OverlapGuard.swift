@@ -46,7 +46,7 @@ struct OverlapGuard: Sendable {
         guard let text = try await store.currentRun(of: entry.name), let run = CurrentRun(text: text),
             run.state != .ended
         else { return nil }
-        let now = BeatControl.now.secondsSince1970
+        let now = sender.now.secondsSince1970
         // The second case is a time from a clock that was ahead.
         guard run.nextCheck <= now || run.nextCheck > now + 60 else { return run }
         let checked = try await finder.check(run, of: entry)

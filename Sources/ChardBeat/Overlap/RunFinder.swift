@@ -7,13 +7,15 @@ struct RunFinder: Sendable {
     /// The levels of Celery's native delayed delivery.
     private static let celeryDelayLevels = 0..<28
 
+    /// Seconds since 1970.
+    private var now: Double { Double(celery.clock.wallTime) / 1e6 }
+
     func hasResult(_ id: String) async throws -> Bool { try await celery.results?.meta(of: id)?.status.isReady == true }
 
     /// Searches once, and returns the run with what was learned.
     func check(_ run: CurrentRun, of entry: BeatEntry) async throws -> CurrentRun {
         var run = run
         let evidence = try await evidence(of: run, entry)
-        let now = BeatControl.now.secondsSince1970
         if run.update(with: evidence, timeLimit: entry.options.hardTimeLimit?.secondsValue, now: now) {
             run.marker = try await sendMarker(behind: run, entry)
         }
@@ -27,12 +29,12 @@ struct RunFinder: Sendable {
         if status?.isReady == true { return RunEvidence(hasEnded: true) }
         let hidden = try await celery.hiddenPlace(of: run.id)
         // A process that started before its entry was watched has no record.
-        let isYoung = BeatControl.now.secondsSince1970 - run.sent < CurrentRun.longestDoubt
+        let isYoung = now - run.sent < CurrentRun.longestDoubt
         if hidden == .process || run.state == .process && isYoung {
             return RunEvidence(hasEnded: mayHaveMissedResult(of: run), place: .process)
         }
         let isRevoked = try await celery.isRevoked(run.id) == true
-        found.cannotStart = isRevoked || run.expires.map { $0 < BeatControl.now.secondsSince1970 } == true
+        found.cannotStart = isRevoked || run.expires.map { $0 < now } == true
 
         // In the order in which a message passes them: the queue, a worker, and the places where workers put it.
         let queue = try await celery.occupancy(of: run.queue) ?? (messages: 0, consumers: 0)
@@ -88,7 +90,7 @@ struct RunFinder: Sendable {
     /// Only its result shows the end of a process, and that may have expired while no beat was running.
     private func mayHaveMissedResult(of run: CurrentRun) -> Bool {
         guard let lifetime = celery.configuration.resultBackend.expires?.secondsValue else { return false }
-        return BeatControl.now.secondsSince1970 - (run.checked ?? run.sent) > max(lifetime, 60)
+        return now - (run.checked ?? run.sent) > max(lifetime, 60)
     }
 
     /// Without permission for remote control, all workers count as silent.

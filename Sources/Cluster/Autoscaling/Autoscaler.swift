@@ -59,7 +59,8 @@ package final class Autoscaler: Sendable {
             ttl: settings.lockTTL,
             logger: logger,
             name: "autoscaler",
-            deed: "is the leader"
+            deed: "is the leader",
+            clock: celery.clock
         )
     }
 

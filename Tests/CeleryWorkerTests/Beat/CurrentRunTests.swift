@@ -54,6 +54,10 @@ struct CurrentRunTests {
     @Test func aWorkerThatFallsSilentGetsTimeToFinish() {
         let (running, silence) = (run((1, RunEvidence(place: .running, worker: "w"))), RunEvidence())
         #expect(run(from: running, (2, silence), (59, silence)).state == .unconfirmed)
+        #expect(run(from: running, (60.999, silence)).state == .unconfirmed)
+        #expect(run(from: running, (61, silence)).state == .missing)
+        #expect(run(from: running, limit: 600, (600.999, silence)).state == .unconfirmed)
+        #expect(run(from: running, limit: 600, (601, silence)).state == .missing)
         #expect(run(from: running, (62, silence), (63, silence)).state == .ended)
         #expect(run(from: running, limit: 600, (62, silence), (599, silence)).state == .unconfirmed)
         #expect(run(from: running, (2, nowhere), (3, nowhere)).state == .ended, "it has replied, and has no such task")
@@ -62,7 +66,13 @@ struct CurrentRunTests {
     @Test func aSilentConsumerBlocksForADayAtMost() {
         let doubt = RunEvidence(isIncomplete: true)
         #expect(run((1, doubt), (86_000, doubt)).state == .unconfirmed)
+        #expect(run((86_399.999, doubt)).state == .unconfirmed)
+        #expect(run((86_400, doubt)).state == .missing)
         #expect(run((86_401, doubt), (86_402, doubt)).state == .ended)
+    }
+
+    @Test func aLongRunIsSearchedForEveryTenSeconds() {
+        #expect(run((3600, RunEvidence(place: .running, worker: "w"))).nextCheck == 3610)
     }
 
     @Test func itIsStoredAsItIs() {

@@ -1,3 +1,4 @@
+import ChardTestClock
 import Logging
 import Synchronization
 import Testing
@@ -10,6 +11,8 @@ private final class FreeLock: LeaderLock {
     let acquired = Atomic<Int>(0)
     let released = Atomic<Int>(0)
     let isFit = Atomic<Bool>(true)
+
+    var now: ContinuousClock.Instant { .now }
 
     func acquire() async throws -> LeaderLockAttempt {
         let fence = acquired.add(1, ordering: .relaxed).newValue
@@ -24,15 +27,16 @@ private final class FreeLock: LeaderLock {
 @Suite("Who asks for a leader's lock", .timeLimit(.minutes(5)))
 struct LeaderElectionTests {
     @Test func whoIsNotFitLeavesItToOthers() async throws {
-        let lock = FreeLock()
+        let (lock, clock) = (FreeLock(), VirtualClock())
         let election = LeaderElection(
             lock: lock,
             ttl: .seconds(60),
             logger: Logger(label: "test"),
             name: "n",
-            deed: "leads"
+            deed: "leads",
+            clock: clock
         )
-        let running = Task {
+        let running = clock.spawn {
             await election.run { _ in
             } isFit: {
                 lock.isFit.load(ordering: .relaxed)
@@ -40,13 +44,11 @@ struct LeaderElectionTests {
                 lock.isFit.store(false, ordering: .relaxed)
             }
         }
-        while lock.released.load(ordering: .relaxed) == 0 { try await Task.sleep(for: .milliseconds(10)) }
-        try await Task.sleep(for: .milliseconds(1500))
+        try await clock.advance(by: .milliseconds(1500))
         #expect(lock.acquired.load(ordering: .relaxed) == 1)
+        #expect(lock.released.load(ordering: .relaxed) == 1)
         lock.isFit.store(true, ordering: .relaxed)
-        while lock.released.load(ordering: .relaxed) == 1 { try await Task.sleep(for: .milliseconds(10)) }
+        #expect(try await clock.around(.seconds(2)) { lock.acquired.load(ordering: .relaxed) } == [1, 2])
         running.cancel()
-        await running.value
-        #expect(lock.acquired.load(ordering: .relaxed) == 2)
     }
 }

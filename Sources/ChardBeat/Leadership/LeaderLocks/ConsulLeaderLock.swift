@@ -26,10 +26,12 @@ struct ConsulLeaderLock: LeaderLock {
         self.ttl = ttl
     }
 
+    var now: ContinuousClock.Instant { .now }
+
     func acquire() async throws -> LeaderLockAttempt {
         let entry = try await client.entry(key)
         guard entry?.session == nil else { return .taken(retryAfter: .seconds(1)) }
-        let start = ContinuousClock.now
+        let start = now
         let session = try await client.createSession(name: "leader: \(key)", ttl: ttl, lockDelay: ttl / 2)
         let last = entry.map { Self.fence(of: $0.text) } ?? 0
         let fence = max(last + 1, Int(WallClock.microseconds / 1000))
@@ -48,7 +50,7 @@ struct ConsulLeaderLock: LeaderLock {
     }
 
     func renew(_ lease: LeaderLease) async throws -> LeaderLease? {
-        let start = ContinuousClock.now
+        let start = now
         guard try await client.renewSession(lease.token) else { return nil }
         // A session outlives a lock that somebody deleted.
         guard try await client.entry(key)?.session == lease.token else { return nil }

@@ -33,10 +33,12 @@ package final class KubernetesLeaderLock: LeaderLock {
         return words.isEmpty ? "chard" : words.joined(separator: "-")
     }
 
+    package var now: ContinuousClock.Instant { .now }
+
     package func acquire() async throws -> LeaderLockAttempt {
         var lease = try await client.lease(named: name) ?? KubernetesLease(name: name)
         if let holder = lease.holder, holder != identity, !hasExpired(lease) { return .taken(retryAfter: .seconds(1)) }
-        let (start, now) = (ContinuousClock.now, WallClock.microseconds)
+        let (start, now) = (self.now, WallClock.microseconds)
         var annotations = lease.metadata.annotations ?? [:]
         let last = annotations[Self.fenceAnnotation].flatMap { Int($0) } ?? 0
         let fence = max(last &+ 1, Int(now / 1000))
@@ -54,7 +56,7 @@ package final class KubernetesLeaderLock: LeaderLock {
     }
 
     private func hasExpired(_ lease: KubernetesLease) -> Bool {
-        let (version, now) = (lease.metadata.resourceVersion, ContinuousClock.now)
+        let (version, now) = (lease.metadata.resourceVersion, self.now)
         let duration = lease.spec?.leaseDurationSeconds.map { Duration.seconds($0) } ?? ttl
         return seen.withLock { seen in
             if let seen, seen.version == version { return now - seen.since >= duration }
@@ -64,7 +66,7 @@ package final class KubernetesLeaderLock: LeaderLock {
     }
 
     package func renew(_ held: LeaderLease) async throws -> LeaderLease? {
-        let start = ContinuousClock.now
+        let start = now
         // A conflict may only be a changed label, so read it again.
         for _ in 0..<3 {
             guard var lease = try await client.lease(named: name), lease.holder == identity else { return nil }

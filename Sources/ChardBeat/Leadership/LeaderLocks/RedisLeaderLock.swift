@@ -22,6 +22,8 @@ struct RedisLeaderLock: LeaderLock {
         fenceKey = prefix + "fence"
     }
 
+    var now: ContinuousClock.Instant { .now }
+
     func holder() async throws -> String? {
         try await client.send(RedisCommand("GET", key: lockKey)).text.map(LeaderRecord.holder)
     }
@@ -58,7 +60,7 @@ struct RedisLeaderLock: LeaderLock {
     )
 
     func acquire() async throws -> LeaderLockAttempt {
-        let start = ContinuousClock.now
+        let start = now
         let reply = try await client.evaluate(
             Self.acquireScript,
             keys: [lockKey, fenceKey, leaderKey],
@@ -72,7 +74,7 @@ struct RedisLeaderLock: LeaderLock {
     }
 
     func renew(_ lease: LeaderLease) async throws -> LeaderLease? {
-        let start = ContinuousClock.now
+        let start = now
         let reply = try await client.evaluate(
             Self.renewScript,
             keys: [lockKey],

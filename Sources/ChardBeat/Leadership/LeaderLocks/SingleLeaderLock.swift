@@ -2,8 +2,10 @@
 package struct SingleLeaderLock: LeaderLock {
     package init() {}
 
+    package var now: ContinuousClock.Instant { .now }
+
     package func acquire() -> LeaderLockAttempt {
-        .held(LeaderLease(token: "single", fence: 1, validUntil: .now + .seconds(10 * 365 * 86_400)))
+        .held(LeaderLease(token: "single", fence: 1, validUntil: now + .seconds(10 * 365 * 86_400)))
     }
 
     package func renew(_ lease: LeaderLease) -> LeaderLease? { lease }
