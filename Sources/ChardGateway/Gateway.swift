@@ -49,10 +49,12 @@ final class GatewaySite: Sendable {
     let redis: RedisClient
     /// The start of every Redis key of the gateway.
     let prefix: String
+    /// Timers of connections use their event loop's clock instead, and rules that replicas share use Redis' clock.
+    let clock: any EngineClock
 
     var logger: Logger { celery.logger }
 
-    init(celery: Celery, settings: GatewaySettings) throws(GatewayError) {
+    init(celery: Celery, settings: GatewaySettings, clock: any EngineClock = SystemClock()) throws(GatewayError) {
         guard let results = celery.results else {
             throw GatewayError(
                 "cannot start the gateway without Redis: it stores tasks and limits there; set result_backend.url"
@@ -60,6 +62,7 @@ final class GatewaySite: Sendable {
         }
         self.settings = settings
         self.celery = celery
+        self.clock = clock
         var options = RedisClientOptions(timeout: settings.timeout)
         options.connection.clientName = "chard-gateway"
         options.connection.awaitsReplica = results.client.url.hasSuccessors

@@ -1,4 +1,6 @@
 import CeleryWorker
+import ChardRedis
+import Foundation
 import Testing
 
 @testable import ChardConfig
@@ -16,6 +18,16 @@ enum AccessFixture {
         return settings
     }
 
+    static let redisURL = ProcessInfo.processInfo.environment["CHARD_TEST_REDIS_URL"]
+
+    /// A gateway's site under a key prefix of its own in the tests' Redis.
+    static func site(_ yaml: String, clock: any EngineClock = SystemClock()) throws -> GatewaySite {
+        var configuration = WorkerConfiguration()
+        configuration.resultBackend.url = try RedisURL(try #require(redisURL))
+        configuration.resultBackend.keyPrefix = "gateway-\(UUID().uuidString):"
+        return try GatewaySite(celery: Celery(configuration: configuration), settings: settings(yaml), clock: clock)
+    }
+
     /// The client `shop`, with these settings.
     static func client(_ yaml: String, beside: String = "") throws -> GatewayClient {
         try #require(try settings("clients: {shop: {\(yaml)}}\n\(beside)").access.clients["shop"])
@@ -25,5 +37,11 @@ enum AccessFixture {
     static func problem(_ body: () async throws -> Void) async -> Problem? {
         do { try await body() } catch { return error as? Problem }
         return nil
+    }
+}
+
+extension Trait where Self == ConditionTrait {
+    static var needsRedis: Self {
+        .enabled(if: AccessFixture.redisURL != nil, "CHARD_TEST_REDIS_URL is not set; `make test` starts a Redis")
     }
 }

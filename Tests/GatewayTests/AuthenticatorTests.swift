@@ -10,7 +10,7 @@ import Testing
 @Suite struct AuthenticatorTests {
     private static let secret = "a secret of at least 32 characters"
     private static let token = "the static key of the shop"
-    private let now = WallClock.seconds
+    private let now = WallClock.seconds.rounded(.down)
 
     private func authenticator(findKey: @escaping @Sendable (String) -> APIKey? = { _ in nil }) throws -> Authenticator
     {
@@ -42,7 +42,7 @@ import Testing
 
     @Test func aStaticKeyIsComparedWithItsDigest() async throws {
         let authenticator = try authenticator()
-        #expect(try await authenticator.client(for: "bearer  \(Self.token)").name == "shop")
+        #expect(try await authenticator.client(for: "bearer  \(Self.token)", now: now).name == "shop")
         let digest = TokenDigest(of: Self.token).setting
         for header in [
             nil, "", "Bearer", "Bearer ", "Basic \(Self.token)", "Bearer \(digest)", "Bearer ..", "Bearer é",
@@ -61,6 +61,7 @@ import Testing
         #expect(try await authenticator.client(for: "Bearer \(secret)", now: now).name == "bank")
         #expect(await denial(authenticator, "Bearer \(secret.dropLast())x").contains("unknown or revoked"))
         isRevoked.store(true, ordering: .relaxed)
+        #expect(try await authenticator.client(for: "Bearer \(secret)", now: now + 0.999).name == "bank")
         #expect(await denial(authenticator, "Bearer \(secret)", after: 1).contains("unknown or revoked"))
     }
 
@@ -79,8 +80,8 @@ import Testing
 
     @Test func aJWTActsAsTheClientOfItsSubjectUntilItExpires() async throws {
         let authenticator = try authenticator()
-        #expect(try await authenticator.client(for: jwt(), now: now + 290).name == "shop")
-        #expect(await denial(authenticator, jwt(), after: 361).contains("expired"))
+        #expect(try await authenticator.client(for: jwt(), now: now + 359.999).name == "shop")
+        #expect(await denial(authenticator, jwt(), after: 360).contains("expired"))
     }
 
     @Test func otherJWTsAreRejected() async throws {

@@ -21,15 +21,14 @@ import Testing
 
     @Test func tasksThatCanStillRunCount() {
         #expect(!isOver("15000  q", .unknown))
+        #expect(!isOver("10001  q", .running), "a millisecond before the timeout")
         #expect(!isOver("15000  q", .running, purged: 16_000))
         #expect(!isOver("15000  q", .unknown, purged: 14_000), "sent after the purge")
         #expect(!isOver("90000  q", .unknown, purged: 16_000), "a purge keeps delayed tasks")
     }
 }
 
-private let redisURL = ProcessInfo.processInfo.environment["CHARD_TEST_REDIS_URL"]
-
-@Suite(.enabled(if: redisURL != nil, "CHARD_TEST_REDIS_URL is not set; `make test` starts a Redis and sets it"))
+@Suite(.needsRedis)
 struct LimitsInRedisTests {
     /// One client under a key prefix of its own, with a clock that the test sets.
     private struct Bench {
@@ -46,12 +45,8 @@ struct LimitsInRedisTests {
         let client: GatewayClient
 
         init(_ limits: String) throws {
-            var configuration = WorkerConfiguration()
-            configuration.resultBackend.url = try RedisURL(try #require(redisURL))
-            configuration.resultBackend.keyPrefix = "limits-\(UUID().uuidString):"
-            let settings = try AccessFixture.settings("timeout: 30s\nclients: {shop: {\(limits)}}")
-            site = try GatewaySite(celery: Celery(configuration: configuration), settings: settings)
-            client = try #require(settings.access.clients["shop"])
+            site = try AccessFixture.site("timeout: 30s\nclients: {shop: {\(limits)}}")
+            client = try #require(site.settings.access.clients["shop"])
         }
 
         /// `ok`, or the reason and the milliseconds until a retry.
@@ -78,6 +73,7 @@ struct LimitsInRedisTests {
         #expect(try await bench.run(["a", "b"], at: day) == "ok")
         #expect(try await bench.run([], at: day) == "ok")
         #expect(try await bench.run(["c"], at: day + 100) == "rate 400")
+        #expect(try await bench.run(["c"], at: day + 499).hasPrefix("rate"))
         #expect(try await bench.run(["c"], at: day + 500) == "ok")
         #expect(try await bench.run(["a", "b", "c"], at: day + 60_000) == "ok")
         #expect(try await bench.run([], at: day + 60_000) == "rate 500", "idle time adds no more than the burst")
@@ -90,6 +86,7 @@ struct LimitsInRedisTests {
         try await bench.run("refund", ["b"], at: day - 5000)
         #expect(try await bench.run(["c", "d"], at: day - 5000) == "ok")
         #expect(try await bench.run([], at: day - 5000) == "ok", "a replay needs no quota")
+        #expect(try await bench.run(["e"], at: day - 1) == "quota 1")
         #expect(try await bench.run(["e", "f", "g"], at: day) == "ok")
     }
 
@@ -107,7 +104,7 @@ struct LimitsInRedisTests {
         let bench = try Bench("max_in_flight: 5")
         let (celery, now) = (bench.site.celery, Int(WallClock.microseconds / 1000))
         let (results, key) = (try #require(celery.results), bench.site.prefix(of: "shop") + "flight")
-        let sweeper = InFlightSweeper(bench.site.redis, key: key, timeout: .seconds(3600))
+        let sweeper = InFlightSweeper(bench.site.redis, key: key, timeout: .seconds(3600), clock: bench.site.clock)
         func remaining() async throws -> [String] {
             #expect(try await sweeper.sweep { _ in celery })
             return try await results.client.send(RedisCommand("HKEYS", key: key)).array?.compactMap(\.text).sorted()

@@ -87,9 +87,11 @@ struct RequestInputTests {
         let (never, release) = AsyncStream<Void>.makeStream()
         defer { release.finish() }
         await #expect(throws: CeleryError.self) {
-            try await withDeadline(.milliseconds(1), "test") { await Task { for await _ in never {} }.value }
+            try await withDeadline(.milliseconds(1), "test", clock: SystemClock()) {
+                await Task { for await _ in never {} }.value
+            }
         }
-        #expect(try await withDeadline(.seconds(600), "test") { 7 } == 7)
+        #expect(try await withDeadline(.seconds(600), "test", clock: SystemClock()) { 7 } == 7)
     }
 
     @Test func depthIsToldApartFromSyntax() {

@@ -80,6 +80,7 @@ def test_keys_are_created_rotated_and_revoked_while_replicas_run(site, redis):
     assert 'did you mean "shop"' in site.chard("gateway", "keys", "create", "shopp", status=1)[1]
 
 
+@pytest.mark.heavy
 def test_streams_and_waits_end_when_their_credentials_do(site):
     key = site.chard("gateway", "keys", "create", "shop")[0].strip()
     gateway = site.replicas[0]
@@ -88,15 +89,10 @@ def test_streams_and_waits_end_when_their_credentials_do(site):
     events = gateway.events(f"{path}/events", key)
     next(events)
     site.chard("gateway", "keys", "revoke", key)
+    revoked = time.monotonic()
     assert list(events) == []
     assert Response(waiting.getresponse()).status == 401
-
-
-def test_a_stream_ends_when_its_jwt_expires(site):
-    path = send(site, "shop", {**ADD, "queue": "idle.lapse"}).headers["Location"]
-    # Clocks may differ by a minute, so it is accepted for ten more seconds.
-    token = oidc.hs256(SECRET, {"iss": "tests", "aud": "gateway", "sub": "web", "exp": int(time.time()) - 50})
-    assert [name for name, _, _ in site.replicas[0].events(f"{path}/events", token)] == ["state"]
+    assert time.monotonic() - revoked < 5
 
 
 def test_a_jwt_acts_as_its_client_and_no_client_sees_the_tasks_of_another(site):

@@ -5,6 +5,7 @@ import NIOHTTP1
 
 /// Decides who a caller is and what it may do.
 final class Access: GatewayPart {
+    let clock: any EngineClock
     private let authenticator: Authenticator
     private let proxies: TrustedProxies
     private let denials: DenialLog
@@ -14,8 +15,9 @@ final class Access: GatewayPart {
         guard !settings.clients.isEmpty else {
             throw GatewayError("cannot start the gateway: it would deny every request; add a client to gateway.clients")
         }
+        clock = site.clock
         let keys = APIKeyStore(site)
-        authenticator = Authenticator(settings, logger: site.logger, timeout: site.settings.timeout) {
+        authenticator = Authenticator(settings, logger: site.logger, timeout: site.settings.timeout, clock: clock) {
             try await keys.find($0)
         }
         proxies = TrustedProxies(settings.proxies, setting: "gateway.proxies", logger: site.logger)
@@ -31,7 +33,7 @@ final class Access: GatewayPart {
 
     /// Called for every request below `/v1`, before its body is read.
     func authenticate(_ head: RequestHead) async throws -> GatewayClient {
-        try await authenticator.client(for: head.header("Authorization"))
+        try await authenticator.client(for: head.header("Authorization"), now: clock.seconds)
     }
 
     /// Why a request's credentials are no longer valid. Nil if they are, or if an outage prevents the check.

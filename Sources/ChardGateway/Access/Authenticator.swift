@@ -20,6 +20,7 @@ final class Authenticator: Sendable {
 
     private let settings: AccessSettings
     private let timeout: Duration
+    private let clock: any EngineClock
     private let findKey: @Sendable (String) async throws -> APIKey?
     private let verifier: TokenVerifier?
     /// Holds only valid tokens, so strangers cannot fill it.
@@ -29,17 +30,19 @@ final class Authenticator: Sendable {
         _ settings: AccessSettings,
         logger: Logger,
         timeout: Duration = .seconds(30),
+        clock: any EngineClock = SystemClock(),
         findKey: @escaping @Sendable (String) async throws -> APIKey?
     ) {
         self.settings = settings
         self.timeout = timeout
+        self.clock = clock
         self.findKey = findKey
         verifier = settings.jwt?.trust.verifier(logger: logger)
     }
 
     /// - Parameter authorization: The `Authorization` header.
     /// - Throws: A 401 `Problem`, or `RedisError` if a key cannot be looked up.
-    func client(for authorization: String?, now: Double = WallClock.seconds) async throws -> GatewayClient {
+    func client(for authorization: String?, now: Double) async throws -> GatewayClient {
         guard let token = authorization.flatMap(Self.bearerToken) else {
             throw Problem(
                 .unauthenticated,
@@ -92,7 +95,9 @@ final class Authenticator: Sendable {
         func invalid(_ reason: String) -> Problem { Problem(.unauthenticated, "the token is invalid: \(reason)") }
         let claims: Claims
         do {
-            claims = try await withDeadline(timeout, "fetching the signing keys") { try await verifier.claims(token) }
+            claims = try await withDeadline(timeout, "fetching the signing keys", clock: clock) {
+                try await verifier.claims(token)
+            }
         } catch let problem as TokenProblem {
             throw invalid(problem.description)
         } catch let outage as KeySet.Unavailable {

@@ -1,5 +1,4 @@
 import CeleryWorker
-import ChardIO
 import Synchronization
 
 /// Writes denials to the log, and to Redis for the monitor's audit log. A request never waits for it.
@@ -13,7 +12,7 @@ final class DenialLog: Sendable {
 
     init(_ celery: Celery) { self.celery = celery }
 
-    func add(_ denial: DenialTally.Denial) { tally.withLock { $0.add(denial, now: WallClock.seconds) } }
+    func add(_ denial: DenialTally.Denial) { tally.withLock { $0.add(denial, now: celery.clock.seconds) } }
 
     func run() async {
         await BackgroundLoop("writing denials to the audit log", every: .milliseconds(500), for: celery) { _ in
@@ -25,7 +24,7 @@ final class DenialLog: Sendable {
     }
 
     private func write(isFinal: Bool) async throws {
-        let new = tally.withLock { $0.take(now: WallClock.seconds, isFinal: isFinal) }
+        let new = tally.withLock { $0.take(now: celery.clock.seconds, isFinal: isFinal) }
         for deed in new {
             let repeats = deed.details.isEmpty ? "" : " (\(deed.details))"
             let text = "denied \(deed.subject) to \(deed.who) (\(deed.address ?? "")): \(deed.outcome)\(repeats)"

@@ -18,12 +18,14 @@ actor InFlightSweeper {
     private let redis: RedisClient
     private let key: String
     private let timeout: Duration
+    private let clock: any EngineClock
     private var latest: Task<Void, any Error>?
     /// Whether `latest` has yet to begin. Only then does it see every task that ended before a caller's request.
     private var isPending = false
     private var notBefore = ContinuousClock.now
 
-    init(_ redis: RedisClient, key: String, timeout: Duration) {
+    init(_ redis: RedisClient, key: String, timeout: Duration, clock: any EngineClock) {
+        self.clock = clock
         self.redis = redis
         self.key = key
         self.timeout = timeout
@@ -77,7 +79,7 @@ actor InFlightSweeper {
         )
         let progress = heads.map { Self.progress(head: $0.bytes ?? []) }
         let ends = try await celery.storedEnds(of: zip(tasks, progress).filter { $1 == nil }.map { $0.0.id })
-        let (purged, now) = (try await purges, Int(WallClock.microseconds / 1000))
+        let (purged, now) = (try await purges, Int(clock.wallTime / 1000))
         return zip(tasks, progress).filter { task, known in
             let progress = known ?? (ends[task.id] == nil ? .running : .ended)
             return task.isOver(progress, purged: purged[task.queue], timeout: timeout, now: now)

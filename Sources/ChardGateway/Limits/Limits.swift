@@ -12,7 +12,8 @@ final class Limits: GatewayPart {
             InFlightSweeper(
                 site.redis,
                 key: site.prefix(of: client.name) + "flight",
-                timeout: client.limits.inFlightTimeout
+                timeout: client.limits.inFlightTimeout,
+                clock: site.clock
             )
         }
     }
@@ -25,7 +26,7 @@ final class Limits: GatewayPart {
     /// - Returns: Whether to call `admit` again.
     func makeRoom(after reason: String, for client: GatewayClient, in gateway: Gateway) async throws -> Bool {
         guard reason == "flight", let sweeper = sweepers[client.name] else { return false }
-        return try await withDeadline(site.settings.timeout, "counting the tasks in flight") {
+        return try await withDeadline(site.settings.timeout, "counting the tasks in flight", clock: site.clock) {
             try await sweeper.sweep { gateway.environments[$0]?.celery }
         }
     }

@@ -8,6 +8,7 @@ struct ClientProcesses: Sendable {
     let engine: ProcessEngine
     let watch: ProcessWatch
     let timeout: Duration
+    let clock: any EngineClock
 
     static let missing = Problem(.notFound, "the client has no process with this ID")
 
@@ -45,7 +46,7 @@ struct ClientProcesses: Sendable {
         _ body: @escaping @Sendable (ProcessEngine) async throws -> Value
     ) async throws -> Value {
         do {
-            return try await withDeadline(timeout, "the process database") { try await body(engine) }
+            return try await withDeadline(timeout, "the process database", clock: clock) { try await body(engine) }
         } catch let error as PostgresError where error.isAboutValue {
             throw Problem(.invalid, "a value cannot be stored; remove NUL characters from it")
         }

@@ -24,7 +24,8 @@ final class ProcessService: GatewayPart {
             client: client,
             engine: database.engine,
             watch: database.watch,
-            timeout: gateway.site.settings.timeout
+            timeout: gateway.site.settings.timeout,
+            clock: gateway.site.clock
         )
     }
 

@@ -6,14 +6,15 @@ import CeleryWorker
 func withDeadline<Value: Sendable>(
     _ limit: Duration,
     _ what: String,
+    clock: any EngineClock,
     _ body: @escaping @Sendable () async throws -> Value
 ) async throws -> Value {
     let (outcomes, outcome) = AsyncThrowingStream<Value, any Error>.makeStream()
-    let work = Task {
+    let work = clock.spawn {
         do { outcome.yield(try await body()) } catch { outcome.finish(throwing: error) }
     }
-    let timer = Task {
-        try await Task.sleep(for: limit)
+    let timer = Task(executorPreference: clock.executor) {
+        try await clock.sleep(for: limit)
         outcome.finish(throwing: CeleryError.timedOut(what))
     }
     defer {

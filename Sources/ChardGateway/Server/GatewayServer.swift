@@ -103,17 +103,17 @@ package final class GatewayServer: Sendable {
         let (load, site) = (status.load, gateway.site)
         announceShutdown()
         site.logger.info("gateway: shutting down; finishing the requests in progress")
-        try? await Task.sleep(for: site.settings.drainDelay)
+        try? await site.clock.sleep(for: site.settings.drainDelay)
         try? await listener.close()
         for set in sets { set.drain() }
         // A request makes at most four calls to the broker and Redis.
-        let deadline = MonotonicTime.now.advanced(by: site.settings.timeout * 4)
+        let deadline = site.clock.now.advanced(by: site.settings.timeout * 4)
         while load.requests.load(ordering: .relaxed) + load.connections.load(ordering: .relaxed) > 0 {
-            guard MonotonicTime.now < deadline else {
+            guard site.clock.now < deadline else {
                 let count = load.connections.load(ordering: .relaxed)
                 return site.logger.warning("gateway: closing \(count) connections that did not finish in time")
             }
-            try? await Task.sleep(for: .milliseconds(10))
+            try? await site.clock.sleep(for: .milliseconds(10))
         }
     }
 

@@ -1,3 +1,4 @@
+import CeleryWorker
 import NIOCore
 import Synchronization
 
@@ -45,7 +46,7 @@ final class Waits: Sendable {
         let timer = limit.map { executor.loop.scheduleTask(in: TimeAmount($0)) { task.cancel() } }
         let checks = executor.loop.scheduleRepeatedTask(initialDelay: Self.checkInterval, delay: Self.checkInterval) {
             _ in
-            Task {
+            access.clock.spawn {
                 guard let denial = await access.lapse(of: head) else { return }
                 self.state.withLock { $0.denial = denial }
                 task.cancel()

@@ -176,7 +176,8 @@ enum SessionEndpoints {
     ) async throws -> Value {
         try request.client.policy.authorize(session: id)
         let sessions = request.gateway.environments.base(client: request.client.name).celery.sessions
-        return try await withDeadline(request.gateway.site.settings.timeout, "Redis") { try await body(sessions) }
+        let site = request.gateway.site
+        return try await withDeadline(site.settings.timeout, "Redis", clock: site.clock) { try await body(sessions) }
     }
 
     private static func expiry(_ request: GatewayRequest) throws(Problem) -> Expiry {

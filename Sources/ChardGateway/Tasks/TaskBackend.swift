@@ -68,20 +68,22 @@ final class TaskBackend: Sendable {
             throw error
         }
         guard celery.configuration.broker.sendSentEvent else { return }
-        try? await withDeadline(timeout, "sending events") { await self.celery.announce(tasks) }
+        try? await withDeadline(timeout, "sending events", clock: celery.clock) { await self.celery.announce(tasks) }
     }
 
     /// Makes Chard's workers discard the messages that this environment may have for a task.
     ///
     /// - Returns: False if a worker has already claimed one.
     func withdraw(_ id: String, upTo attempt: SendAttempt) async throws -> Bool {
-        try await withDeadline(timeout, "withdrawing a task") { try await attempt.withdraw(id, in: self.results) }
+        try await withDeadline(timeout, "withdrawing a task", clock: celery.clock) {
+            try await attempt.withdraw(id, in: self.results)
+        }
     }
 
     /// - Parameter lifetime: Set for a task that may be delayed for longer than workers remember revoked IDs.
     func revoke(_ id: String, attemptsFor lifetime: Duration?) async throws {
         if let outage { throw outage }
-        try await withDeadline(timeout, "revoking a task") {
+        try await withDeadline(timeout, "revoking a task", clock: celery.clock) {
             try await self.revokeEverywhere(id, attemptsFor: lifetime)
         }
     }
@@ -90,7 +92,7 @@ final class TaskBackend: Sendable {
         if let lifetime { try await SendAttempt.cancelAll(of: id, for: lifetime, in: results) }
         let worker = celery.configuration.worker
         let store = RevocationStore(results, limit: worker.revokesMax, lifetime: worker.revokeExpires.secondsValue)
-        try await store.save(ids: [id], now: WallClock.seconds)
+        try await store.save(ids: [id], now: celery.clock.seconds)
         try await celery.control.revoke(id, terminate: true)
         try await store.markRevoked([id])
     }

@@ -15,11 +15,14 @@ struct TaskSender {
     private static let maxHeaderBytes = 32 << 10
 
     private let request: GatewayRequest
-    private let now = Timestamp(microsecondsSince1970: WallClock.microseconds)
+    private let now: Timestamp
     private var gateway: Gateway { request.gateway }
     private var ledger: TaskLedger { gateway.tasks.ledger }
 
-    init(_ request: GatewayRequest) { self.request = request }
+    init(_ request: GatewayRequest) {
+        self.request = request
+        now = Timestamp(microsecondsSince1970: request.gateway.site.clock.wallTime)
+    }
 
     /// - Returns: The tasks, and whether an earlier request with the same idempotency key created them.
     func send(_ bodies: [CeleryValue], isBatch: Bool) async throws -> (records: [TaskRecord], isRepeat: Bool) {
@@ -142,7 +145,7 @@ struct TaskSender {
     /// Waits while another request with the same key is publishing, so that workers without the gate, such as Celery's
     /// own, see a second message only after a fault.
     private func admit(_ entries: [TaskLedger.Entry], _ key: IdempotencyKey?) async throws -> TaskLedger.Admission {
-        let deadline = MonotonicTime.now.advanced(by: ledger.lease + .milliseconds(500))
+        let deadline = gateway.site.clock.now.advanced(by: ledger.lease + .milliseconds(500))
         var hasMadeRoom = false
         var pause = Duration.milliseconds(5)
         while true {
@@ -160,11 +163,11 @@ struct TaskSender {
                     "the Idempotency-Key was used with a different body; use a new key for a new task"
                 )
             case .busy:
-                guard MonotonicTime.now < deadline else {
+                guard gateway.site.clock.now < deadline else {
                     let detail = "another request with this Idempotency-Key is in progress; try again"
                     throw Problem(.conflict, detail, retryAfter: .seconds(1))
                 }
-                try await Task.sleep(for: pause)
+                try await gateway.site.clock.sleep(for: pause)
                 pause = min(pause * 2, .milliseconds(200))
             }
         }

@@ -25,7 +25,7 @@ final class WebhookCourier: Sendable {
                     running.add(1, ordering: .relaxed)
                     group.addTask { await self.work(from: attempt) }
                 }
-                try? await Task.sleep(for: .milliseconds(250))
+                try? await gateway.site.clock.sleep(for: .milliseconds(250))
             }
         }
     }
