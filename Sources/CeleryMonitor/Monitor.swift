@@ -52,6 +52,9 @@ package struct Monitor: Sendable {
     /// Those of further brokers.
     var branches: [Monitor] = []
     let logger: Logger
+
+    /// Seconds since 1970, on the clock that the monitor's timing rules follow.
+    var now: Double { celery.clock.seconds }
 }
 
 /// Tells of the stores behind the tasks, for the page Shards.

@@ -58,6 +58,7 @@ package struct MonitorServer: Service {
             settings,
             logger: logger,
             keys: celery.configuration.encryption.keys,
+            clock: celery.clock,
             redact: { redaction.text($0) },
             route: { [catalogue = celery.configuration.catalogue] task, worker in
                 TaskQueue.guess(
@@ -80,7 +81,7 @@ package struct MonitorServer: Service {
             settings: settings,
             celery: celery,
             history: history,
-            fleet: Fleet(),
+            fleet: Fleet { [clock = celery.clock] in clock.seconds },
             broker: broker,
             holds: HoldWatch(
                 celery: celery,
@@ -93,7 +94,7 @@ package struct MonitorServer: Service {
             proxies: TrustedProxies(settings.access.proxies, setting: "monitor.access.proxies", logger: logger),
             services: try ServicesWatch(celery: celery, settings: settings, changes: changes),
             inspector: inspector,
-            alerts: AlertWatch(settings.alerts, changes: changes, logger: logger),
+            alerts: AlertWatch(settings.alerts, changes: changes, logger: logger, clock: celery.clock),
             metrics: metrics,
             eventStream: eventStream,
             taps: [EventHub(metrics: metrics, stream: eventStream)],

@@ -1,32 +1,25 @@
 import CeleryProtocol
+import ChardTestClock
 import OrderedCollections
-import Synchronization
 import Testing
 
 @testable import CeleryMonitor
 
 @Suite struct FleetTests {
-    /// A clock that stands until it is moved.
-    final class Clock: Sendable {
-        private let time = Mutex(Fixture.now)
-        var now: Double { time.withLock { $0 } }
-        func advance(_ seconds: Double) { time.withLock { $0 += seconds } }
-    }
-
-    private let clock = Clock()
+    private let clock = VirtualClock()
     private let fleet: Fleet
 
     init() {
         let clock = clock
-        fleet = Fleet { clock.now }
+        fleet = Fleet { clock.seconds }
     }
 
     private func tell(_ type: String, _ name: String = "celery@one", _ fields: CeleryMap = [:]) {
         var event: CeleryMap = [
-            "type": .string(type), "hostname": .string(name), "timestamp": .double(clock.now), "freq": 2, "pid": 7,
+            "type": .string(type), "hostname": .string(name), "timestamp": .double(clock.seconds), "freq": 2, "pid": 7,
         ]
         event.merge(fields) { $1 }
-        fleet.hear([event], now: clock.now)
+        fleet.hear([event], now: clock.seconds)
     }
 
     private func changes() -> [Fleet.Change] { fleet.changes().map(\.change) }
@@ -36,9 +29,9 @@ import Testing
         #expect(fleet.worker("celery@one")?.isAlive == true && fleet.worker("celery@one")?.active == 3)
         #expect(fleet.worker("celery@one")?.load == [1, 2.5, 3])
         #expect(changes() == [.back])
-        clock.advance(3.9)
+        clock.jump(by: .seconds(3.9))
         #expect(fleet.worker("celery@one")?.isAlive == true)
-        clock.advance(0.2)
+        clock.jump(by: .seconds(0.2))
         #expect(fleet.worker("celery@one")?.isAlive == false)
         #expect(changes() == [.gone] && changes().isEmpty)
         tell("worker-heartbeat", "celery@one", ["active": 0])
@@ -57,7 +50,7 @@ import Testing
     @Test func whetherAWorkerTellsOfItsTasksIsFoundOut() {
         func areOn() -> Bool? { fleet.worker("celery@one")?.areEventsOn }
         func beat(_ processed: Int) {
-            clock.advance(2)
+            clock.jump(by: .seconds(2))
             tell("worker-heartbeat", "celery@one", ["processed": .int(processed)])
         }
         beat(5)
@@ -76,7 +69,7 @@ import Testing
         fleet.switchEvents(of: "celery@one", false)
         tell("task-succeeded")
         #expect(areOn() == false, "that one was on its way")
-        clock.advance(4)
+        clock.jump(by: .seconds(4))
         tell("task-succeeded")
         #expect(areOn() == true, "somebody else has switched them on")
     }
@@ -86,7 +79,7 @@ import Testing
         tell("worker-offline")
         #expect(fleet.worker("celery@one")?.isOffline == true && fleet.worker("celery@one")?.isAlive == false)
         tell("worker-online", "celery@one", ["pid": 8])
-        #expect(changes() == [.back, .gone, .restarted(clock.now)])
+        #expect(changes() == [.back, .gone, .restarted(clock.seconds)])
         #expect(fleet.worker("celery@one")?.isAlive == true)
     }
 
@@ -104,8 +97,8 @@ import Testing
         tell("worker-online", "celery@one", ["pid": 8, "sw_ident": "chard", "sw_ver": "1.0"])
         tell("worker-online", "celery@one", ["pid": 9, "sw_ident": "chard", "sw_ver": "1.1"])
         #expect(told() == ["restarted", "restarted with chard 1.1, before chard 1.0"])
-        let heard = clock.now
-        clock.advance(10)
+        let heard = clock.seconds
+        clock.jump(by: .seconds(10))
         _ = fleet.changes()
         #expect(fleet.annotations().filter { $0.subject == "celery@one" }.map(\.time) == [heard])
         tell("worker-heartbeat", "celery@one", ["pid": 9])
@@ -116,7 +109,7 @@ import Testing
         let history = try Fixture.history()
         func restarted() async throws -> WorkerStatus? {
             try await history.remember(fleet.touched())
-            let next = Fleet { [clock] in clock.now }
+            let next = Fleet { [clock] in clock.seconds }
             next.restore(try await history.knownWorkers())
             return next.worker("celery@one")
         }
@@ -132,11 +125,11 @@ import Testing
         tell("worker-heartbeat")
         _ = changes()
         fleet.deafen()
-        clock.advance(100)
+        clock.jump(by: .seconds(100))
         #expect(fleet.worker("celery@one")?.isAlive == true && changes().isEmpty)
         fleet.listen()
         #expect(fleet.worker("celery@one")?.isAlive == true && changes().isEmpty)
-        clock.advance(5)
+        clock.jump(by: .seconds(5))
         #expect(changes() == [.gone])
     }
 
@@ -146,7 +139,7 @@ import Testing
         #expect(fleet.worker("celery@pod-5999") != nil)
         fleet.forget("celery@pod-5999")
         #expect(fleet.worker("celery@pod-5999") != nil, "it is alive")
-        clock.advance(100)
+        clock.jump(by: .seconds(100))
         fleet.forget("celery@pod-5999")
         #expect(fleet.worker("celery@pod-5999") == nil)
         #expect(fleet.forget(silentFor: 50).contains("celery@pod-1") && fleet.workers.isEmpty)
@@ -166,7 +159,7 @@ import Testing
                 ],
                 ["type": "task-sent", "hostname": "gen1@sender"], ["type": "other", "hostname": "y"],
             ],
-            now: clock.now
+            now: clock.seconds
         )
         #expect(fleet.workers.map(\.name) == ["x"] && fleet.worker("x")?.active == 0)
     }

@@ -9,7 +9,7 @@ import Testing
 
 @Suite struct SessionsTests {
     private let eve = Identity(name: "eve", role: .viewer, method: .basic)
-    private let now = WallClock.seconds
+    private let now = WallClock.seconds.rounded(.down)
 
     private func sessions(_ key: String? = "k") -> Sessions {
         var settings = AccessSettings()
@@ -39,8 +39,8 @@ import Testing
     @Test func aLoginEndsAfterItsTime() {
         let sessions = sessions()
         let request = request(sessions.begin(eve, at: now))
-        #expect(sessions.session(request, at: now + 7100) != nil)
-        #expect(sessions.session(request, at: now + 7300) == nil, "idle for two hours")
+        #expect(sessions.session(request, at: now + 7199.999) != nil)
+        #expect(sessions.session(request, at: now + 7200) == nil, "idle for two hours")
     }
 
     @Test func requestsKeepALoginAliveButNotForEver() throws {
@@ -52,6 +52,7 @@ import Testing
             request = self.request(cookie)
         }
         #expect(time - now == 12 * 3600)
+        #expect(sessions.session(request, at: time - 0.001) != nil)
     }
 
     @Test func aLoginThatWasEndedIsNotKnownAgain() throws {

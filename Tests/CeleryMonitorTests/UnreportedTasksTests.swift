@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardTestClock
 import OrderedCollections
 import Testing
 
@@ -6,33 +7,33 @@ import Testing
 
 /// Heartbeats and task events describe the same tasks at different times, which must not look like missing events.
 @Suite struct UnreportedTasksTests {
-    private let clock = FleetTests.Clock()
+    private let clock = VirtualClock()
     private let fleet: Fleet
     private let name = "celery@one"
 
     init() {
         let clock = clock
-        fleet = Fleet { clock.now }
+        fleet = Fleet { clock.seconds }
         beat(0)
     }
 
     private func send(_ type: String, _ fields: CeleryMap = [:]) {
         let event: CeleryMap = ["type": .string(type), "hostname": .string(name), "freq": 2, "pid": 7]
-        fleet.hear([event.merging(fields) { $1 }], now: clock.now)
+        fleet.hear([event.merging(fields) { $1 }], now: clock.seconds)
     }
 
     /// Returns whether the monitor warned of missing events after any of these heartbeats.
     @discardableResult
     private func beat(_ counts: Int...) -> Bool {
         counts.map { processed in
-            clock.advance(2)
+            clock.jump(by: .seconds(2))
             send("worker-heartbeat", ["processed": .int(processed)])
             return isWarning
         }.contains(true)
     }
 
     private var isWarning: Bool {
-        var situation = Situation(now: clock.now)
+        var situation = Situation(now: clock.seconds)
         situation.workers = fleet.workers
         return !FindingRules.events(situation).isEmpty
     }
@@ -74,16 +75,16 @@ import Testing
 
     @Test func tasksThatRanWhileTheMonitorWasDisconnectedDoNotCount() {
         fleet.deafen()
-        clock.advance(60)
+        clock.jump(by: .seconds(60))
         fleet.listen()
         #expect(!beat(50, 50, 50))
     }
 
     @Test func aRestartedWorkerIsNew() {
-        let first = clock.now
+        let first = clock.seconds
         beat(0, 0)
         #expect(fleet.worker(name)?.firstHeard == first)
         send("worker-heartbeat", ["pid": 8])
-        #expect(fleet.worker(name)?.firstHeard == clock.now)
+        #expect(fleet.worker(name)?.firstHeard == clock.seconds)
     }
 }

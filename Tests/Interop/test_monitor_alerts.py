@@ -12,7 +12,6 @@ import pytest
 from conftest import Workers
 from support import catalogue
 from support.cluster import Instance
-from support.event_sender import EventSender, received
 from support.http_server import Endpoint
 from support.ports import own_port
 from support.smtp_server import MailServer, certificate
@@ -115,24 +114,20 @@ def test_several_at_once_are_one_notification(place, told, make_app):
     assert len(told.notices()) == 1 and "3 alerts" in told.notices()[0]["title"]
 
 
-def test_a_killed_worker(place, told):
-    worker = place.worker("q", options=["-E"])
+@pytest.mark.heavy
+def test_a_killed_worker_is_lost_and_one_that_shut_down_is_not(place, told):
+    """MonitorTimingTests has the exact time: two heartbeat intervals, which are 4 s."""
+    stopped, killed = workers = [place.worker("q", options=["-E"]) for _ in range(2)]
     monitor = place.start(settings(told, worker_lost={"for": 0}))
-    name = worker.command[worker.command.index("-n") + 1]
-    eventually(lambda: monitor.json("/api/workers?status=1").get(name), what="the worker")
-    worker.kill()
-    alert = eventually(lambda: told.fired("worker-lost", name), 40, what="the alert")[0]
-    assert alert["severity"] == "critical"
-
-
-def test_a_worker_that_says_goodbye_is_not_lost(place, told):
-    worker = place.worker("q", options=["-E"])
-    monitor = place.start(settings(told, worker_lost={"for": 0}))
-    name = worker.command[worker.command.index("-n") + 1]
-    eventually(lambda: monitor.json("/api/workers?status=1").get(name), what="the worker")
-    worker.stop()
-    eventually(lambda: not monitor.json("/api/workers?status=1").get(name), what="its goodbye")
-    stays(lambda: not told.fired("worker-lost"), 1)
+    names = [worker.command[worker.command.index("-n") + 1] for worker in workers]
+    eventually(lambda: all(map(monitor.json("/api/workers?status=1").get, names)), what="the workers")
+    stopped.stop()
+    eventually(lambda: not monitor.json("/api/workers?status=1").get(names[0]), what="the goodbye")
+    killed.kill()
+    end = time.time()
+    alert = eventually(lambda: told.fired("worker-lost", names[1]), what="the alert")[0]
+    assert alert["severity"] == "critical" and alert["since"] - end < 5
+    assert not told.fired("worker-lost", names[0])
 
 
 def test_failing_tasks(place, told, make_app):
@@ -149,19 +144,6 @@ def test_failing_tasks(place, told, make_app):
     for number in range(12):
         app.send_task("examples.add", (2, number))
     eventually(lambda: told.resolved("error-rate"), what="its end: most succeed")
-
-
-def test_failures_count_for_a_minute(place, told):
-    """Nothing succeeds since. The events tell of failures that are nearly so old."""
-    monitor = place.start(settings(told, error_rate={"threshold": 40, "for": 0}))
-    with EventSender(place.url, monitor) as sender:
-        # They are counted in spans of ten seconds; this one is over a minute old in 8 to 18 seconds.
-        failed = (time.time() + 8) // 10 * 10 - 60
-        for number in range(4):
-            sender.send({**received(f"old-{number}", timestamp=failed), "type": "task-failed", "exception": "E()"})
-        eventually(lambda: told.fired("error-rate"), what="the alert")
-        eventually(lambda: told.resolved("error-rate"), what="its end, a minute after the last failure")
-    assert told.resolved("error-rate")[0]["resolved"] >= failed + 60
 
 
 def test_dead_letters(place, told, make_app):

@@ -41,19 +41,21 @@ struct Gatekeeper: RouterMiddleware {
     ) async throws -> Response {
         var context = context
         context.address = address(request, context)
-        try limit(requests.take(context.address, now: WallClock.seconds))
+        try limit(requests.take(context.address, now: monitor.now))
         if let length = request.headers[.contentLength].flatMap(Int.init), length > Self.maxBody {
             throw HTTPError(.contentTooLarge, headers: [.connection: "close"], message: "the request exceeds 8 MiB")
         }
         try await identify(request, &context)
         if let problem = crossSite.problem(request) {
-            if context.identity != nil, strangers.take(context.address, now: WallClock.seconds) == nil {
+            if context.identity != nil, strangers.take(context.address, now: monitor.now) == nil {
                 await refuse(request, context, "a cross-site request: \(problem)")
             }
             throw HTTPError(.forbidden, message: "Cross-site request rejected: \(problem).")
         }
         var response = try await next(request, context)
-        if let session = context.session, sessions.isAlive(session), let cookie = sessions.renewal(session) {
+        if let session = context.session, sessions.isAlive(session, at: monitor.now),
+            let cookie = sessions.renewal(session, at: monitor.now)
+        {
             response.headers.append(HTTPField(name: .setCookie, value: cookie))
         }
         return response
@@ -61,17 +63,17 @@ struct Gatekeeper: RouterMiddleware {
 
     private func identify(_ request: Request, _ context: inout WebContext) async throws {
         if request.headers[.authorization] != nil, access.isConfigured {
-            try limit(failures.wait(context.address, now: WallClock.seconds))
+            try limit(failures.wait(context.address, now: monitor.now))
         }
         switch await authenticator.identity(request) {
         case .known(let identity, let session, let until):
             (context.identity, context.session, context.until) = (identity, session, until)
-            if access.isConfigured { try limit(requests.take("who:\(identity.name)", now: WallClock.seconds)) }
+            if access.isConfigured { try limit(requests.take("who:\(identity.name)", now: monitor.now)) }
         case .unknown: break
         case .busy: try limit(1)
         case .refused(let name, let reason):
             context.refusal = reason
-            try limit(failures.take(context.address, now: WallClock.seconds))
+            try limit(failures.take(context.address, now: monitor.now))
             await audit(context, name, "login-refused", "\(request.method.rawValue) \(request.uri.path)", reason)
         }
     }

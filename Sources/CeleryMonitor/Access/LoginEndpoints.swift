@@ -83,7 +83,7 @@ struct LoginEndpoints: Sendable {
     }
 
     private func password(_ request: Request, _ context: WebContext) async throws -> Response {
-        try gatekeeper.limit(gatekeeper.failures.wait(context.address, now: WallClock.seconds))
+        try gatekeeper.limit(gatekeeper.failures.wait(context.address, now: pages.monitor.now))
         let form = try await ActionRunner.form(request, context)
         let (name, next) = (form.value("name") ?? "", form.value("next") ?? "")
         guard sessions.isCSRF(form.value("csrf") ?? "", context.identity) else {
@@ -94,7 +94,7 @@ struct LoginEndpoints: Sendable {
             return await enter(Identity(name: user.name, role: user.role, method: .basic), next, context)
         case .wrong:
             await refused(context, name, "wrong name or password")
-            try gatekeeper.limit(gatekeeper.failures.take(context.address, now: WallClock.seconds))
+            try gatekeeper.limit(gatekeeper.failures.take(context.address, now: pages.monitor.now))
             return try login(request, context, problem: "Wrong name or password.", name: name, next: next)
         case .busy:
             throw HTTPError(.tooManyRequests, headers: [.retryAfter: "1"], message: "too many concurrent logins")
@@ -148,10 +148,10 @@ struct LoginEndpoints: Sendable {
     private func comeBack(_ request: Request, _ context: WebContext, _ provider: OpenIDConnect) async throws -> Response
     {
         let query = ActionForm(FormFields.decode(request.uri.query ?? ""))
-        try gatekeeper.limit(gatekeeper.failures.wait(context.address, now: WallClock.seconds))
+        try gatekeeper.limit(gatekeeper.failures.wait(context.address, now: pages.monitor.now))
         do {
             guard let attempt: OpenIDConnect.Attempt = sessions.read(request, Self.attemptName),
-                attempt.until > WallClock.seconds, query.value("state") == attempt.state
+                attempt.until > pages.monitor.now, query.value("state") == attempt.state
             else { throw TokenProblem("the login timed out or was started in another browser; try again") }
             if let error = query.value("error") {
                 throw TokenProblem("the provider denied the login: \(error.prefix(100))")
@@ -164,7 +164,7 @@ struct LoginEndpoints: Sendable {
             return response
         } catch let problem as TokenProblem {
             await refused(context, "", problem.description)
-            try gatekeeper.limit(gatekeeper.failures.take(context.address, now: WallClock.seconds))
+            try gatekeeper.limit(gatekeeper.failures.take(context.address, now: pages.monitor.now))
             return try login(request, context, problem: "\(problem)", name: "", next: "/")
         }
     }

@@ -1,20 +1,25 @@
+import CeleryWorker
+import ChardIO
 import Synchronization
 
 /// Makes a double click harmless: a request that repeats a running or just finished one gets the same response.
 final class RecentRequests: Sendable {
     private struct Entry {
         var work: Task<String, any Error>
-        var ended: ContinuousClock.Instant?
+        var ended: MonotonicTime?
     }
 
     static let window = Duration.seconds(3)
 
     private let entries = Mutex<[[String]: Entry]>([:])
+    private let clock: any EngineClock
+
+    init(clock: any EngineClock = SystemClock()) { self.clock = clock }
 
     /// The work continues if the client disconnects, as a browser does on the second click. A failure is forgotten.
     func once(_ key: [String], _ body: @escaping @Sendable () async throws -> String) async throws -> String {
         let (work, isFirst) = entries.withLock { entries in
-            entries = entries.filter { $0.value.ended.map { .now - $0 < Self.window } ?? true }
+            entries = entries.filter { $0.value.ended.map { clock.now < $0.advanced(by: Self.window) } ?? true }
             if let entry = entries[key] { return (entry.work, false) }
             let work = Task(operation: body)
             entries[key] = Entry(work: work)
@@ -23,7 +28,7 @@ final class RecentRequests: Sendable {
         guard isFirst else { return try await work.value + " The repeated request was ignored." }
         do {
             let text = try await work.value
-            entries.withLock { $0[key]?.ended = .now }
+            entries.withLock { $0[key]?.ended = clock.now }
             return text
         } catch {
             entries.withLock { $0[key] = nil }

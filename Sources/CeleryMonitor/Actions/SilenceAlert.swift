@@ -21,7 +21,7 @@ struct SilenceAlert: Action {
     var details: String { minutes == 0 ? "ended" : "\(minutes) minutes\(reason.isEmpty ? "" : ": \(reason)")" }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
-        let until = Format.now + Double(minutes) * 60
+        let until = monitor.now + Double(minutes) * 60
         try await monitor.alerts.silence(
             AlertSilence(rule: key.rule, subject: key.subject, until: until, who: identity.name, reason: reason),
             monitor

@@ -7,7 +7,7 @@ struct TestAlerts: Action {
     var subject: String { "notifiers" }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
-        let notifiers = monitor.alerts.test(now: Format.now)
+        let notifiers = monitor.alerts.test(now: monitor.now)
         guard !notifiers.isEmpty else {
             throw PageError.badRequest(
                 "no notifications are configured: set webhook, slack or email under monitor.alerts"

@@ -1,3 +1,4 @@
+import CeleryWorker
 import ChardIO
 import Logging
 import Synchronization
@@ -33,7 +34,7 @@ final class AlertPost: Sendable {
     private let boxes: Mutex<[Box]>
     private let wakes: [AsyncStream<Void>]
     private let wakers: [AsyncStream<Void>.Continuation]
-    private let firstPause: Duration
+    private let clock: any EngineClock
     private let logger: Logger
     private let onChange: @Sendable () -> Void
     /// Told of every notice that need not be kept any more.
@@ -41,12 +42,12 @@ final class AlertPost: Sendable {
 
     init(
         _ receivers: [AlertReceiver],
-        firstPause: Duration = .seconds(1),
         logger: Logger,
+        clock: any EngineClock = SystemClock(),
         onChange: @escaping @Sendable () -> Void = {}
     ) {
         self.receivers = receivers
-        self.firstPause = firstPause
+        self.clock = clock
         self.logger = logger
         self.onChange = onChange
         boxes = Mutex(receivers.map { Box(status: Status(name: $0.name, destination: $0.notifier.destination)) })
@@ -127,7 +128,7 @@ final class AlertPost: Sendable {
 
     /// Until it is taken, given up, or this task is cancelled; then it stays where it is.
     private func deliver(_ notice: AlertNotice, _ index: Int) async {
-        var backoff = Backoff(from: firstPause, to: .seconds(60))
+        var backoff = Backoff(from: .seconds(1), to: .seconds(60))
         while !Task.isCancelled {
             do {
                 let gap = try await receivers[index].notifier.send(notice)
@@ -140,18 +141,18 @@ final class AlertPost: Sendable {
                 if Task.isCancelled { return }
                 let failure = error as? AlertDeliveryError ?? AlertDeliveryError("unexpected error: \(type(of: error))")
                 logger.error("cannot send an alert notification by \(receivers[index].name): \(failure)")
-                let isOver = failure.isFinal || WallClock.seconds - notice.time > Self.maxAge
+                let isOver = failure.isFinal || clock.seconds - notice.time > Self.maxAge
                 finish(isOver ? notice : nil, index, problem: failure.description, wasTaken: false)
                 if isOver { return }
             }
-            guard (try? await Task.sleep(for: backoff.pause)) != nil else { return }
+            guard (try? await clock.sleep(for: backoff.pause)) != nil else { return }
             backoff.grow()
         }
     }
 
     /// - Parameter notice: Done with, one way or the other; nil: it is tried again.
     private func finish(_ notice: AlertNotice?, _ index: Int, problem: String?, wasTaken: Bool) {
-        let now = WallClock.seconds
+        let now = clock.seconds
         boxes.withLock { boxes in
             if let notice, boxes[index].notices.first?.id == notice.id { boxes[index].notices.removeFirst() }
             boxes[index].status.problem = problem

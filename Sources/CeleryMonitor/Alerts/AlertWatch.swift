@@ -1,4 +1,4 @@
-import ChardIO
+import CeleryWorker
 import Logging
 import Synchronization
 
@@ -28,11 +28,13 @@ final class AlertWatch: Sendable {
     private let gatherer = AlertGatherer()
     private let state: Mutex<State>
     private let logger: Logger
+    private let clock: any EngineClock
 
-    init(_ settings: AlertSettings, changes: ChangeHub, logger: Logger) {
+    init(_ settings: AlertSettings, changes: ChangeHub, logger: Logger, clock: any EngineClock) {
+        self.clock = clock
         self.settings = settings
         self.logger = logger
-        post = AlertPost(settings.receivers, logger: logger) { changes.announce(.alerts) }
+        post = AlertPost(settings.receivers, logger: logger, clock: clock) { changes.announce(.alerts) }
         state = Mutex(State(states: AlertStates(resolveAfter: settings.resolveAfter)))
     }
 
@@ -55,7 +57,7 @@ final class AlertWatch: Sendable {
 
     /// Those that fire and that somebody should look at: nobody has acknowledged or silenced them.
     var open: [FiringAlert] {
-        let (now, silences) = (WallClock.seconds, silences)
+        let (now, silences) = (clock.seconds, silences)
         return firing.filter { alert in
             !alert.isAcknowledged && !silences.contains { $0.covers(alert.key, at: now) }
         }
@@ -87,7 +89,7 @@ final class AlertWatch: Sendable {
             group.addTask {
                 while !Task.isCancelled {
                     await self.look(monitor)
-                    try? await Task.sleep(for: .seconds(self.settings.interval))
+                    try? await self.clock.sleep(for: .seconds(self.settings.interval))
                 }
             }
         }
@@ -110,7 +112,7 @@ final class AlertWatch: Sendable {
             let isLoaded = state.withLock { $0.isLoaded && $0.isWriter == isWriter }
             if !isLoaded || !isWriter { try await load(monitor, isWriter) }
             guard isWriter else { return }
-            let now = WallClock.seconds
+            let now = clock.seconds
             // A server that hangs must not delay the alert about it.
             let inputs = await Impatience.$current.withValue(Impatience(limit: .seconds(5))) {
                 await gatherer.gather(monitor, settings, now: now)
@@ -125,7 +127,7 @@ final class AlertWatch: Sendable {
         let (alerts, silences) = try await monitor.history.alerts()
         let undelivered =
             isWriter
-            ? try await monitor.history.undelivered(since: WallClock.seconds - AlertPost.maxAge, by: post.names) : [:]
+            ? try await monitor.history.undelivered(since: clock.seconds - AlertPost.maxAge, by: post.names) : [:]
         let isDifferent = state.withLock { state in
             var states = AlertStates(alerts, resolveAfter: settings.resolveAfter)
             if isWriter { states.keepOnly(Set(AlertRules.all.map { $0.name })) }
@@ -225,7 +227,7 @@ final class AlertWatch: Sendable {
         try expectWriter()
         try state.withLock { state in
             var silences = state.silences.filter { $0.rule != silence.rule || $0.subject != silence.subject }
-            if silence.until > WallClock.seconds {
+            if silence.until > clock.seconds {
                 guard silences.count < Self.maxSilences else {
                     throw PageError.badRequest(
                         "the limit of \(Self.maxSilences) silences is reached; end some, or silence a whole rule"

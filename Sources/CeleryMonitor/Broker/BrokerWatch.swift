@@ -56,7 +56,7 @@ final class BrokerWatch: Sendable {
     func run() async {
         while !Task.isCancelled {
             await look()
-            try? await Task.sleep(for: settings.brokerInterval)
+            try? await history.clock.sleep(for: settings.brokerInterval)
         }
     }
 
@@ -81,7 +81,7 @@ final class BrokerWatch: Sendable {
 
     private func updatePauses() async {
         await paused.refresh()
-        let now = WallClock.seconds
+        let now = history.clock.seconds
         for queue in paused.all.values where queue.until.map({ $0 <= now }) ?? false {
             _ = try? await pauser.resume(queue.queue)
         }
@@ -138,7 +138,7 @@ final class BrokerWatch: Sendable {
         let overview = try await management.overview()
         let queues = try await management.queues(virtualHost: virtualHost)
         var new = BrokerPicture()
-        new.time = WallClock.seconds
+        new.time = history.clock.seconds
         new.version = overview.version
         new.erlangVersion = overview.erlangVersion
         new.clusterName = overview.clusterName
@@ -188,7 +188,7 @@ final class BrokerWatch: Sendable {
                 }
                 return (connection.brokerVersion, found)
             }
-            new.time = WallClock.seconds
+            new.time = history.clock.seconds
             new.isPartial = true
             new.version = version.isEmpty ? nil : version
             new.queues = found.map { QueuePicture($0, known: known[$0.name]) }

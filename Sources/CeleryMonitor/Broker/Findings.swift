@@ -26,7 +26,7 @@ final class FindingsKeeper: Sendable {
     }
 
     private func situation(_ monitor: Monitor) async -> Situation {
-        var situation = Situation(now: WallClock.seconds)
+        var situation = Situation(now: monitor.now)
         situation.broker = monitor.broker.picture
         situation.services = monitor.services.agent == nil ? nil : monitor.services.picture
         situation.workers = monitor.fleet.workers

@@ -1,4 +1,4 @@
-import ChardIO
+import CeleryWorker
 import Synchronization
 
 /// Checks every dependency in the background, each in its own loop, and keeps the results.
@@ -13,8 +13,10 @@ final class DependencyWatch: Sendable {
     /// At most one check of a dependency runs at a time.
     private let running: [Remembered<DependencyCondition>]
     private let changes: ChangeHub
+    private let clock: any EngineClock
 
-    init(_ dependencies: [Dependency], changes: ChangeHub) {
+    init(_ dependencies: [Dependency], changes: ChangeHub, clock: any EngineClock = SystemClock()) {
+        self.clock = clock
         self.dependencies = dependencies
         self.changes = changes
         state = Mutex(dependencies.map(DependencyStatus.init))
@@ -23,11 +25,15 @@ final class DependencyWatch: Sendable {
 
     /// - Parameter further: See `Dependencies.all`.
     convenience init(_ monitor: Monitor, further: [Dependency]?) {
-        self.init(Dependencies.all(of: monitor, further: further), changes: monitor.changes)
+        self.init(
+            Dependencies.all(of: monitor, further: further),
+            changes: monitor.changes,
+            clock: monitor.celery.clock
+        )
     }
 
     /// Causes come before their effects.
-    var all: [DependencyStatus] { DependencyStatus.shown(state.withLock { $0 }, now: WallClock.seconds) }
+    var all: [DependencyStatus] { DependencyStatus.shown(state.withLock { $0 }, now: clock.seconds) }
 
     /// Whether it is known not to respond.
     func isDown(_ id: Dependency.ID) -> Bool {
@@ -50,7 +56,7 @@ final class DependencyWatch: Sendable {
                     while !Task.isCancelled {
                         // A shutdown must not wait for a server that hangs.
                         _ = try? await within(Self.timeout * 2) { await self.check(index) }
-                        try? await Task.sleep(for: self.pause(index))
+                        try? await self.clock.sleep(for: self.pause(index))
                     }
                 }
             }
@@ -75,7 +81,7 @@ final class DependencyWatch: Sendable {
     private func record(_ condition: DependencyCondition, _ index: Int) {
         let isChanged = state.withLock { state in
             let before = state[index].condition
-            state[index].record(condition, now: WallClock.seconds)
+            state[index].record(condition, now: clock.seconds)
             return state[index].condition != before
         }
         if isChanged { changes.announce(.dependencies) }

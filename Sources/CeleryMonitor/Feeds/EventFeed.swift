@@ -63,7 +63,14 @@ final class EventFeed: Sendable {
     func run() async {
         fleet.deafen()
         do { fleet.restore(try await history.knownWorkers()) } catch { logger.error("cannot load workers: \(error)") }
-        let watch = FleetWatch(history: history, fleet: fleet, changes: changes, settings: settings, logger: logger)
+        let watch = FleetWatch(
+            history: history,
+            fleet: fleet,
+            changes: changes,
+            settings: settings,
+            logger: logger,
+            clock: celery.clock
+        )
         await withTaskGroup(of: Void.self) { group in
             group.addTask {
                 await self.celery.listen(patience: self.settings.eventPatience, maxEvents: 20_000) {
@@ -90,7 +97,7 @@ final class EventFeed: Sendable {
         }
         if batch.unreadable > 0 { history.drop(batch.unreadable) }
         guard !batch.events.isEmpty else { return }
-        let now = WallClock.seconds
+        let now = celery.clock.seconds
         await noteLateness(batch, now)
         fleet.hear(batch.events, now: now)
         let events = secrets.removed(from: batch.events, by: redaction, maxText: settings.maxText)
@@ -112,14 +119,14 @@ final class EventFeed: Sendable {
         }
         let pause = rate < Self.fast ? Self.pause : min(Self.longPause, Self.muchAtOnce / rate)
         // The time that writing took is part of it: who is behind must not rest.
-        try? await Task.sleep(for: .seconds(max(0, now + pause - WallClock.seconds)))
+        try? await celery.clock.sleep(for: .seconds(max(0, now + pause - celery.clock.seconds)))
     }
 
     /// Tries until it is done: on a full disk until there is room again.
     private func write(_ events: [CeleryMap], _ now: Double) async {
         // Meanwhile no heartbeat is heard either, and nobody must die of that.
         let isSlow = Task { [fleet] in
-            try await Task.sleep(for: .seconds(1))
+            try await celery.clock.sleep(for: .seconds(1))
             fleet.deafen()
         }
         defer {
@@ -133,7 +140,7 @@ final class EventFeed: Sendable {
                 return
             } catch {
                 changes.announce(.alerts)
-                try? await Task.sleep(for: .seconds(1))
+                try? await celery.clock.sleep(for: .seconds(1))
             }
         }
         history.drop(events.count)
@@ -180,18 +187,18 @@ final class EventFeed: Sendable {
     /// Notes when this process, or its whole machine, has stood still for longer than events wait in the broker: then
     /// nothing else would tell that some are missing.
     private func noticeStandstill() async {
-        var last = (clock: ContinuousClock.now, time: WallClock.seconds)
+        var last = (clock: ContinuousClock.now, time: celery.clock.seconds)
         while !Task.isCancelled {
-            try? await Task.sleep(for: .seconds(1))
+            try? await celery.clock.sleep(for: .seconds(1))
             let stood = (ContinuousClock.now - last.clock).inSeconds
             if stood > patience + 2 {
                 let reason = "the monitor stood still, and events that waited in the broker for longer than "
-                let end = max(last.time, WallClock.seconds - patience)
+                let end = max(last.time, celery.clock.seconds - patience)
                 await add(
                     ListeningGap(from: last.time, to: end, reason: reason + "\(Format.duration(patience)) are lost")
                 )
             }
-            last = (.now, WallClock.seconds)
+            last = (.now, celery.clock.seconds)
         }
     }
 
@@ -219,7 +226,7 @@ final class EventFeed: Sendable {
                     for (time, events) in events { await write(events, time) }
                 } else if history.isWriter {
                     // Where nothing happens there is nothing to miss.
-                    let now = WallClock.seconds
+                    let now = celery.clock.seconds
                     if listening.withLock({ $0 != nil }) { try await history.listened(until: now) }
                 } else {
                     fleet.recount(try await history.counts())
@@ -227,7 +234,7 @@ final class EventFeed: Sendable {
             } catch {
                 if !Task.isCancelled { logger.error("\(error)") }
             }
-            try? await Task.sleep(for: .seconds(2))
+            try? await celery.clock.sleep(for: .seconds(2))
         }
     }
 
@@ -239,12 +246,12 @@ final class EventFeed: Sendable {
                 } catch let error as AMQPError where error.code == .channelClosed(403) {
                     // The pages tell it; whoever may not ask need not try so often.
                     logger.debug("cannot ask workers to send events: \(error)")
-                    try? await Task.sleep(for: Self.refusedInterval)
+                    try? await celery.clock.sleep(for: Self.refusedInterval)
                 } catch {
                     logger.debug("cannot ask workers to send events: \(error)")
                 }
             }
-            try? await Task.sleep(for: Self.enableInterval)
+            try? await celery.clock.sleep(for: Self.enableInterval)
         }
     }
 }

@@ -1,4 +1,4 @@
-import ChardIO
+import CeleryWorker
 import Logging
 
 /// Looks after the workers: writes them down, forgets the long dead, and marks the tasks of those that are gone.
@@ -14,19 +14,20 @@ struct FleetWatch: Sendable {
     let changes: ChangeHub
     let settings: MonitorSettings
     let logger: Logger
+    let clock: any EngineClock
 
     func run() async {
-        let began = WallClock.seconds
+        let began = clock.seconds
         var (hasLookedBack, written) = (false, began)
         while !Task.isCancelled {
-            try? await Task.sleep(for: .seconds(2))
+            try? await clock.sleep(for: .seconds(2))
             do {
                 let hasChanged = try await takeChanges()
                 if hasChanged { changes.announce(.workers) }
                 let annotations = fleet.annotations()
                 guard history.isWriter else { continue }
                 try await history.annotate(annotations)
-                let now = WallClock.seconds
+                let now = clock.seconds
                 // A goodbye is written at once: who was not heard to leave counts as lost after a restart.
                 if hasChanged || now - written > Self.writeInterval {
                     try await history.remember(fleet.touched())

@@ -7,7 +7,7 @@ struct HistoryKeeper: Sendable {
 
     func run() async {
         await BackgroundLoop("pruning the monitor's history", every: .seconds(5), for: celery) { _ in
-            guard history.isWriter, try await history.prune() else { return nil }
+            guard history.isWriter, try await history.prune(now: celery.clock.seconds) else { return nil }
             return .milliseconds(50)
         }.run()
     }

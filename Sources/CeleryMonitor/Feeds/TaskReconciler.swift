@@ -16,13 +16,13 @@ struct TaskReconciler: Sendable {
     func run() async throws {
         var places: [String: History.SweepPlace] = [:]
         while true {
-            try await Task.sleep(for: .seconds(3))
+            try await monitor.celery.clock.sleep(for: .seconds(3))
             guard monitor.history.isWriter, monitor.fleet.isListening else { continue }
             for state in ["STARTED", "RECEIVED", "RETRY", "PENDING"] {
                 do {
                     let page = try await monitor.history.sweep(state, after: places[state], limit: Self.batch)
                     places[state] = page.next
-                    try await check(page.tasks.filter { Format.now - $0.timestamp > Self.grace })
+                    try await check(page.tasks.filter { monitor.now - $0.timestamp > Self.grace })
                 } catch {
                     monitor.logger.debug("cannot check unfinished tasks: \(error)")
                 }
@@ -33,7 +33,7 @@ struct TaskReconciler: Sendable {
     /// - Returns: Whether the history has changed.
     func settle(_ task: TaskRecord, with meta: ResultMeta?) async throws -> Bool {
         guard let meta, meta.status.isReady, !task.isEnded else { return false }
-        let now = Format.now
+        let now = monitor.now
         let redaction = monitor.redaction(for: meta)
         var stored = TaskRecord(stored: meta, id: task.id, redaction, now: now)
         if redaction.lacksSecrets(of: task) {
@@ -60,7 +60,7 @@ struct TaskReconciler: Sendable {
 
     /// Only workers whose heartbeats count fewer running tasks than the history are asked.
     private func askWorkers(about tasks: [TaskRecord]) async throws {
-        let expected = try await monitor.history.runningWork(now: Format.now)
+        let expected = try await monitor.history.runningWork(now: monitor.now)
         let names = Set(tasks.compactMap(\.worker)).filter { name in
             guard let worker = monitor.fleet.worker(name), worker.isAlive, let active = worker.active else {
                 return false
@@ -77,7 +77,7 @@ struct TaskReconciler: Sendable {
         }
         guard !gone.isEmpty else { return }
         // One that has just finished gets time for its event.
-        try await Task.sleep(for: .seconds(2))
+        try await monitor.celery.clock.sleep(for: .seconds(2))
         try await monitor.history.loseSight(of: gone)
         monitor.changes.announce(.tasks)
     }

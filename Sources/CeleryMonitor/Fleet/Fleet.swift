@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardIO
 import OrderedCollections
 import Synchronization
 
@@ -38,7 +37,7 @@ final class Fleet: Sendable {
     private let state = Mutex(State())
     private let clock: @Sendable () -> Double
 
-    init(clock: @escaping @Sendable () -> Double = { WallClock.seconds }) { self.clock = clock }
+    init(clock: @escaping @Sendable () -> Double) { self.clock = clock }
 
     // MARK: Reading
 

@@ -1,4 +1,3 @@
-import ChardIO
 import GRDB
 
 extension History {
@@ -29,7 +28,7 @@ extension History {
 
     /// Of one queue or of all, oldest first, at most one sample per step and queue; its rates are the step's mean.
     func depths(from: Double, to: Double, step: Double, queue: String?) async throws -> [QueueSample] {
-        guard let source = Self.samples(from: from, to: to, step: step) else { return [] }
+        guard let source = samples(from: from, to: to, step: step) else { return [] }
         return try await database.read { db in
             // SQLite takes the other columns from the row that has the minimum (https://sqlite.org/lang_select.html
             // "bare columns").
@@ -58,11 +57,11 @@ extension History {
     }
 
     /// Which samples are fine enough and kept for so long, and how wide a span of one is then; nil: no such time.
-    static func samples(from: Double, to: Double, step: Double) -> (step: Int, width: Double)? {
+    func samples(from: Double, to: Double, step: Double) -> (step: Int, width: Double)? {
         guard from.isFinite, to.isFinite, from < to else { return nil }
-        let age = WallClock.seconds - from
-        let kept = thinning.filter { age <= $0.kept }
-        let source = kept.last { Double($0.step) <= max(step, 1) } ?? kept.first ?? thinning[2]
+        let age = clock.seconds - from
+        let kept = Self.thinning.filter { age <= $0.kept }
+        let source = kept.last { Double($0.step) <= max(step, 1) } ?? kept.first ?? Self.thinning[2]
         return (source.step, max(step.isFinite ? step : 60, Double(source.step)))
     }
 

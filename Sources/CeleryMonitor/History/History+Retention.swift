@@ -1,5 +1,4 @@
 import CeleryWorker
-import ChardIO
 import GRDB
 
 extension History {
@@ -11,7 +10,7 @@ extension History {
     /// Takes away what is too old or too much, one small step.
     ///
     /// - Returns: Whether there is more to do.
-    func prune(now: Double = WallClock.seconds) async throws -> Bool {
+    func prune(now: Double) async throws -> Bool {
         let (settings, maxTasks) = (settings, settings.maxTasks)
         let maxAge = Double(settings.maxAge.components.seconds)
         return try await write("deleting old tasks") { db in

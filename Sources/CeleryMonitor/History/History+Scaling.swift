@@ -56,7 +56,7 @@ extension History {
 
     /// Replicas over time, oldest first, at most one sample per step and service.
     func replicas(from: Double, to: Double, step: Double) async throws -> [ReplicaSample] {
-        guard let source = Self.samples(from: from, to: to, step: step) else { return [] }
+        guard let source = samples(from: from, to: to, step: step) else { return [] }
         return try await database.read { db in
             // The other columns are those of the row that has the maximum, as in `depths`.
             try Row.fetchAll(

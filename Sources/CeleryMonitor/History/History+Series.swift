@@ -1,4 +1,3 @@
-import ChardIO
 import Foundation
 import GRDB
 
@@ -21,7 +20,7 @@ extension History {
         guard from.isFinite, to.isFinite, from < to, from >= 0, to < 1e10 else { return [] }
         let kind: SeriesBatch.Kind = filter.worker != nil ? .worker : filter.name != nil ? .name : .all
         let step = max(step.isFinite ? step : 60, (to - from) / Double(Self.maxBuckets), 1)
-        let now = WallClock.seconds
+        let now = clock.seconds
         let source = SeriesSteps.suitable(from: from, step: step, kind: kind, now: now)
         let width = (step / Double(source.seconds)).rounded(.up) * Double(source.seconds)
         var buckets = Self.empty(from, to, width)
@@ -38,7 +37,7 @@ extension History {
     /// begun; this begins with the fine step in which `from` lies.
     func total(from: Double, to: Double) async throws -> SeriesBucket {
         guard from.isFinite, to.isFinite, from < to, from >= 0, to < 1e10 else { return SeriesBucket(time: 0) }
-        let source = SeriesSteps.suitable(from: from, step: 1, kind: .all, now: WallClock.seconds)
+        let source = SeriesSteps.suitable(from: from, step: 1, kind: .all, now: clock.seconds)
         let first = Double(source.beginning(of: from))
         var buckets = [SeriesBucket(time: first)]
         try await fill(&buckets, first, to - first, source, .all, "")

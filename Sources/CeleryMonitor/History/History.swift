@@ -1,4 +1,5 @@
 import CeleryProtocol
+import CeleryWorker
 import ChardCrypto
 import Foundation
 import GRDB
@@ -34,6 +35,7 @@ final class History: Sendable {
     let redact: Redact
     let route: Route
     let logger: Logger
+    let clock: any EngineClock
     private let lock: WriterLock
     private let state = Mutex(State())
 
@@ -49,12 +51,14 @@ final class History: Sendable {
         _ settings: MonitorSettings,
         logger: Logger,
         keys: KeyRing? = nil,
+        clock: any EngineClock = SystemClock(),
         redact: @escaping Redact = { $0 },
         route: @escaping Route = { _, _ in nil }
     ) throws {
         self.settings = settings
         self.logger = logger
         self.keys = keys
+        self.clock = clock
         self.redact = redact
         self.route = route
         let isKept = settings.history.map { $0 != ":memory:" } ?? false

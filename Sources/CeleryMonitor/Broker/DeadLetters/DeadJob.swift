@@ -34,7 +34,8 @@ final class DeadJob: Sendable {
     let id: Int
     let order: DeadOrder
     /// Seconds since 1970.
-    let started = WallClock.seconds
+    let started: Double
+    private let clock: any EngineClock
     private let deliveryLimit: Int?
     private let envelopes: Envelopes?
     /// nil for a drop.
@@ -48,7 +49,16 @@ final class DeadJob: Sendable {
     private static let batch = 50
     private static let tries = 20
 
-    init(id: Int, order: DeadOrder, deliveryLimit: Int?, envelopes: Envelopes?, screen: RequeueScreen? = nil) {
+    init(
+        id: Int,
+        order: DeadOrder,
+        deliveryLimit: Int?,
+        envelopes: Envelopes?,
+        screen: RequeueScreen? = nil,
+        clock: any EngineClock = SystemClock()
+    ) {
+        self.clock = clock
+        started = clock.seconds
         self.screen = order.deed.isDrop ? nil : screen
         self.envelopes = envelopes
         self.id = id
@@ -80,13 +90,13 @@ final class DeadJob: Sendable {
                 state.withLock { $0.problem = "\(error)" }
                 changed()
                 guard (error as? AMQPError)?.endsConnection == true else { break }
-                try? await Task.sleep(for: .milliseconds(500))
+                try? await clock.sleep(for: .milliseconds(500))
             }
         }
         connection.stop()
         state.withLock { progress in
             progress.isRunning = false
-            progress.ended = WallClock.seconds
+            progress.ended = clock.seconds
         }
         changed()
     }
@@ -107,8 +117,7 @@ final class DeadJob: Sendable {
         }
         var (seen, published, isOver, screen) = (0, UInt64(0), false, screen)
         while seen < limit, !isOver, !progress.isCancelled {
-            let size = min(order.rate.map { max(1, min(Self.batch, Int($0 / 4))) } ?? Self.batch, limit - seen)
-            let begin = ContinuousClock.now
+            let (size, begin) = (min(batchSize, limit - seen), clock.now)
             let taken = try await connection.perform { [published] (connection, _) throws(AMQPError) in
                 try self.take(size, self.channel(connection, published))
             }
@@ -121,12 +130,18 @@ final class DeadJob: Sendable {
             let done = finished.sent.count
             (seen, published, isOver) = (seen + taken.seen, finished.published, taken.isOver)
             changed()
-            if let rate = order.rate, done > 0 {
-                try? await Task.sleep(until: begin + .seconds(Double(done) / rate), clock: .continuous)
-            }
+            await keepRate(after: done, since: begin)
         }
         // Closing it in order lets the acknowledgements arrive before what is left goes back.
         try await connection.perform { (connection, _) in connection.closeChannel(Self.channel) }
+    }
+
+    var batchSize: Int { order.rate.map { max(1, min(Self.batch, Int($0 / 4))) } ?? Self.batch }
+
+    /// Waits for the rest of the time that the order's rate allots to a batch.
+    func keepRate(after done: Int, since begin: MonotonicTime) async {
+        guard let rate = order.rate, done > 0 else { return }
+        try? await clock.sleep(for: .seconds(Double(done) / rate) - .nanoseconds(clock.now.nanoseconds(since: begin)))
     }
 
     private func channel(_ connection: AMQPConnection, _ published: UInt64) -> DeadChannel {

@@ -18,7 +18,7 @@ extension Dependency {
                     advice: "Start one with chard beat or chard worker -B. If one is running, see its log."
                 )
             }
-            let limit = Format.now - SchedulesPage.patience
+            let limit = monitor.now - SchedulesPage.patience
             let overdue = active.filter { $0.next.map { $0.secondsSince1970 < limit } ?? false }.map(\.entry.name)
             guard !overdue.isEmpty else { return .ok() }
             return .degraded(

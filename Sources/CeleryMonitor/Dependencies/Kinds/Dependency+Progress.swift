@@ -22,7 +22,7 @@ private final class ProgressWatch: Sendable {
     init(monitor: Monitor, limit: Double) { (self.monitor, self.limit) = (monitor, limit) }
 
     func check() async throws -> DependencyCondition {
-        let (picture, workers, now) = (monitor.broker.picture, monitor.fleet.workers, Format.now)
+        let (picture, workers, now) = (monitor.broker.picture, monitor.fleet.workers, monitor.now)
         guard picture.time > 0, picture.problem == nil || picture.isPartial, monitor.fleet.isListening else {
             standstill.withLock { $0 = Standstill() }
             return .unknown("The monitor has no current data from the broker.")
@@ -49,7 +49,7 @@ private final class ProgressWatch: Sendable {
     }
 
     private func running() async throws -> [Standstill.Run] {
-        let now = Format.now
+        let now = monitor.now
         let busy = Set(monitor.fleet.workers.filter { $0.isAlive && ($0.active ?? 0) > 0 }.map(\.name))
         let tasks = try await monitor.history.tasks(TaskFilter(states: ["STARTED"]), after: nil, limit: 500).tasks
             .filter { $0.worker.map(busy.contains) ?? false }

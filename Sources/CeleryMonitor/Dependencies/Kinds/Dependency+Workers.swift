@@ -3,7 +3,7 @@ extension Dependency {
     static func workers(_ monitor: Monitor) -> Dependency {
         var dependency = Dependency(.workers, "Workers") {
             guard monitor.fleet.isListening else { return .unknown("The monitor is not receiving events.") }
-            let (workers, now) = (monitor.fleet.workers, Format.now)
+            let (workers, now) = (monitor.fleet.workers, monitor.now)
             let alive = workers.count(where: \.isAlive)
             let busy = monitor.busySoloWorkers
             guard alive + busy.count > 0 else { return .failing("none online") }
