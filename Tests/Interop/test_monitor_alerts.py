@@ -3,6 +3,7 @@ import hashlib
 import hmac
 import json
 import os
+import re
 import signal
 import sqlite3
 import time
@@ -75,6 +76,12 @@ def place(vhost, new_monitor, tmp_path, services, request):
         def start(settings, **more):
             return new_monitor(settings, broker=vhost, env={"FLOWER_UNAUTHENTICATED_API": "true"}, **more)
 
+        @staticmethod
+        def watch(settings, queues=("orders", "returns")):
+            """A monitor that reads these queues over AMQP, because the management API's figures are up to 5 s old."""
+            return Place.start(settings, queues={name: catalogue.queue([]) for name in queues},
+                               options=["--management", "none"])
+
     yield Place
     workers.end()
 
@@ -120,7 +127,9 @@ def test_a_killed_worker_is_lost_and_one_that_shut_down_is_not(place, told):
     stopped, killed = workers = [place.worker("q", options=["-E"]) for _ in range(2)]
     monitor = place.start(settings(told, worker_lost={"for": 0}))
     names = [worker.command[worker.command.index("-n") + 1] for worker in workers]
-    eventually(lambda: all(map(monitor.json("/api/workers?status=1").get, names)), what="the workers")
+    # Only regular heartbeats have the load. The one that the monitor requests at startup claims an interval of 5 s.
+    monitor.eventually("/workers", lambda answer: len(re.findall(r"15 minutes: \d", answer.text)) == 2,
+                       what="a regular heartbeat of each worker")
     stopped.stop()
     eventually(lambda: not monitor.json("/api/workers?status=1").get(names[0]), what="the goodbye")
     killed.kill()
@@ -238,11 +247,11 @@ def test_a_scheduler_that_missed_its_runs(place, told, services, tmp_path):
 def test_a_restart_tells_nobody_twice(place, told, make_app, tmp_path):
     make_app("orders", broker=place.url).send_task("examples.add", (1, 2))
     config = {**settings(told, no_consumer={"for": 0}), "history": str(tmp_path / "history.sqlite")}
-    monitor = place.start(config)
+    monitor = place.watch(config)
     eventually(lambda: told.fired("no-consumer", "orders"), what="the alert")
     delivered(monitor)
     monitor.process.kill()
-    monitor = place.start(config)
+    monitor = place.watch(config)
     assert monitor.json("/api/v1/alerts")["alerts"] or eventually(lambda: monitor.json("/api/v1/alerts")["alerts"])
     stays(lambda: len(told.fired("no-consumer")) == 1, 2, what="one notification")
 
@@ -264,24 +273,24 @@ def test_what_was_not_delivered_is_told_after_a_restart(place, told, make_app, t
     config = {**settings(told, no_consumer={"for": 0}), "history": str(tmp_path / "history.sqlite")}
     address = told.endpoint.server.server_address
     told.endpoint.close()
-    monitor = place.start(config)
+    monitor = place.watch(config)
     monitor.eventually("/alerts", lambda answer: 'data-label="Waiting">1<' in answer.text, what="the notification that waits")
     monitor.stop() if end == "stop" else monitor.process.kill()
-    monitor = place.start(config)
+    monitor = place.watch(config)
     monitor.eventually("/alerts", lambda answer: 'data-label="Waiting">1<' in answer.text, what="the notification that still waits")
     told.endpoint = Endpoint(address[1])
     told.endpoint.on("/hook", (200, {}))
     eventually(lambda: told.fired("no-consumer", "orders"), what="the alert")
     delivered(monitor)
     monitor.stop()
-    place.start(config)
+    place.watch(config)
     stays(lambda: len(told.notices()) == 1, 1, what="one notification")
 
 
 def test_of_two_monitors_one_tells(place, told, make_app, tmp_path):
     make_app("orders", broker=place.url).send_task("examples.add", (1, 2))
     config = {**settings(told, no_consumer={"for": "1s"}), "history": str(tmp_path / "history.sqlite")}
-    first, second = place.start(config), place.start(config)
+    first, second = place.watch(config), place.watch(config)
     eventually(lambda: told.fired("no-consumer", "orders"), what="the alert")
     for monitor in (first, second):
         eventually(lambda: monitor.json("/api/v1/alerts")["alerts"], what="the alert in both")
@@ -290,7 +299,7 @@ def test_of_two_monitors_one_tells(place, told, make_app, tmp_path):
 
 def test_acknowledge_and_silence(place, told, make_app):
     make_app("orders", broker=place.url).send_task("examples.add", (1, 2))
-    monitor = place.start(settings(told, no_consumer={"for": 0}))
+    monitor = place.watch(settings(told, no_consumer={"for": 0}))
     eventually(lambda: told.fired("no-consumer", "orders"), what="the alert")
     monitor.act("alert-acknowledge", "/alerts", rule="no-consumer", subject="orders")
     assert monitor.json("/api/v1/alerts")["alerts"][0]["is_acknowledged"]
@@ -309,7 +318,7 @@ def test_acknowledge_and_silence(place, told, make_app):
 
 def test_what_cannot_be_delivered_is_tried_again(place, told, make_app):
     told.endpoint.on("/hook", (500, "no"), (503, "no"), (200, {}))
-    monitor = place.start(settings(told, no_consumer={"for": 0}))
+    monitor = place.watch(settings(told, no_consumer={"for": 0}))
     make_app("orders", broker=place.url).send_task("examples.add", (1, 2))
     eventually(lambda: len(told.endpoint.asked("/hook")) == 3, what="the third attempt")
     monitor.eventually("/alerts", lambda answer: ">working<" in answer.text)
@@ -335,8 +344,8 @@ def test_mail_with_starttls_and_login(place, make_app, tmp_path, auth):
     tls = certificate(tmp_path)
     server = MailServer(tls, auth=auth, login=("chard", "pass word"))
     try:
-        monitor = place.start(mail_settings(server, user="chard", password="pass word", ca=str(tls[0])))
         queue = "ördnung =?utf-8?q?x?= " + "long " * 20
+        monitor = place.watch(mail_settings(server, user="chard", password="pass word", ca=str(tls[0])), [queue])
         make_app(queue, broker=place.url).send_task("examples.add", (1, 2))
         sender, recipients, mail = eventually(lambda: server.mails, what="the mail")[0]
         assert sender == "chard@example.org" and recipients == ["ops@example.org", "boss@example.org"]
