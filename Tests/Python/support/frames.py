@@ -1,0 +1,71 @@
+"""The Swift process's end of a child's socket, written from the description in `PythonFrame.swift`."""
+
+import io
+import json
+import socket
+from typing import Any, NamedTuple
+
+from chard_worker.channel import Channel, End
+from kombu.utils import json as kombu_json
+
+from . import WAIT
+
+READY, END, CALL = 1, 2, 3
+
+
+class Report(NamedTuple):
+    kind: int
+    job: int
+    #: An `End`, or the fields of a call.
+    value: Any = None
+
+
+def word(number):
+    return number.to_bytes(4, "big")
+
+
+def frame(kind, job=1, flags=0, value=None, body=b""):
+    text = b"" if value is None else kombu_json.dumps(value).encode()
+    rest = bytes([kind]) + word(job) + bytes([flags]) + word(len(text)) + text + body
+    return word(len(rest)) + rest
+
+
+class Peer:
+    def __init__(self):
+        self.socket, other = socket.socketpair()
+        self.socket.settimeout(WAIT)
+        self.descriptor = other.detach()
+
+    def open_channel(self):
+        return Channel(self.descriptor)
+
+    def send(self, *args, **kwargs):
+        self.socket.sendall(frame(*args, **kwargs))
+
+    def read_frame(self):
+        return self._read(int.from_bytes(self._read(4), "big"))
+
+    def report(self):
+        fields = io.BytesIO(self.read_frame())
+
+        def number(size=4):
+            return int.from_bytes(fields.read(size), "big")
+
+        def data():
+            return fields.read(number())
+
+        kind, job, value = number(1), number(), None
+        if kind == END:
+            ending, answer, delay = number(1), number(1), number()
+            value = End(ending, answer, data().decode(), data().decode(), data(), delay)
+        elif kind == CALL:
+            value = json.loads(data())
+        assert fields.read() == b""
+        return Report(kind, job, value)
+
+    def _read(self, size):
+        data = b""
+        while len(data) < size:
+            assert (more := self.socket.recv(size - len(data))), "the socket was closed"
+            data += more
+        return data

@@ -1,0 +1,87 @@
+"""Loading an app through Celery's command line: the manifest, the worker's options, and what is rejected."""
+
+import os
+
+import pytest
+from support.loading import Loaded
+
+
+@pytest.fixture
+def describe(tmp_path):
+    def run(arguments, source=""):
+        loaded = Loaded(tmp_path, arguments, source)
+        loaded.finish()
+        return loaded.manifest
+
+    return run
+
+
+def test_a_workers_manifest(describe):
+    source = """
+        app.conf.update(worker_concurrency=3, task_acks_late=True)
+        signals.task_received.connect(lambda **_: None, weak=False)
+
+        @app.task(name="fetch", bind=True, autoretry_for=[OSError], chard={"unique": True})
+        async def fetch(self, url, *rest, limit=float("inf")): ...
+    """
+    manifest = describe("worker", source)
+    add, fetch = manifest["tasks"]["add"], manifest["tasks"]["fetch"]
+    assert (add["parameters"], add["defaults"], add["async"], add["variadic"]) == (["x", "y"], {"y": 2}, False, False)
+    assert (fetch["parameters"], fetch["defaults"], fetch["async"], fetch["variadic"]) == (["url"], {}, True, True)
+    assert fetch["options"] == {"unique": True} and manifest["settings"]["defaults"]["delivery"] == "at_least_once"
+    assert (manifest["signals"], manifest["async_concurrency"], manifest["notes"]) == (["task_received"], 100, [])
+    # The app's settings are not options, so that queues.yaml outranks them.
+    assert manifest["arguments"] == ["worker"] and manifest["settings"]["worker"]["concurrency"] == 3
+
+
+def test_celerys_options_become_chards(describe):
+    options = "-c 8 -Q a,b -X b -n w@h -E -l INFO --time-limit 9 --without-gossip --config my.yaml --umask 7"
+    manifest = describe(f"worker {options} --async-concurrency=5 -b amqp://other.invalid")
+    assert set(manifest["arguments"]) == {
+        *"worker --concurrency=8 --queues=a,b --exclude-queues=b --hostname=w@h --task-events --loglevel=info".split(),
+        *"--time-limit=9.0 --without-gossip --config my.yaml".split(),
+    }
+    assert manifest["async_concurrency"] == 5 and manifest["settings"]["broker"]["url"] == "amqp://other.invalid//"
+    assert [note.partition(":")[0] for note in manifest["notes"]] == ["--umask has no effect"]
+
+
+@pytest.mark.parametrize(
+    ("options", "expected"),
+    [("-P solo -c 8 --autoscale 4,2", "--concurrency=1"), ("--autoscale 4,2", "--autoscale=4,2")],
+)
+def test_concurrency(describe, options, expected):
+    assert describe(f"worker {options}")["arguments"] == ["worker", expected]
+
+
+@pytest.mark.parametrize(
+    ("arguments", "source", "kind", "word"),
+    [
+        ("worker --detach", "", "usage_error", "--detach"),
+        ("worker --novel", "", "usage_error", "--novel"),
+        ("worker --async-concurrency 0", "", "error", "--async-concurrency"),
+        ("worker", "app.conf.worker_pool = 'celery.concurrency.base:BasePool'", "error", "BasePool is not supported"),
+        ("worker", "add.Strategy = 'os:getcwd'", "error", "add has a custom Strategy"),
+        ("check", "app.conf.broker_url = 'sqs://'", "error", "only with RabbitMQ"),
+    ],
+)
+def test_what_is_rejected(describe, arguments, source, kind, word):
+    assert word in describe(arguments, source)[kind]
+
+
+def test_sys_exit_during_the_import_keeps_its_status(tmp_path):
+    loaded = Loaded(tmp_path, "check", "raise SystemExit(7)")
+    assert (loaded.manifest, loaded.finish()) == ({"exits": True}, 7)
+
+
+def test_a_url_comes_from_a_variable_or_its_file_but_not_both(describe, tmp_path):
+    (tmp_path / "secret").write_text("amqp://file.invalid/v\n")
+    os.environ["CELERY_BROKER_URL_FILE"] = str(tmp_path / "secret")
+    assert describe("check")["settings"]["broker"]["url"] == "amqp://file.invalid/v"
+    os.environ["CELERY_BROKER_URL"] = "amqp://variable.invalid"
+    assert "not both" in describe("check")["error"]
+
+
+def test_beat_is_chards_only_with_redis(describe):
+    assert describe("beat")["replacement"][-5:] == ["-m", "celery", "-A", "proj", "beat"]
+    manifest = describe("beat run --max-interval 5", "app.conf.result_backend = 'redis://redis.invalid'")
+    assert manifest["arguments"] == ["beat", "--max-interval=5"]

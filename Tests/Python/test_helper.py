@@ -1,0 +1,67 @@
+"""Each request to the main process gets one reply, which says whether to try again."""
+
+import pytest
+from celery import signals
+from celery.exceptions import WorkerShutdown
+from chard_worker import channel
+from chard_worker.helper import Helper
+from kombu.exceptions import EncodeError
+from support.frames import END
+from support.tasks import define, deliver, worker_of
+
+
+@pytest.fixture
+def revoke(app, peer):
+    delivery, own = deliver(define(app)(lambda: None).s()), peer.open_channel()
+
+    def request():
+        peer.send(channel.REQUEST, 7, value=["revoked", {"reason": "expired"}, delivery.fields], body=delivery.body)
+        assert Helper(worker_of(app)).serve_one(own)
+        report = peer.report()
+        assert report[:2] == (END, 7)
+        return report.value
+
+    return request
+
+
+def raise_(error):
+    raise error
+
+
+def test_a_request_is_answered_with_its_outcome(revoke):
+    assert revoke()[:3] == (channel.REVOKED, channel.ACKNOWLEDGE, "expired")
+
+
+@pytest.mark.parametrize(
+    ("error", "expected"),
+    [
+        (ConnectionError(), (channel.UNSTORED, channel.REQUEUE)),
+        (RuntimeError(), (channel.UNSTORED, channel.ACKNOWLEDGE)),
+        (EncodeError(), (channel.FAILED, channel.ACKNOWLEDGE)),
+    ],
+)
+def test_an_error_of_the_backend_says_whether_it_may_pass(app, revoke, error, expected):
+    type(app.backend).set = lambda *_, **__: raise_(error)
+    assert revoke()[:2] == expected
+
+
+def test_a_connection_error_in_the_apps_own_code_is_not_an_outage(app, peer):
+    define(app, "errback")(lambda: raise_(ConnectionError()))
+    peer.send(channel.REQUEST, value=["errback", {"task": "errback", "args": [], "kwargs": {}}, None])
+    Helper(worker_of(app)).serve_one(peer.open_channel())
+    assert peer.report().value[:3] == (channel.FAILED, channel.ACKNOWLEDGE, "ConnectionError()")
+
+
+def test_a_receiver_that_stops_the_worker_does_not_leave_the_request_unanswered(revoke, peer):
+    signals.task_revoked.connect(lambda **_: raise_(WorkerShutdown(3)), weak=False)
+    with pytest.raises(WorkerShutdown):
+        revoke()
+    assert peer.report().value.kind == channel.FAILED
+
+
+def test_serving_ends_when_the_socket_is_closed(app, peer):
+    helper, own = Helper(worker_of(app)), peer.open_channel()
+    peer.send(channel.REQUEST, value=["ping", {}, None])
+    assert helper.serve_one(own) and peer.report().value.kind == channel.SUCCEEDED
+    peer.socket.close()
+    assert not helper.serve_one(own)
