@@ -108,7 +108,10 @@ class Channel:
         if len(data) < end:
             parts, missing = [data], end - len(data)
             while missing > 0:
-                parts.append(self.socket.recv(min(missing, 1 << 20)))
+                try:
+                    parts.append(self.socket.recv(min(missing, 1 << 20)))
+                except ConnectionError:
+                    return None
                 if not parts[-1]:
                     return None
                 missing -= len(parts[-1])
