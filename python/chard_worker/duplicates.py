@@ -58,8 +58,13 @@ def _plain(value: Any) -> Any:
     if isinstance(value, dict) and all(isinstance(key, str) and key != "__type__" for key in value):
         return {key: _plain(item) for key, item in value.items()}
     if isinstance(value, (set, frozenset)):
-        return sorted(json.dumps(_plain(item)) for item in value)
+        # Not a list, which an argument could equal.
+        return _digest("set", json.dumps(sorted(json.dumps(_plain(item)) for item in value)).encode())
     if isinstance(value, (UUID, Decimal, date, time)):
         return str(value)
     # Not `repr`, which may be the same for different objects.
-    return f"{type(value).__qualname__}:{hashlib.sha256(pickle.dumps(value)).hexdigest()[:32]}"
+    return _digest(type(value).__qualname__, pickle.dumps(value))
+
+
+def _digest(kind: str, data: bytes) -> str:
+    return f"{kind}:{hashlib.sha256(data).hexdigest()[:32]}"

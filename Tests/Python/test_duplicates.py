@@ -1,0 +1,102 @@
+"""The keys and the results of unique and debounced tasks."""
+
+import itertools
+import json
+from datetime import date
+from decimal import Decimal
+from uuid import UUID
+
+import pytest
+from celery.exceptions import TaskRevokedError
+from chard_worker.duplicates import Duplicates
+from support.tasks import define, deliver
+
+
+class Customer:
+    def __init__(self, number):
+        self.number = number
+
+    def __repr__(self):
+        return "Customer"
+
+
+@pytest.fixture
+def job(app):
+    return define(app)(lambda *args, **kwargs: None)
+
+
+@pytest.fixture
+def duplicates(app):
+    return Duplicates(app, {"application/x-python-serialize"})
+
+
+@pytest.fixture
+def describe(duplicates):
+    return lambda signature: duplicates.arguments(deliver(signature, serializer="pickle").message()).result
+
+
+def test_different_arguments_never_look_equal(job, describe):
+    values = [
+        None,
+        1,
+        1.5,
+        True,
+        "1",
+        b"1",
+        [],
+        {},
+        set(),
+        [1],
+        ["1"],
+        {1},
+        {"1"},
+        {1, 2},
+        ["1", "2"],
+        {1: 2},
+        {"1": 2},
+    ]
+    values += [Customer(1), Customer(2), date(2026, 1, 2), {"__type__": "date", "__value__": "2026-01-02"}]
+    described = [(value, describe(job.s(value))) for value in values]
+    assert [(a, b) for (a, one), (b, other) in itertools.combinations(described, 2) if one == other] == []
+
+
+def test_equal_arguments_look_equal(job, describe):
+    # 0 and 8 collide in a small set, so these two iterate in different orders.
+    pairs = [({0, 8}, {8, 0}), ({1}, frozenset({1})), ((1, 2), [1, 2]), (Customer(1), Customer(1))]
+    pairs += [(UUID(int=1), str(UUID(int=1))), (Decimal("1.5"), Decimal("1.5"))]
+    assert [pair for pair in pairs if describe(job.s(a=pair[0])) != describe(job.s(a=pair[1]))] == []
+
+
+def test_only_a_task_outside_a_workflow_is_alone(job, describe):
+    assert json.loads(describe(job.s(1, a=2))) == {"args": [1], "kwargs": {"a": 2}, "alone": True}
+    for signature in job.s() | job.s(), job.s().set(link=job.s()), job.s().set(chord=job.s()), job.s().set(chain=[]):
+        assert json.loads(describe(signature))["alone"] is False
+
+
+def test_an_unreadable_message_is_a_duplicate_of_nothing(job, duplicates):
+    assert json.loads(duplicates.arguments(deliver(job.s(1)).message()).result) == {"alone": False}
+
+
+def test_only_an_ended_task_has_a_final_state(app, job, duplicates):
+    app.backend.mark_as_started("running")
+    app.backend.mark_as_done("done", 1)
+    states = [json.loads(duplicates.final_state("job", one).result) for one in ("unknown", "running", "done")]
+    assert states == [None, None, "SUCCESS"]
+
+
+def test_a_duplicate_gets_the_outcome_of_the_original_or_is_revoked(app, job, duplicates):
+    app.backend.mark_as_done("done", 42)
+    app.backend.mark_as_failure("failed", KeyError("a"), traceback="lines")
+    for source in "done", "failed", "expired":
+        duplicates.copy_result("job", source, f"copy-{source}")
+    failed = app.AsyncResult("copy-failed")
+    assert app.AsyncResult("copy-done").result == 42
+    assert (failed.state, repr(failed.result), failed.traceback) == ("FAILURE", "KeyError('a')", "lines")
+    assert isinstance(app.AsyncResult("copy-expired").result, TaskRevokedError)
+
+
+@pytest.mark.parametrize("backend", ["rpc://", "disabled"])
+def test_a_backend_without_stored_states_has_no_final_state(app, backend):
+    app.backend_cls = backend
+    define(app)(lambda: None)
+    assert Duplicates(app, set()).final_state("job", "a").result == b"null"
