@@ -11,6 +11,7 @@ from typing import Any
 from billiard.einfo import ExceptionInfo
 from celery import signals, states
 from celery.app import trace
+from celery.backends.base import Backend
 from celery.exceptions import InvalidTaskError, Reject, WorkerShutdown, WorkerTerminate
 from celery.utils.log import get_logger
 from kombu import Exchange, Queue
@@ -28,6 +29,7 @@ logger = get_logger("celery.worker.request")
 # Celery's logger for "Task ... received".
 _received = get_logger("celery.worker.strategy")
 _KINDS = {states.RETRY: channel.RETRIED, states.REJECTED: channel.REJECTED, states.IGNORED: channel.IGNORED}
+_STORES_ANY_EXCEPTION = "BaseException" in Backend.encode_result.__code__.co_names
 
 
 class Executor:
@@ -85,7 +87,7 @@ class Executor:
         except BaseException as error:
             # Such as `asyncio.CancelledError`. Celery's pool reports these to the request, not the tracer.
             recorded = RecordedRequest(task, message, self._hostname, bool(flags & channel.LATE))
-            _notify(recorded.request.on_failure, ExceptionInfo())
+            _notify(recorded.request.on_failure, _storable_info(error))
             return End(channel.FAILED, recorded.answer, safe_repr(error), traceback.format_exc())
         finally:
             current_job.reset(token)
@@ -141,6 +143,14 @@ def _notify(hook: Any, *arguments: Any) -> None:
         hook(*arguments)
     except Exception as error:
         logger.exception("%s raised %r", hook.__qualname__, error)
+
+
+def _storable_info(error: BaseException) -> Any:
+    """Older versions of Celery can store only an `Exception`, and would leave the task pending."""
+    if _STORES_ANY_EXCEPTION:
+        return ExceptionInfo()
+    kind = type(type(error).__name__, (Exception,), {"__module__": type(error).__module__})
+    return ExceptionInfo((kind, kind(*error.args), error.__traceback__))
 
 
 def _log_received(request: dict[str, Any]) -> None:
