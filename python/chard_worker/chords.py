@@ -16,6 +16,13 @@ def release_claim(backend: Any, group: str | None) -> None:
         backend.client.eval(_RELEASE, 1, backend.get_key_for_group(group, ".c"))
 
 
+def is_claimed(backend: Any, group: str | None) -> bool:
+    """Whether a part has claimed the callback, and has not sent it yet."""
+    if not (group and _has_claims(backend)):
+        return False
+    return backend.client.get(backend.get_key_for_group(group, ".c")) not in (None, b"done", "done")
+
+
 def count_again(backend: Any, request: Any) -> None:
     """For a part that has stored its success and will not run again. A backend with claims counts each part once."""
     if request.chord and _has_claims(backend):

@@ -15,7 +15,7 @@ from typing import Any
 from celery import states
 from kombu.utils.encoding import safe_repr
 
-from . import django_connections
+from . import chord_parts, chords, django_connections
 from .job import current_job
 
 #: The states that Celery stores itself. A task that stores its own gets the error, as under Celery.
@@ -39,8 +39,11 @@ _DOUBT_LIMIT = 60
 
 
 def install(app: Any) -> None:
+    kinds = {type(task.backend) for task in app.tasks.values()}
     redis = sys.modules.get("celery.backends.redis")
-    for kind in {type(task.backend) for task in app.tasks.values()}:
+    # First, so that a count can be repeated.
+    chord_parts.install()
+    for kind in kinds:
         if not hasattr(kind.store_result, "waits_for_backend"):
             kind.store_result = _store_result(kind.store_result)
         # Other backends count with an increment, which must not be repeated.
@@ -85,9 +88,17 @@ def _store_result(original: Callable[..., Any]) -> Callable[..., Any]:
 
 def _count_part(original: Callable[..., Any]) -> Callable[..., Any]:
     @functools.wraps(original)
-    def on_chord_part_return(backend: Any, *args: Any, **kwargs: Any) -> Any:
-        count = functools.partial(original, backend, *args, **kwargs)
-        return _until_stored(backend, count, count)
+    def on_chord_part_return(backend: Any, request: Any, *args: Any, **kwargs: Any) -> Any:
+        count = functools.partial(original, backend, request, *args, **kwargs)
+
+        def count_late() -> Any:
+            # The count whose reply was lost may have claimed the callback, and nobody would send it. Releasing the
+            # claim could send the callback twice, because it may be another part's. It expires in a few seconds.
+            while chords.is_claimed(backend, request.group):
+                time.sleep(0.2)
+            return count()
+
+        return _until_stored(backend, count, count_late)
 
     return on_chord_part_return
 

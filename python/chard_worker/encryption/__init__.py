@@ -12,8 +12,8 @@ from collections.abc import Iterable
 from celery import Celery
 from celery.exceptions import ImproperlyConfigured
 
-from .. import patches
-from . import chords, keys, messages, results
+from .. import chord_parts, patches
+from . import keys, messages, results
 from .keys import DecryptionError
 from .results import SERIALIZER
 
@@ -42,7 +42,7 @@ def setup(app: Celery, key_file: str | os.PathLike[str] | None = None, *, write:
     conf.chard_encryption = {"key_file": os.path.abspath(path), "write": write}
     messages.install(app)
     results.install()
-    chords.install()
+    chord_parts.install()
     accepted = conf.accept_content if conf.result_accept_content is None else conf.result_accept_content
     conf.result_accept_content = [*_names(accepted), SERIALIZER]
     # An app that accepts only signed messages must not accept an encrypted one without a signature.

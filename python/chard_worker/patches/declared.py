@@ -1,6 +1,6 @@
 """Everything that this package patches in Celery, kombu, billiard and py-amqp, or uses beyond their documented API.
 
-`Tests/Interop/test_patch_list.py` fails if the package uses such a name that is not listed here.
+`Tests/Python/test_patches.py` fails if the package uses such a name that is not listed here.
 """
 
 from collections.abc import Callable
@@ -238,6 +238,7 @@ _OUTCOMES = (
         "self task_id result request store_result state",
         exact=True,
     ),
+    Entry("celery.backends.base:Backend.encode_result", "store any exception", "self result state"),
     Entry("celery.backends.base:Backend.store_result", "recognize an unavailable backend", frame=True),
     Entry("celery.backends.base:Backend.get_task_meta", "recognize an unavailable backend", frame=True),
 )
@@ -261,7 +262,7 @@ REDIS = (
     ),
     Entry(
         "celery.backends.redis:RedisBackend.on_chord_part_return",
-        "count an encrypted part of a chord once",
+        "count a part of a chord once",
         "self request state result",
         uses="client pipeline zadd rpush delete .j _chord_zset",
         before=(5, 7),

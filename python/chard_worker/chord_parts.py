@@ -1,7 +1,7 @@
-"""Counts a chord's part once in Redis, although each of its runs stores another ciphertext.
+"""Counts a chord's part once in Redis, although a second run may store another result or another ciphertext.
 
-Before 5.7, Celery recognizes a second run only by its equal bytes. Celery 5.7 and `ChordCommands.swift` record each
-part in the set `.d`, and this does the same for older versions.
+Before 5.7, Celery recognizes a second run only by its equal bytes, and in an unordered chord not at all. Celery 5.7 and
+`ChordCommands.swift` record each part in the set `.d`, and this does the same for older versions.
 """
 
 import functools
@@ -21,7 +21,7 @@ if ARGV[2] ~= '0' then redis.call('EXPIRE', KEYS[2], ARGV[2]) end
 
 @functools.cache
 def install() -> None:
-    """Waits for the first Redis backend, because importing its module would import redis-py."""
+    """Without a Redis backend it waits for the first one, because importing that module would import redis-py."""
     if tuple(celery.version_info[:2]) >= (5, 7):
         return
     initialize = BaseKeyValueStoreBackend.__init__
@@ -29,10 +29,15 @@ def install() -> None:
     @functools.wraps(initialize)
     def initialize_counting_once(backend: Any, *args: Any, **kwargs: Any) -> None:
         initialize(backend, *args, **kwargs)
-        if module := sys.modules.get("celery.backends.redis"):
-            _patch(module.RedisBackend)
+        _patch_if_imported()
 
     BaseKeyValueStoreBackend.__init__ = initialize_counting_once
+    _patch_if_imported()
+
+
+def _patch_if_imported() -> None:
+    if module := sys.modules.get("celery.backends.redis"):
+        _patch(module.RedisBackend)
 
 
 @functools.cache
