@@ -3,7 +3,6 @@
 `chard_worker` patches Celery, kombu and py-amqp, installs signal handlers and starts threads, and undoes none of it.
 """
 
-import faulthandler
 import gc
 import os
 import pickle
@@ -53,7 +52,7 @@ def _run_forked(item):
                 traceback.print_exc()
             finally:
                 os._exit(0)
-        status = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+        status = _wait(pid)
         file.seek(0)
         if data := file.read():
             return [hook.pytest_report_from_serializable(config=config, data=one) for one in pickle.loads(data)]
@@ -61,11 +60,17 @@ def _run_forked(item):
     return [pytest.TestReport(item.nodeid, item.location, {}, "failed", text, "call")]
 
 
+def _wait(pid):
+    """Kills a test that has caught its timeout, or whose interpreter is stuck."""
+    signal.signal(signal.SIGALRM, lambda *_: os.kill(pid, signal.SIGKILL))
+    signal.alarm(TIME_LIMIT + 10)
+    try:
+        return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+    finally:
+        signal.alarm(0)
+
+
 def _time_out(*_):
-    faulthandler.dump_traceback(sys.__stderr__)
-    # The code under test may catch the failure.
-    signal.signal(signal.SIGALRM, signal.SIG_DFL)
-    signal.alarm(10)
     pytest.fail(f"the test ran for more than {TIME_LIMIT} s")
 
 
