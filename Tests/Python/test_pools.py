@@ -149,6 +149,16 @@ def test_threads_interrupt_one_job_and_the_thread_serves_the_next(app, peer, how
     assert sorted(next_end(peer)[:2] for _ in range(2)) == [(2, channel.SUCCEEDED), (3, channel.SUCCEEDED)]
 
 
+def test_threads_survive_an_interruption_under_a_debugger(app, peer):
+    job = define(app)(lambda: last_checkpoint())
+    threading.settrace(lambda *_: None)
+    serve_threads(app, peer)
+    order(peer, 1, job.s())
+    assert peer.report().kind == CALL
+    peer.send(INTERRUPT, 1, SOFT_LIMIT)
+    assert next_end(peer) == (1, channel.FAILED, "SoftTimeLimitExceeded()")
+
+
 def serve_loop(app, peer, task):
     async_tasks.prepare(app, [task.name])
     arguments = peer.open_channel(), executor_of(app), asyncio.new_event_loop()

@@ -1,5 +1,6 @@
 """Celery's threads pool: a thread for each running job."""
 
+import contextlib
 import ctypes
 import queue
 import threading
@@ -52,7 +53,7 @@ class ThreadPool(SharedPool):
         with self._interrupting:
             thread, job.handle = job.handle, None
             if job.interruption:
-                _raise_in(thread, None)
+                _withdraw(thread)
 
     def interrupt(self, job: Job) -> None:
         with self._interrupting:
@@ -60,7 +61,17 @@ class ThreadPool(SharedPool):
                 _raise_in(job.handle, exception_type(job))
 
 
-def _raise_in(thread: int, exception: type[BaseException] | None) -> None:
-    """Raises at the thread's next Python instruction, so a blocking call is not cut short. None withdraws it."""
-    value = ctypes.py_object(exception) if exception else None
-    ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), value)
+class _Withdrawn(BaseException):
+    """Takes the place of an interruption that has not been raised yet."""
+
+
+def _raise_in(thread: int, exception: type[BaseException]) -> bool:
+    """Raises at the thread's next Python instruction, so a blocking call is not cut short. False for no such thread."""
+    return bool(ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), ctypes.py_object(exception)))
+
+
+def _withdraw(own_thread: int) -> None:
+    """Not with NULL: Python 3.11 then keeps looking for the exception, and hangs under a debugger or a tracer."""
+    with contextlib.suppress(_Withdrawn):
+        while _raise_in(own_thread, _Withdrawn):
+            pass
