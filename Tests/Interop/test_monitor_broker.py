@@ -67,6 +67,16 @@ def test_depths_and_consumers_are_the_brokers(services, watch, bare, queue, work
     assert page.figures["Queued"] == "7" and "1 consumer · 7 ready · 5 unacknowledged" in page.text
 
 
+def test_the_default_virtual_host_has_figures(services, watch, queue):
+    """Its name must be escaped in the management API's paths."""
+    with contextlib.closing(Bare(services.broker_at("/"))) as bare:
+        bare.declare(queue, **{"x-expires": 300_000})
+        bare.publish(queue, b"{}")
+        monitor = watch(broker=services.broker_at("/"))
+        assert row(monitor, queue, Ready="1", Unacked="0")
+        assert read(monitor.get(f"/queues/{queue}")).figures["Queued"] == "1"
+
+
 def test_internal_queues_are_shown_on_request_only(watch, shared):
     monitor = watch()
     internal = f"{shared.process.name}.celery.pidbox"

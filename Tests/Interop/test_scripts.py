@@ -24,9 +24,9 @@ def test_several_ask_the_broker_at_once(services: Services) -> None:
 def test_a_restless_server_runs_only_while_it_is_needed(services: Services) -> None:
     for _ in range(2):
         address = urlsplit(services.url("consul")).netloc
-        assert address in services.output("status")
+        assert address in services.status()
         services.stop_restless()
-        assert address not in services.output("status")
+        assert address not in services.status()
 
 
 def test_a_server_hears_term_whatever_its_starter_has_blocked(services: Services) -> None:
@@ -36,7 +36,7 @@ def test_a_server_hears_term_whatever_its_starter_has_blocked(services: Services
         services("restart", "qdrant")
     finally:
         signal.pthread_sigmask(signal.SIG_SETMASK, before)
-    pid = re.search(r"qdrant pid (\d+)", services.output("status"))[1]
+    pid = re.search(r"qdrant pid (\d+)", services.status())[1]
     assert re.search(r"SigBlk:\s+0+\n", Path(f"/proc/{pid}/status").read_text())
 
 

@@ -59,7 +59,8 @@ def test_an_open_deployment(chard: Command, services: Services, public_folder: P
         monitor={"address": "0.0.0.0", "access": {"open": True}},
         gateway={"address": "0.0.0.0", "clients": {"shop": {"tasks": ["*"], "token": "t" * 24}}})
     config.chmod(0o644)
-    found = audit(chard, config)
+    # Broad permissions are a problem only in the default virtual host.
+    found = audit(chard, config, broker=services.broker_at("/"))
     expected = {
         ("problem", "broker"): ["easily guessed password", "can configure, write, read every queue"],
         ("problem", "management"): ["is an administrator"],

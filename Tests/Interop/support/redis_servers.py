@@ -103,7 +103,7 @@ class Watched(Failing):
         self.first = self.sentinels.discover_master("main")[1]
         self.client = self.sentinels.master_for("main", decode_responses=True)
         self.names = {}
-        for line in services.output("status").splitlines():
+        for line in services.status().splitlines():
             words = line.split()
             if len(words) > 2 and words[1].startswith("watched"):
                 self.names[int(line.rpartition(":")[2])] = words[1]

@@ -110,6 +110,10 @@ class Services:
         return subprocess.run(self._command(words), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                               text=True, timeout=timeout, check=True).stdout
 
+    def status(self) -> str:
+        """Its exit status is 1 in a lane without a broker of its own."""
+        return subprocess.run([*self.command, "status"], stdout=subprocess.PIPE, text=True, timeout=240).stdout
+
     @contextlib.contextmanager
     def alarm(self, kind):
         """The broker is short of "memory" or "disk" meanwhile."""
