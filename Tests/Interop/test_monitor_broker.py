@@ -1,4 +1,5 @@
 """What the monitor says of broker and queues against the broker's own word, and what it does to them."""
+import contextlib
 import json
 import time
 import uuid
@@ -6,6 +7,7 @@ import uuid
 import pytest
 
 from support import catalogue, messages
+from support.broker import Bare
 from support.dead_letters import dead_letter, ids_in
 from support.tables import read
 from support.waiting import eventually
