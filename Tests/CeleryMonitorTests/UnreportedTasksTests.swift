@@ -1,4 +1,5 @@
 import CeleryProtocol
+import CeleryWorker
 import ChardTestClock
 import OrderedCollections
 import Testing

@@ -1,3 +1,4 @@
+import CeleryWorker
 import GRDB
 
 extension History {

@@ -7,8 +7,7 @@ struct RunFinder: Sendable {
     /// The levels of Celery's native delayed delivery.
     private static let celeryDelayLevels = 0..<28
 
-    /// Seconds since 1970.
-    private var now: Double { Double(celery.clock.wallTime) / 1e6 }
+    private var now: Double { celery.clock.seconds }
 
     func hasResult(_ id: String) async throws -> Bool { try await celery.results?.meta(of: id)?.status.isReady == true }
 

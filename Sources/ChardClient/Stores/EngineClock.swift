@@ -13,6 +13,9 @@ package protocol EngineClock: Sendable {
 }
 
 extension EngineClock {
+    /// Seconds since 1970.
+    package var seconds: Double { Double(wallTime) / 1e6 }
+
     @discardableResult
     package func spawn(_ body: @escaping @Sendable () async -> Void) -> Task<Void, Never> {
         Task(executorPreference: executor) { await body() }
