@@ -58,7 +58,7 @@ def main(folder, steps, skipped_parts):
         else:
             times += [(seconds(case), f"{case.get('classname')}.{case.get('name')}") for case in cases]
             for case in cases:
-                files[case.get("classname")] += seconds(case)
+                files[case.get("classname").partition(".")[0]] += seconds(case)
         for case in cases:
             result = outcome(case)
             counts[result] += 1

@@ -51,21 +51,15 @@ ISOLATION = Isolation()
 
 # --- which tests run, how long, and what is told at the end -----------------------------------------------------------
 
-#: The files that take longest begin, so that processes beside each other end at about the same time; of these, first those that
-#: mostly wait, for the tests marked `load` keep the processors busy meanwhile. Then such files take turns with busy ones.
-LONGEST = ("test_monitor_outages", "test_differential", "test_browser_pages", "test_browser_incidents",
-           "test_python_real_apps", "test_python_tasks", "test_python_operations", "test_monitor_alerts",
-           "test_processes", "test_partitions", "test_troubles", "test_monitor_access", "test_flow",
-           "test_flow_release",
-           "test_beat", "test_delays", "test_consul_leaders", "test_faults", "test_monitor_broker", "test_bad_input",
-           "test_monitor_pages_broker", "test_events", "test_monitor_pages_alerts", "test_redis_servers",
-           "test_monitor_pages_actions", "test_training", "test_monitor_pages", "test_process_pool", "test_chard_client",
-           "test_monitor_pages_dead", "test_consul", "test_gateway_tools", "test_inference", "test_monitor_pages_processes",
-           "test_redis_tls", "test_monitor_pages_empty", "test_monitor_conditions", "test_docs_examples",
-           "test_external_tasks", "test_monitor_pages_services", "test_health", "test_monitor_pages_jobs", "test_rate_limits",
-           "test_processing", "test_monitor_history", "test_workflows", "test_returned_messages", "test_vector_stores",
-           "test_beat_overlap", "test_monitor_live", "test_control_plane", "test_outbox", "test_traces", "test_time",
-           "test_processes_alerts", "test_once", "test_revocation")
+#: The files that take longest begin, so that the lanes end at about the same time.
+LONGEST = ("test_monitor_outages", "test_browser_pages", "test_python_lifecycle", "test_differential",
+           "test_browser_incidents", "test_python_real_apps", "test_sessions", "test_monitor_broker", "test_processes",
+           "test_delays", "test_python_tasks", "test_monitor_access", "test_python_operations", "test_monitor_alerts",
+           "test_stack_files", "test_bad_input", "test_flow", "test_partitions", "test_troubles", "test_guarantees",
+           "test_server_tls", "test_beat", "test_flow_release", "test_events", "test_redis_servers", "test_training",
+           "test_monitor_pages_broker", "test_python_features", "test_signing", "test_process_pool", "test_beat_overlap",
+           "test_inference", "test_client_tls", "test_daily_life", "test_gateway", "test_python_complaints",
+           "test_gateway_tools", "test_consul_leaders", "test_chard_client", "test_python_surprises")
 
 
 def phase(item: pytest.Item) -> str:

@@ -10,8 +10,10 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 import pytest
+from servers.process import birth, fields
 from support import consul
 from support.services import ROOT, Services
+from support.waiting import eventually
 
 
 def test_several_ask_the_broker_at_once(services: Services) -> None:
@@ -38,6 +40,18 @@ def test_a_server_hears_term_whatever_its_starter_has_blocked(services: Services
         signal.pthread_sigmask(signal.SIG_SETMASK, before)
     pid = re.search(r"qdrant pid (\d+)", services.status())[1]
     assert re.search(r"SigBlk:\s+0+\n", Path(f"/proc/{pid}/status").read_text())
+
+
+def test_a_server_is_not_gone_while_one_of_its_threads_lives() -> None:
+    """A killed Redis's first thread can end before those that still hold its port."""
+    source = "import ctypes, threading; threading.Timer(300, print).start(); ctypes.CDLL(None).pthread_exit(0)"
+    with subprocess.Popen([sys.executable, "-c", source]) as server:
+        try:
+            eventually(lambda: fields(Path(f"/proc/{server.pid}"))[0] == "Z", what="the end of the first thread")
+            assert birth(server.pid)
+        finally:
+            server.kill()
+        eventually(lambda: not birth(server.pid), what="the end of all threads")
 
 
 def test_objects_are_kept_until_the_manifest_changes(tmp_path: Path) -> None:

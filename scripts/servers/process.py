@@ -36,9 +36,10 @@ def fields(folder):
 
 
 def birth(pid):
-    """The kernel's start time of a live process, or None. A zombie is dead."""
+    """The kernel's start time of a live process, or None. A zombie is dead when its other threads have ended
+    too: until then, its ports are in use."""
     found = fields(pathlib.Path(f"/proc/{pid}"))
-    return found[19] if found and found[0] not in "ZX" else None
+    return found[19] if found and (found[0] not in "ZX" or int(found[17]) > 1) else None
 
 
 def send_signal(pid, number):

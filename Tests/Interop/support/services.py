@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from servers.instance import Instance
 from servers.server import variable
 from servers.stores import VENV
 
@@ -46,11 +47,19 @@ class Services:
         self.broker_command = self.command or [str(SCRIPT), name]
         if lane != "gw0":
             self.command, self._ours = [str(SCRIPT), f"{name}-{int(lane[2:]) + 1}"], True
+            self._reserve_ports()
             self._up()
         elif not self.command:
             self.command = self.broker_command
             self._ours = self("status", check=False) != 0
             self._up()
+
+    def _reserve_ports(self) -> None:
+        """A lane's ports are often unused, so another instance could choose them. The process that chooses them keeps them."""
+        self("wipe")
+        instance = Instance(self.command[-1])
+        with instance.locked():
+            instance.open(make=True)
 
     def _up(self, *names: str) -> None:
         has_broker = self.command == self.broker_command
