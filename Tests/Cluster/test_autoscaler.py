@@ -127,7 +127,7 @@ def listener(make_app):
 
 def test_a_service_follows_its_queue_and_no_task_is_killed(site, autoscaler, listener, make_app, queue, tell):
     """Tasks go on while it shrinks; each begins once and ends once."""
-    site = site()
+    site = site(oldest_message="none")
     site.create()
     process = autoscaler(site)
     app, begun, sent = make_app(queue), time.monotonic(), []
@@ -151,7 +151,7 @@ def test_a_service_follows_its_queue_and_no_task_is_killed(site, autoscaler, lis
     decisions = listener.all("autoscaler-decision")
     assert [(one["from"], one["to"]) for one in decisions][0][0] == 1 and decisions[-1]["to"] == 1
     assert all(after["from"] == before["to"] for before, after in zip(decisions, decisions[1:]))
-    assert {one["rule"] for one in decisions} <= {"queue_length", "oldest_message", "idle"}
+    assert {one["rule"] for one in decisions} <= {"queue_length", "idle"}
     assert all(one["applied"] and not one["dry_run"] and one["error"] is None for one in decisions)
     first = decisions[0]
     assert first["rule"] == "queue_length" and f"queue {queue} holds" in first["reason"]
