@@ -145,6 +145,8 @@ def test_no_task_is_lost_while_certificates_and_the_ca_change(tmp_path, request,
         rounds, began = SECONDS // RENEWAL_SECONDS, time.monotonic()
         steps = dict(zip((rounds // 4, rounds // 2, rounds * 3 // 4), ROTATE.splitlines(), strict=True))
         for number in range(rounds):
+            if caller.done():
+                caller.result()
             if number in steps:
                 site.vault.run(steps[number])
             site.vault.renew(tmp_path / "certs")

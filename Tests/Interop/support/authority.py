@@ -51,7 +51,9 @@ def request(port, path, ca, certificate=None, body=None, headers=None, newest=ss
     context.load_verify_locations(ca)
     context.maximum_version = newest
     if certificate:
-        context.load_cert_chain(certificate)
+        # OpenSSL opens the path once for the certificate and once for the key. A renewal may replace it in between.
+        with open(certificate, "rb") as file:
+            context.load_cert_chain(f"/proc/self/fd/{file.fileno()}")
     connection = http.client.HTTPSConnection("localhost", port, timeout=60, context=context)
     try:
         connection.request("POST" if body else "GET", path, body, headers or {})
