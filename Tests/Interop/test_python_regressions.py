@@ -5,7 +5,8 @@ import signal
 
 import pytest
 from celery import chord, group
-from support.python_apps import WAIT
+from celery.exceptions import ChordError
+from support.python_apps import WAIT, ended
 from support.waiting import eventually
 
 pytestmark = pytest.mark.chard
@@ -38,6 +39,21 @@ def test_a_chord_ends_although_its_last_part_is_killed_before_it_sends_the_callb
         worker.kill()
         proj.start("-c", "1")
     assert result.get(timeout=WAIT) == 6
+
+
+@pytest.mark.parametrize("ending", ["expired", "revoked", "terminated"])
+def test_a_chord_fails_if_a_chain_in_its_header_is_revoked_before_its_last_task(proj, ending):
+    proj.write().start("-c", "2")
+    first = proj.s("held").set(task_id="first", expires=-1 if ending == "expired" else None)
+    if ending == "revoked":
+        assert proj.client.control.revoke("first", reply=True, limit=1, timeout=WAIT)
+    steps = first | proj.s("add", 1) | proj.s("add", 2).set(task_id="last")
+    result = chord(group([steps, proj.s("add", 1, 2)], app=proj.client), app=proj.client)(proj.s("pid"))
+    if ending == "terminated":
+        proj.noted("held")
+        proj.client.control.revoke("first", terminate=True)
+    assert isinstance(ended(result).result, ChordError) and "TaskRevokedError" in str(result.result)
+    assert [proj.client.AsyncResult(name).state for name in ("first", "last")] == ["REVOKED", "REVOKED"]
 
 
 def test_a_task_fails_if_result_extended_cannot_store_its_arguments(proj):

@@ -1,12 +1,14 @@
-"""Completes a chord whose last part died between storing its result and sending the callback.
+"""Ends chords that Celery would leave waiting.
 
-Celery 5.7's Redis backend lets that part claim the callback. A second run finds the claim and sends nothing,
-so the chord would never end. If the claim's holder is alive after all, the callback runs twice, as late acks allow.
+The last part may die between storing its result and sending the callback. Celery 5.7's Redis backend lets that part
+claim the callback. A second run finds the claim and sends nothing, so the chord would never end. If the claim's holder
+is alive after all, the callback runs twice, as late acks allow.
 """
 
 from typing import Any
 
 from celery import states
+from celery.exceptions import TaskRevokedError
 
 _RELEASE = "if redis.call('GET', KEYS[1]) ~= 'done' then redis.call('DEL', KEYS[1]) end"
 
@@ -28,6 +30,15 @@ def count_again(backend: Any, request: Any) -> None:
     if request.chord and _has_claims(backend):
         release_claim(backend, request.group)
         backend.on_chord_part_return(request, states.SUCCESS, backend.get_task_meta(request.id)["result"])
+
+
+def revoke_chain(backend: Any, request: Any, reason: str, stores: bool) -> None:
+    """For a revoked task in a chain that is a chord's part. Celery counts such a part only after a failure."""
+    if not request.chord and any(step.get("options", {}).get("chord") for step in request.chain or ()):
+        error = TaskRevokedError(reason)
+        backend.mark_as_failure(
+            request.id, error, request=request, store_result=stores, call_errbacks=False, state=states.REVOKED
+        )
 
 
 def _has_claims(backend: Any) -> bool:

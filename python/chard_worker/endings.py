@@ -90,7 +90,9 @@ class Endings:
 
     def revoked(self, message: Message, reason: str, signal: int | None = None, late: bool = False) -> End:
         signum = next((known for known in Signals if known == signal), signal)
-        self._request(message).request._announce_revoked(reason, signal is not None, signum, reason == "expired")
+        request = self._request(message).request
+        request._announce_revoked(reason, signal is not None, signum, reason == "expired")
+        chords.revoke_chain(request.task.backend, request._context, reason, request.store_errors)
         return End(channel.REVOKED, text=reason)
 
     def mark_revoked(self, ids: list[str]) -> None:
