@@ -138,8 +138,10 @@ def client(site, source):
     return json.loads(done.stdout)
 
 
-def test_python_and_swift_read_each_other(site):
-    site.ids = client(site, """
+@pytest.fixture(scope="module")
+def ids(site):
+    """Stores the marker in every way that there is, and returns the IDs of the tasks."""
+    return client(site, """
         from celery import chord
         from chard_worker.outbox import recording
         from chard_worker.processes import Processes
@@ -161,7 +163,6 @@ def test_python_and_swift_read_each_other(site):
         results["delayed"] = swift(M).apply_async(countdown=3600)
         results["dead"] = app.send_task("examples.unknown", [M])
         results["dead"].get(60, propagate=False)
-        results["held"] = held.delay(M)
 
         with recording.record() as rows:
             echo.delay(M)
@@ -173,6 +174,10 @@ def test_python_and_swift_read_each_other(site):
         assert order.result(60) == [M, M]
         out = {name: result.id for name, result in results.items()}
     """)
+
+
+def test_python_and_swift_read_each_other(site, ids):
+    assert MARKER in site.chard("result", ids["chain"])[0]
     rows = (site.folder / "outbox.json").read_text()
     assert len(json.loads(rows)) == 2 and not has(rows.encode(), MARKER)
 
@@ -195,28 +200,29 @@ def test_a_key_file_may_have_a_byte_order_mark(site, proj):
 
         encryption.setup(app, {str(site.folder / "windows")!r})
     """)
-    assert site.first_key in proj.run("encryption", "list").stdout
+    assert proj.run("encryption", "list").stdout == site.chard("encryption", "list")[0] != ""
 
 
-def test_commands_decrypt(site):
+def test_commands_decrypt(site, ids):
+    client(site, "held.delay(M)")
     site.proj.noted("held")
     assert MARKER in site.chard("inspect", "active", "-d", site.proj.workers[0].name, "--timeout", "60")[0]
     site.proj.open(MARKER)
     assert MARKER in site.chard("session", "read", site.name)[0]
-    assert MARKER in site.chard("dead", "show", site.ids["dead"], "-Q", "swift")[0]
+    assert MARKER in site.chard("dead", "show", ids["dead"], "-Q", "swift")[0]
     assert "order" in site.chard("process", "list", "keep", "--where", f"card={MARKER}")[0]
     site.chard("beat", "set", "nightly", f"{{task: echo, schedule: {{every: 1d}}, args: [{MARKER}]}}")
     assert MARKER in site.chard("beat", "list", "--json")[0]
 
 
-def test_the_monitor_shows_encrypted_tasks(site):
+def test_the_monitor_shows_encrypted_tasks(site, ids):
     for name, field in ("msgpack", "result"), ("busy", "args"), ("fail", "exception"), ("swift_fail", "exception"):
         site.monitor.eventually(
-            f"/api/task/info/{site.ids[name]}",
+            f"/api/task/info/{ids[name]}",
             lambda answer, field=field: answer.status == 200 and MARKER in (answer.json[field] or ""),
             60,
         )
-    assert "chard:1:" not in site.monitor.get(f"/tasks/{site.ids['busy']}").text
+    assert "chard:1:" not in site.monitor.get(f"/tasks/{ids['busy']}").text
 
 
 def test_the_gateway_encrypts_tasks_failures_and_webhooks(site):
@@ -241,7 +247,7 @@ def has(data, text):
     return any(form in data for form in forms)
 
 
-def test_no_server_has_received_or_stored_the_marker(site, services):
+def test_no_server_has_received_or_stored_the_marker(site, ids, services):
     # Producers and data from before encryption was turned on.
     plain = site.proj.client.send_task("examples.echo", [CONTROL], queue="swift")
     assert CONTROL in site.chard("result", plain.id, "--wait=60")[0]
@@ -288,12 +294,13 @@ def test_a_message_waits_for_its_key(site):
     with open(site.folder / "keys", "a") as keys:
         keys.write(newer.read_text())
     assert "late" in site.chard("result", task, "--wait=60")[0]
-    site.second_key = key
 
 
-def test_a_key_is_retired_after_its_data_is_encrypted_again(site):
+def test_a_key_is_retired_after_its_data_is_encrypted_again(site, ids):
+    site.chard("beat", "set", "weekly", f"{{task: echo, schedule: {{every: 7d}}, args: [{MARKER}]}}")
+    new_key = site.chard("encryption", "add-key")[0].strip()
     assert "is active" in site.chard("encryption", "retire", site.first_key, status=1)[1]
-    site.chard("encryption", "activate", site.second_key)
+    site.chard("encryption", "activate", new_key)
     problem = site.chard("encryption", "retire", site.first_key, status=1)[1]
     assert "in PostgreSQL" in problem and "in Redis" in problem
 
@@ -304,8 +311,9 @@ def test_a_key_is_retired_after_its_data_is_encrypted_again(site):
 
     eventually(is_retired, 120, what="a key that nothing needs")
     assert site.first_key in (site.folder / f"keys.retired-{site.first_key}").read_text()
-    assert json.loads(site.chard("encryption", "list", "--json")[0]) == [{"key": site.second_key, "use": "active"}]
-    assert MARKER in site.chard("result", site.ids["chain"])[0]
+    uses = {one["key"]: one["use"] for one in json.loads(site.chard("encryption", "list", "--json")[0])}
+    assert uses[new_key] == "active" and site.first_key not in uses
+    assert MARKER in site.chard("result", ids["chain"])[0]
     assert MARKER in site.chard("process", "show", "order", "--json")[0]
     assert MARKER in site.chard("beat", "list", "--json")[0]
     assert MARKER in site.chard("session", "read", site.name)[0]

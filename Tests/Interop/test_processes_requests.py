@@ -75,6 +75,7 @@ def test_early_requests_are_kept_and_count_once(site: Site, drivers: list[Worker
     assert site.status(process) is None and kept(site, process) == 2, "a rejected start changes nothing"
     started = site.send("start", "twice", task_id=process)
     logged(drivers, "no step waits for the signal payed")
+    eventually(lambda: site.status(process), what="the commit of its start")
     site.request("signal", process, name="paid", value=1, signal_id=signal)
     site.send("signal", process, "paid", 2)
     assert started.get(timeout=30) == [1, 2]
