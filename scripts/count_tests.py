@@ -50,7 +50,7 @@ def main(folder, steps, skipped_parts):
         except ElementTree.ParseError:
             continue                                          # cut off: its step has failed, and says so below
         step = report.name.split("-")[0].removesuffix(".xml")
-        cases = list(tree.iter("testcase"))
+        cases = [case for case in tree.iter("testcase") if case.get("name")]  # an interrupted test has none
         if cases:
             ran.add(step)
         if step == "swift":                                   # their own times include the wait for their turn
@@ -58,7 +58,7 @@ def main(folder, steps, skipped_parts):
         else:
             times += [(seconds(case), f"{case.get('classname')}.{case.get('name')}") for case in cases]
             for case in cases:
-                files[case.get("classname").partition(".")[0]] += seconds(case)
+                files[case.get("classname", "").partition(".")[0]] += seconds(case)
         for case in cases:
             result = outcome(case)
             counts[result] += 1

@@ -297,6 +297,7 @@ def test_a_message_waits_for_its_key(site):
 
 
 def test_a_key_is_retired_after_its_data_is_encrypted_again(site, ids):
+    """Last in this file: dead letters and the monitor's history keep the retired key."""
     site.chard("beat", "set", "weekly", f"{{task: echo, schedule: {{every: 7d}}, args: [{MARKER}]}}")
     new_key = site.chard("encryption", "add-key")[0].strip()
     assert "is active" in site.chard("encryption", "retire", site.first_key, status=1)[1]

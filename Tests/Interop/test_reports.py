@@ -13,6 +13,7 @@ CASES = """
 <testcase classname="test_a" name="one" time="0"><skipped message="no Helm"/></testcase>
 <testcase classname="test_a" name="two" time="0"><skipped message="no Helm"/></testcase>
 <testcase classname="test_b" name="broken" time="7"><failure message="1 != 2"/></testcase>
+<testcase time="3"/>
 """
 MAKE = """#!/bin/sh
 case $1 in
