@@ -280,6 +280,8 @@ class Actions:
         sys.exit(3)
 
     def stop_parent(task):
+        wait_for_gate(task)
+        os.remove(f"{task.request.id}.open")
         os.kill(os.getppid(), signal.SIGTERM)
         wait_for_gate(task)
 

@@ -320,7 +320,9 @@ def remapped_term(run):
 @scenario("prefork")
 def task_stops_its_parent(run):
     start(run)
-    run.send("running at shutdown", "stop_parent")
+    # Celery acknowledges a task when it learns that it runs. A shutdown before that would requeue it.
+    hold(run, "running at shutdown", action="stop_parent")
+    run.open("running at shutdown")
     wait_for_warm_shutdown(run)
     run.open("running at shutdown")
     run.finish()
