@@ -228,17 +228,17 @@ def test_a_broker_that_moves_is_found(member, consul, proxy, broker_url, make_ap
     old = consul.register(name, "127.0.0.1", port_of(first.url), tags=["primary"])
     process = member(broker=f"amqp://guest:guest@{NOWHERE}/{services.vhost}", consul={"discover": {"broker": f"primary.{name}"}})
     run_one(make_app, queue)
-    process.wait_for_log(f"connected to amqp://guest:**@127.0.0.1:{port_of(first.url)}/")
+    process.wait_for_log(f"connected to amqp://guest:**@127.0.0.1:{port_of(first.url)}/{services.vhost}")
     consul.register(name, "127.0.0.1", port_of(second.url), tags=["primary"])
     consul.deregister(old)
     process.wait_for_log(f"consul: service {name} is at 127.0.0.1:{port_of(second.url)}\n")
     first.change(mode="refuse", reset=True)
-    process.wait_for_log(f"connected to amqp://guest:**@127.0.0.1:{port_of(second.url)}/")
+    process.wait_for_log(f"connected to amqp://guest:**@127.0.0.1:{port_of(second.url)}/{services.vhost}")
     run_one(make_app, queue)
 
 
 @pytest.mark.faults
-def test_the_settings_hold_where_consul_knows_nothing(member, consul, proxy, broker_url, make_app, queue):
+def test_the_settings_hold_where_consul_knows_nothing(member, consul, proxy, broker_url, make_app, queue, services):
     """No healthy instance: the static URL is used. It also is when the one that was found does not answer."""
     name, static = f"rabbit-{uuid.uuid4().hex[:8]}", proxy(broker_url)
     process = member(broker=static.url, consul={"discover": {"broker": name}})
@@ -247,7 +247,7 @@ def test_the_settings_hold_where_consul_knows_nothing(member, consul, proxy, bro
     consul.register(name, "127.0.0.1", 9)
     process.wait_for_log("is at 127.0.0.1:9\n")
     static.cut()
-    process.wait_for_log(f"connected to amqp://guest:**@127.0.0.1:{port_of(static.url)}/", count=2)
+    process.wait_for_log(f"connected to amqp://guest:**@127.0.0.1:{port_of(static.url)}/{services.vhost}", count=2)
     run_one(make_app, queue)
 
 

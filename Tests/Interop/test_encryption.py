@@ -300,6 +300,7 @@ def test_a_key_is_retired_after_its_data_is_encrypted_again(site, ids):
     """Last in this file: dead letters and the monitor's history keep the retired key."""
     site.chard("beat", "set", "weekly", f"{{task: echo, schedule: {{every: 7d}}, args: [{MARKER}]}}")
     new_key = site.chard("encryption", "add-key")[0].strip()
+    before = {one["key"]: one["use"] for one in json.loads(site.chard("encryption", "list", "--json")[0])}
     assert "is active" in site.chard("encryption", "retire", site.first_key, status=1)[1]
     site.chard("encryption", "activate", new_key)
     problem = site.chard("encryption", "retire", site.first_key, status=1)[1]
@@ -313,7 +314,8 @@ def test_a_key_is_retired_after_its_data_is_encrypted_again(site, ids):
     eventually(is_retired, 120, what="a key that nothing needs")
     assert site.first_key in (site.folder / f"keys.retired-{site.first_key}").read_text()
     uses = {one["key"]: one["use"] for one in json.loads(site.chard("encryption", "list", "--json")[0])}
-    assert uses[new_key] == "active" and site.first_key not in uses
+    del before[site.first_key]
+    assert uses == {**before, new_key: "active"}
     assert MARKER in site.chard("result", ids["chain"])[0]
     assert MARKER in site.chard("process", "show", "order", "--json")[0]
     assert MARKER in site.chard("beat", "list", "--json")[0]
