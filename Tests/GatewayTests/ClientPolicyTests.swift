@@ -90,6 +90,23 @@ import Testing
         #expect(try status(TaskCall("t", kwargs: ["tenant_id": 8]), as: client, tenant: 9) == 422)
     }
 
+    @Test func aClientOfAnyTenantSetsTheHeaderHoweverItNamesTheTenant() throws {
+        func header(_ kwargs: CeleryMap, tenant: CeleryValue? = nil) throws -> CeleryValue? {
+            try send(TaskCall("t", kwargs: kwargs), as: "tasks: [t], tenant: '*'", tenant: tenant)
+                .options.headers["tenant_id"]
+        }
+        #expect(try header(["tenant_id": 8]) == 8)
+        #expect(try header(["tenantId": "acme"]) == "acme")
+        #expect(try header([:], tenant: "acme") == "acme")
+        #expect(try header(["tenant_id": 8], tenant: "8") == 8)
+        let uuid = CeleryValue.uuid(String(repeating: "0", count: 32))
+        #expect(try header(["tenant_id": uuid]) == "00000000-0000-0000-0000-000000000000")
+        #expect(try header([:]) == .none)
+        #expect(try header(["tenant_id": .null]) == .none)
+        #expect(throws: Problem.self) { try header(["tenant_id": 8, "tenantID": 9]) }
+        #expect(throws: Problem.self) { try header(["tenant_id": .null], tenant: 9) }
+    }
+
     @Test func tasksReachOnlyTheClientsSessions() throws {
         let client = "tasks: ['*'], sessions: ['shop:*']"
         for (id, expected): (CeleryValue, Int) in [

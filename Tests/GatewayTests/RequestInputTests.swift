@@ -24,6 +24,9 @@ struct RequestInputTests {
         (#"{"task": "a", "eta": "1972-01-01T00:00:00Z"}"#, "eta is more than a year ahead"),
         (#"{"task": "a", "eta": "1970-01-02T00:00:00Z", "countdown": 1}"#, "the task has both"),
         (#"{"task": "a b"}"#, "the task's name contains a space"),
+        (#"{"task": null}"#, "task must be a string"),
+        (#"{"task": "a", "delay": null}"#, "delay is not a known property"),
+        (#"{"task": "a", "tenant": 1.5}"#, "tenant must be an integer or a string of 1 to 200 characters"),
         (#"{"tasks": []}"#, "tasks must be an array of 1 to 1000 items"),
         (#"{"tasks": [{"task": "a"}, {"task": 1}]}"#, "tasks.1.task must be a string"),
     ])
@@ -37,6 +40,8 @@ struct RequestInputTests {
         arguments: [
             ("NaN", 400), ("-Infinity", 400), ("1e999", 400), (String(repeating: "9", count: 4301), 422),
             (#"{"\u00e9": 1, "x": {"a": "}"}, "e\u0301": 2}"#, 422), ("{\"K\": 1, \"\u{212A}\": 2}", 422),
+            (#""\ud83d""#, 422), (#""\ude00""#, 422), (#"{"\uD83Dx\uDE00": 1}"#, 422), (#""\ud83d\n""#, 422),
+            (#""\ud83d\ude00 \\ud83d \ufffd""#, nil),
             (#"{"__type__": "Cart", "__value__": 1}"#, 422),
             (#"{"__type__": "decimal", "__value__": "1e99999999999999999999999"}"#, 422),
             (#"[{"\u00e9": "\":{"}, {"e\u0301": 1, "a": 1, "a": 2}]"#, nil),
@@ -51,6 +56,19 @@ struct RequestInputTests {
         } catch {
             #expect(error.kind.status == status)
         }
+    }
+
+    @Test func nullMeansThatAnOptionalPropertyIsAbsent() throws {
+        func parse(_ body: String) throws -> CeleryValue {
+            try RequestBody.parse(Array(body.utf8), type: "application/json", schema, maxDepth: 8)
+        }
+        let task =
+            #"{"task": "a", "countdown": null, "eta": null, "queue": null, "args": [null], "kwargs": {"b": null}}"#
+        let expected: CeleryValue = ["task": "a", "args": [.null], "kwargs": ["b": .null]]
+        #expect(try parse(task) == expected)
+        #expect(try parse(#"{"tasks": [\#(task)]}"#) == ["tasks": [expected]])
+        let named = try TaskSubmission(parse(#"{"task": "a", "tenant": "acme"}"#), now: .init(microsecondsSince1970: 0))
+        #expect(named.tenant == "acme")
     }
 
     @Test func entityTagsAreCompared() throws {

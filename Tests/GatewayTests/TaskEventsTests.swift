@@ -66,7 +66,7 @@ struct TaskEventsTests {
         for view in views + [view(unreadable.status, unreadable.result)] {
             #expect(TaskSchemas.task.violation(in: view.resource) == nil)
         }
-        #expect(unreadable.exception?.type == "UnreadableResult")
+        #expect(view(unreadable.status, unreadable.result).resource["error"]?["type"] == "UnreadableResult")
         #expect(view(.started, ["hostname": "w1"]).resource["progress"] == nil)
     }
 }

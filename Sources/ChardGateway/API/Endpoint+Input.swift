@@ -74,6 +74,7 @@ enum RequestBody {
                 throw Problem(.tooLarge, "the body is nested deeper than the client's limit of \(maxDepth) levels")
             }
             try PortableJSON.check(value, parsedFrom: bytes)
+            value = schema.withoutNulls(value)
         }
         guard let violation = schema.violation(in: value) else { return value }
         let subject = violation.path.isEmpty ? "the body" : violation.path.joined(separator: ".")
@@ -87,12 +88,9 @@ enum RequestBody {
     }
 
     private static func isDeeper(_ bytes: [UInt8], than limit: Int) -> Bool {
-        var (depth, isInString, isEscaped) = (0, false, false)
-        for byte in bytes {
-            switch Unicode.Scalar(byte) {
-            case _ where isEscaped: isEscaped = false
-            case "\"": isInString.toggle()
-            case let scalar where isInString: isEscaped = scalar == "\\"
+        var depth = 0
+        for token in JSONTokens(bytes) {
+            switch Unicode.Scalar(bytes[token.lowerBound]) {
             case "[", "{": depth += 1
             case "]", "}": depth -= 1
             default: break

@@ -103,7 +103,8 @@ package struct OpenAPI {
         case .object(let properties):
             var described: CeleryMap = [:]
             for property in properties {
-                var entry = json(property.schema, isInput: isInput)
+                let schema = isInput && property.omitsNull ? .nullable(property.schema) : property.schema
+                var entry = json(schema, isInput: isInput)
                 entry["description"] = .string(property.description)
                 described[property.name] = .map(entry)
             }

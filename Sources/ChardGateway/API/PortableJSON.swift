@@ -10,7 +10,7 @@ enum PortableJSON {
     /// - Parameter bytes: The text that `value` was parsed from.
     static func check(_ value: CeleryValue, parsedFrom bytes: [UInt8]) throws(Problem) {
         try checkNumbers(value)
-        if bytes.contains(where: { $0 >= 0x80 || $0 == UInt8(ascii: "\\") }) { try checkKeys(bytes) }
+        if let reason = textProblem(in: bytes) { throw Problem(.invalid, reason) }
     }
 
     private static func checkNumbers(_ value: CeleryValue) throws(Problem) {
@@ -29,30 +29,45 @@ enum PortableJSON {
         }
     }
 
-    /// Swift treats canonically equivalent strings as one key, so one of their values would be lost.
-    private static func checkKeys(_ bytes: [UInt8]) throws(Problem) {
+    /// Why `JSONParser` changes the strings of a valid JSON text. Nil if it does not.
+    static func textProblem(in bytes: [UInt8]) -> String? {
+        guard bytes.contains(where: { $0 >= 0x80 || $0 == UInt8(ascii: "\\") }) else { return nil }
         var objects: [Set<String>] = []
-        var (index, string) = (0, 0..<0)
-        while index < bytes.count {
-            switch Unicode.Scalar(bytes[index]) {
+        var string = 0..<0
+        for token in JSONTokens(bytes) {
+            switch Unicode.Scalar(bytes[token.lowerBound]) {
             case "{": objects.append([])
             case "}": objects.removeLast()
             case "\"":
-                let start = index
-                index += 1
-                while bytes[index] != UInt8(ascii: "\"") { index += bytes[index] == UInt8(ascii: "\\") ? 2 : 1 }
-                string = start..<index + 1
+                string = token
+                guard hasLoneSurrogate(bytes[token]) else { break }
+                return "a string has half of a surrogate pair, which is not a character; send the whole pair or neither"
             case ":":
-                guard let key = try? JSONParser.parse(bytes, range: string).stringValue else { break }
-                guard objects[objects.count - 1].insert(key).memberAfterInsert.utf8.elementsEqual(key.utf8) else {
-                    throw Problem(
-                        .invalid,
-                        "an object has two keys that differ only in Unicode normalization (\(key.prefix(100))); rename one"
-                    )
-                }
+                // Swift treats canonically equivalent strings as one key, so one of their values would be lost.
+                guard let key = try? JSONParser.parse(bytes, range: string).stringValue,
+                    !objects[objects.count - 1].insert(key).memberAfterInsert.utf8.elementsEqual(key.utf8)
+                else { break }
+                return
+                    "an object has two keys that differ only in Unicode normalization (\(key.prefix(100))); rename one"
             default: break
             }
-            index += 1
         }
+        return nil
+    }
+
+    /// - Parameter string: A valid JSON string, with its quotes.
+    private static func hasLoneSurrogate(_ string: ArraySlice<UInt8>) -> Bool {
+        var (index, followsHigh) = (string.startIndex, false)
+        while index < string.endIndex {
+            var (length, unit): (Int, UInt16) = (string[index] == UInt8(ascii: "\\") ? 2 : 1, 0)
+            if length == 2, string[index + 1] == UInt8(ascii: "u") {
+                length = 6
+                unit = UInt16(String(decoding: string[index + 2..<index + 6], as: UTF8.self), radix: 16) ?? 0
+            }
+            guard UTF16.isTrailSurrogate(unit) == followsHigh else { return true }
+            followsHigh = UTF16.isLeadSurrogate(unit)
+            index += length
+        }
+        return false
     }
 }

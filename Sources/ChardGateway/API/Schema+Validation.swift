@@ -45,10 +45,16 @@ extension Schema {
             return nil
         case (.object(let properties), .map(let map)): return Self.violation(in: map, properties)
         case (.oneOf(let schemas), _):
-            let chosen = schemas.first { $0.firstProperty.map { value[$0] != nil } ?? false } ?? schemas.first
-            return chosen?.violation(in: value)
+            guard let chosen = Self.variant(among: schemas, for: value) else { fallthrough }
+            return chosen.violation(in: value)
         default: return Violation(reason: "must be \(expectation)")
         }
+    }
+
+    /// The schema of a `oneOf` that applies to a value. An object of no known kind is checked against the first.
+    static func variant(among schemas: [Schema], for value: CeleryValue) -> Schema? {
+        guard schemas.first?.firstProperty != nil else { return schemas.first { $0.violation(in: value) == nil } }
+        return schemas.first { $0.firstProperty.map { value[$0] != nil } ?? false } ?? schemas.first
     }
 
     private static func violation(in map: CeleryMap, _ properties: [Property]) -> Violation? {
@@ -89,7 +95,8 @@ extension Schema {
         case .time: "a time with a zone, such as 2030-01-31T12:00:00Z"
         case .choice(let words): "one of \(words.joined(separator: ", "))"
         case .array(_, let count): "an array" + span(count, "of", " items")
-        case .any, .map, .object, .oneOf, .named, .nullable: "an object"
+        case .oneOf(let schemas): schemas.map(\.expectation).joined(separator: " or ")
+        case .any, .map, .object, .named, .nullable: "an object"
         }
     }
 }

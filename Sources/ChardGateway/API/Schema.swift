@@ -15,7 +15,7 @@ indirect enum Schema: Sendable {
     /// An object with these keys. A request with another key is rejected.
     case object([Property])
     case nullable(Schema)
-    /// Objects that differ in their first property, which must be required.
+    /// Objects that differ in their first property, which must be required, or scalars of different types.
     case oneOf([Schema])
     /// An entry of `components/schemas`. Name every object and choice, so that generated clients have good type names.
     case named(String, String, Schema)

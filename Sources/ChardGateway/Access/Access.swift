@@ -45,7 +45,7 @@ final class Access: GatewayPart {
     /// Called for every task before it is routed. It adds the client's tenant.
     func authorize(_ submission: inout TaskSubmission, of request: GatewayRequest) throws {
         let policy = request.client.policy
-        try policy.authorize(&submission.call, tenant: submission.tenant.map(CeleryValue.int))
+        try policy.authorize(&submission.call, tenant: submission.tenant)
         if let session = submission.call.options.sessionID { try policy.authorize(session: session) }
     }
 

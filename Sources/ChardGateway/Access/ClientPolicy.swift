@@ -116,11 +116,10 @@ struct ClientPolicy: Sendable {
 
     /// Also checks spellings such as `tenantID`, which is the default for a property of a Swift task.
     private func authorize(arguments: inout CeleryMap) throws(Problem) {
-        for (name, value) in arguments where (8...10).contains(name.utf8.count) {
-            let normal = NamePattern.normal(name.utf8)
-            if normal.elementsEqual(Self.tenantKey.utf8) {
+        for (name, value) in arguments {
+            if Self.isSpelling(name, of: Self.tenantKey) {
                 arguments[name] = try authorized(tenant: value)
-            } else if normal.elementsEqual(Self.sessionKey.utf8), !value.isNull {
+            } else if Self.isSpelling(name, of: Self.sessionKey), !value.isNull {
                 guard let id = AgentID.text(value) else {
                     throw Problem(.invalid, "\(name) must be a string that is not empty, or an integer")
                 }
@@ -140,16 +139,29 @@ struct ClientPolicy: Sendable {
         }
     }
 
-    private func addTenant(to call: inout TaskCall, named: CeleryValue?) throws(Problem) {
-        var acting: CeleryValue?
-        if case .only(let own) = tenant { acting = own }
-        if let named {
-            acting = try authorized(tenant: named)
-            if let argument = call.kwargs[Self.tenantKey], AgentID.text(argument) != AgentID.text(named) {
-                throw Problem(.invalid, "tenant and the argument tenant_id differ; send only one of them")
-            }
+    /// The tenant that a task acts for. Nil if neither the client's settings nor the request name one.
+    private func actingTenant(of call: TaskCall, named: CeleryValue?) throws(Problem) -> CeleryValue? {
+        var tenants: [CeleryValue] = []
+        if case .only(let own) = tenant { tenants.append(own) }
+        for (name, value) in call.kwargs where Self.isSpelling(name, of: Self.tenantKey) { tenants.append(value) }
+        if let named { tenants.append(try authorized(tenant: named)) }
+        guard let first = tenants.first else { return nil }
+        guard tenants.allSatisfy({ AgentID.text($0) == AgentID.text(first) }) else {
+            throw Problem(.invalid, "the request names different tenants in tenant or tenant_id; send only one")
         }
-        if let acting { call.options.headers[Self.tenantKey] = acting }
+        return AgentID.text(first) == nil ? nil : first
+    }
+
+    private static func isSpelling(_ name: String, of key: String) -> Bool {
+        (8...10).contains(name.utf8.count) && NamePattern.normal(name.utf8).elementsEqual(key.utf8)
+    }
+
+    private func addTenant(to call: inout TaskCall, named: CeleryValue?) throws(Problem) {
+        let acting = try actingTenant(of: call, named: named)
+        if let acting, let text = AgentID.text(acting) {
+            // An AMQP header cannot hold a UUID.
+            call.options.headers[Self.tenantKey] = acting.intValue == nil ? .string(text) : acting
+        }
         guard Self.builtInTenantTasks.contains(call.name) || tenantTasks.contains(where: { $0.matches(call.name) })
         else { return }
         if tenant != .anyone {

@@ -152,7 +152,7 @@ final class TaskBackend: Sendable {
     /// - Throws: For a missing key. A failure would be made final, although the result can be read later.
     private static func state(_ bytes: [UInt8], of id: String) throws(Problem) -> ResultMeta {
         do {
-            return try ResultMeta(stored: bytes)
+            return try VerbatimResult.meta(json: ResultMeta.text(stored: bytes))
         } catch DecryptionError.missingKey(let key) {
             throw Problem(
                 .unavailable,
@@ -166,11 +166,11 @@ final class TaskBackend: Sendable {
 
     static func meta(_ bytes: [UInt8], of id: String) -> ResultMeta {
         do {
-            return try ResultMeta(stored: bytes)
+            return try VerbatimResult.meta(json: ResultMeta.text(stored: bytes))
         } catch {
-            let reason = "the gateway cannot read the task's result, which must be JSON: \(error)"
+            let reason = "the gateway cannot read the task's state: \(error); set result_serializer to json"
             let exception = ExceptionRecord(module: "chard", type: "UnreadableResult", message: [.string(reason)])
-            return ResultMeta(taskID: id, status: .failure, result: exception.value)
+            return ResultMeta(taskID: id, status: .unreadable, result: exception.value)
         }
     }
 

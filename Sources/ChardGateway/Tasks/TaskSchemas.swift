@@ -3,6 +3,7 @@ import CeleryWorker
 /// The bodies of the task endpoints.
 enum TaskSchemas {
     private static let seconds = Schema.number(0...31_536_000)
+    private static let tenant = Schema.oneOf([.integer(), .string(length: 1...200)])
 
     static let request = Schema.named(
         "TaskRequest",
@@ -18,7 +19,7 @@ enum TaskSchemas {
             .optional("queue", .string(length: 1...200), "The queue, instead of the one that the routes select."),
             .optional("headers", .named("TaskHeaders", "Message headers.", .map(.string())), "Custom headers."),
             .optional("session", .string(length: 1...200), "The session that the task belongs to."),
-            .optional("tenant", .integer(), "The tenant, for a client that may act for several."),
+            .optional("tenant", tenant, "The tenant, for a client that may act for several."),
             .optional("environment", .string(length: 1...100), "The environment, instead of the routed one."),
             .optional("webhook", .string(length: 1...2000), "A URL that is notified when the task ends."),
         ])
@@ -48,7 +49,7 @@ enum TaskSchemas {
             .required(
                 "state",
                 .string(),
-                "PENDING, STARTED, PROGRESS, RETRY, SUCCESS, FAILURE, REVOKED or a custom state."
+                "PENDING, STARTED, PROGRESS, RETRY, SUCCESS, FAILURE, REVOKED, UNREADABLE or a custom state."
             ),
             .required("done", .boolean, "Whether the state is SUCCESS, FAILURE or REVOKED."),
             .required("created_at", .time, "When the gateway accepted the task."),
@@ -57,7 +58,7 @@ enum TaskSchemas {
             .optional("environment", .string(), "The environment that runs the task."),
             .optional("progress", .any, "The task's last progress report."),
             .optional("result", .any, "The return value, in the state SUCCESS."),
-            .optional("error", error, "The exception, in the states FAILURE, REVOKED and RETRY."),
+            .optional("error", error, "The exception, in the states FAILURE, REVOKED, RETRY and UNREADABLE."),
         ])
     )
 
@@ -73,7 +74,7 @@ extension TaskSubmission {
     init(_ body: CeleryValue, now: Timestamp) throws(Problem) {
         var options = SendOptions()
         var fields: (name: String, args: [CeleryValue], kwargs: CeleryMap) = ("", [], [:])
-        var (tenant, webhook, environment): (Int?, String?, String?) = (nil, nil, nil)
+        var (tenant, webhook, environment): (CeleryValue?, String?, String?) = (nil, nil, nil)
         for (key, value) in body.mapValue ?? [:] {
             switch key {
             case "task": fields.name = value.stringValue ?? ""
@@ -86,7 +87,7 @@ extension TaskSubmission {
             case "queue": options.queue = value.stringValue
             case "headers": options.headers = value.mapValue ?? [:]
             case "session": options.sessionID = value.stringValue
-            case "tenant": tenant = value.intValue
+            case "tenant": tenant = value
             case "environment": environment = value.stringValue
             case "webhook": webhook = value.stringValue
             default: break
@@ -109,6 +110,11 @@ extension TaskSubmission {
     }
 }
 
+extension TaskState {
+    /// A worker has stored a state that the gateway cannot decode. The task may be running, or may have ended in any way.
+    static let unreadable = TaskState.custom("UNREADABLE")
+}
+
 extension TaskView {
     /// A `TaskSchemas.task`. It has no traceback, which would show the workers' code.
     var resource: CeleryValue {
@@ -124,10 +130,10 @@ extension TaskView {
         if let laterState { map["later_state"] = .string(laterState.rawValue) }
         if state == .success {
             map["result"] = meta.result
-        } else if state.isException {
-            let exception = meta.exception
+        } else if state.isException || state == .unreadable {
+            let exception = ExceptionRecord(meta.result)
             map["error"] = [
-                "type": .string(exception?.className ?? "Exception"), "message": .string(exception?.pythonString ?? ""),
+                "type": .string(exception?.className ?? "Exception"), "message": .string(exception?.plainMessage ?? ""),
             ]
         } else if let progress {
             map["progress"] = progress
@@ -137,7 +143,7 @@ extension TaskView {
 
     /// The value of a custom state. That of STARTED only names the worker.
     var progress: CeleryValue? {
-        guard let meta, case .custom = meta.status, !meta.result.isNull else { return nil }
+        guard let meta, case .custom = meta.status, meta.status != .unreadable, !meta.result.isNull else { return nil }
         return meta.result
     }
 }

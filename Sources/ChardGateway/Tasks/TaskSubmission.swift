@@ -5,7 +5,7 @@ struct TaskSubmission: Sendable {
     /// Holds only what the client has asked for until it is authorized. The gateway then adds the ID and its own headers.
     var call: TaskCall
     /// The tenant that the client has named.
-    var tenant: Int?
+    var tenant: CeleryValue?
     /// The URL to notify when the task ends.
     var webhook: String?
     /// The environment that the client has named.

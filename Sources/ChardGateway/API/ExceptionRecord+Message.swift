@@ -1,0 +1,23 @@
+import CeleryWorker
+
+extension ExceptionRecord {
+    /// The message for a client in any language. Python prints several arguments as a tuple, and so does `pythonString`.
+    var plainMessage: String {
+        let parts = message.map(PythonRepr.str)
+        switch (module, type) {
+        case ("billiard.exceptions", "TimeLimitExceeded"):
+            return "the task exceeded its time limit" + (message.first?.doubleValue == nil ? "" : " of \(parts[0]) s")
+        case ("billiard.exceptions", "SoftTimeLimitExceeded"): return "the task exceeded its soft time limit"
+        case ("builtins", _) where parts.count == 2 && message[0].intValue != nil && Self.osErrors.contains(type):
+            return "[Errno \(parts[0])] \(parts[1])"
+        default: return parts.count > 1 ? parts.joined(separator: ", ") : pythonString
+        }
+    }
+
+    private static let osErrors: Set = [
+        "OSError", "BlockingIOError", "BrokenPipeError", "ChildProcessError", "ConnectionError",
+        "ConnectionAbortedError", "ConnectionRefusedError", "ConnectionResetError", "FileExistsError",
+        "FileNotFoundError", "InterruptedError", "IsADirectoryError", "NotADirectoryError", "PermissionError",
+        "ProcessLookupError", "TimeoutError",
+    ]
+}
