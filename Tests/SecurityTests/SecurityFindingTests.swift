@@ -5,7 +5,7 @@ import Testing
 @Suite struct SecurityFindingTests {
     @Test func aConnectionIsSafeOnlyWithTheCertificateAndTheNameVerified() {
         func finding(_ tls: TLSSettings?, isLocal: Bool = false) -> SecurityFinding {
-            .connection("broker", tls: tls, isLocal: isLocal)
+            .connection("broker", tls: tls, isLocal: isLocal, isTested: true)
         }
         #expect(finding(TLSSettings()).level == .ok)
         #expect(finding(nil).level == .problem && finding(nil).fix.contains("amqps://"))
@@ -15,6 +15,17 @@ import Testing
         #expect(finding(tls).level == .problem && finding(tls).text.contains("name is not verified"))
         tls.verifiesPeer = false
         #expect(finding(tls).level == .problem && finding(tls).text.contains("certificate is not verified"))
+    }
+
+    @Test func tlsIsCalledVerifiedOnlyAfterAConnection() {
+        let servers: [SecurityFinding] = [
+            .ok("broker", ""), .unchecked("broker", CancellationError()), .ok("state", ""),
+        ]
+        #expect(SecurityFinding.reachedSettings(in: servers) == ["state"])
+        let texts = [true, false].map {
+            SecurityFinding.connection("broker", tls: TLSSettings(), isLocal: false, isTested: $0).text
+        }
+        #expect(texts == ["verified TLS", "the settings require TLS, but no connection was made to test it"])
     }
 
     @Test func secretsMayBeSharedOnlyWithTheirGroup() {

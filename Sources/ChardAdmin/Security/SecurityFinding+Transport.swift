@@ -6,7 +6,8 @@ extension SecurityFinding {
     /// - Parameters:
     ///   - tls: Nil if it may be in clear text.
     ///   - isLocal: Whether it uses only loopback or a Unix socket.
-    package static func connection(_ setting: String, tls: TLSSettings?, isLocal: Bool) -> Self {
+    ///   - isTested: Whether the audit has connected to its servers.
+    package static func connection(_ setting: String, tls: TLSSettings?, isLocal: Bool, isTested: Bool) -> Self {
         let level: SettingsCheck.Level = isLocal ? .note : .problem
         guard let tls else {
             // libpq's default mode uses TLS if the server offers it.
@@ -37,7 +38,9 @@ extension SecurityFinding {
                     + "; see docs/tls.md"
             )
         }
-        return .ok(setting, "verified TLS" + (tls.certificatePath == nil ? "" : " with a client certificate"))
+        let suffix = tls.certificatePath == nil ? "" : " with a client certificate"
+        guard !isTested else { return .ok(setting, "verified TLS\(suffix)") }
+        return .ok(setting, "the settings require TLS\(suffix), but no connection was made to test it")
     }
 
     private static func tlsAdvice(_ setting: String) -> String {

@@ -7,6 +7,8 @@ package struct SecurityFinding: Sendable, Hashable {
     package var text: String
     /// Empty if the level is `ok`.
     package var fix: String
+    /// Whether it reports that a server could not be inspected.
+    package private(set) var isUnchecked = false
 
     package init(_ level: SettingsCheck.Level, _ subject: String, _ text: String, fix: String) {
         self.level = level
@@ -19,6 +21,14 @@ package struct SecurityFinding: Sendable, Hashable {
 
     /// A server that cannot be inspected must not pass the audit.
     package static func unchecked(_ subject: String, _ error: any Error) -> Self {
-        Self(.problem, subject, "cannot check its permissions: \(error)", fix: "run chard check and fix the connection")
+        let text = "cannot check its permissions: \(error)"
+        var finding = Self(.problem, subject, text, fix: "run chard check and fix the connection")
+        finding.isUnchecked = true
+        return finding
+    }
+
+    /// The settings whose servers were all inspected, according to the findings about servers.
+    package static func reachedSettings(in findings: [Self]) -> Set<String> {
+        Set(findings.map(\.subject)).subtracting(findings.filter(\.isUnchecked).map(\.subject))
     }
 }

@@ -7,10 +7,10 @@ import Foundation
 
 /// The findings that need no server.
 extension SecurityAudit {
-    var connections: [SecurityFinding] {
+    func connections(tested: Set<String>) -> [SecurityFinding] {
         configuration.connections.map {
             let isLocal = !$0.hosts.isEmpty && $0.hosts.allSatisfy(HostName.isLoopback)
-            return .connection($0.setting, tls: $0.tls, isLocal: isLocal)
+            return .connection($0.setting, tls: $0.tls, isLocal: isLocal, isTested: tested.contains($0.setting))
         }
     }
 

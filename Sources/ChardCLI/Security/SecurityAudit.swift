@@ -8,12 +8,13 @@ struct SecurityAudit {
     let configuration: WorkerConfiguration
 
     func findings() async -> [SecurityFinding] {
-        var findings = connections + listeners + messages + files
-        findings += await broker()
-        findings += await management()
-        findings += await redis()
-        findings += await postgres()
-        findings += await consul()
+        var servers = await broker()
+        servers += await management()
+        servers += await redis()
+        servers += await postgres()
+        servers += await consul()
+        var findings = connections(tested: SecurityFinding.reachedSettings(in: servers))
+        findings += listeners + messages + files + servers
         // Several URLs of one setting often give the same finding.
         var seen: Set<SecurityFinding> = []
         return findings.filter { seen.insert($0).inserted }
