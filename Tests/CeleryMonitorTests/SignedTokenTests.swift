@@ -39,6 +39,29 @@ import Testing
         await #expect(throws: TokenProblem.self) { try await verifier.claims(unsigned) }
     }
 
+    @Test(arguments: [(nil, true), ("EdDSA", true), ("Ed25519", true), ("Ed448", false)] as [(String?, Bool)])
+    func anEdwardsKeyHasTwoAlgorithmNames(_ named: String?, _ isAccepted: Bool) throws {
+        let token =
+            "eyJhbGciOiJFZDI1NTE5In0.eyJzdWIiOiJ4In0.g9CdehppcZ3ddBPAe8gqdtnBdvympQk22G6imMr-"
+            + "O6A0QYAvPSvQhpJD-oT7k5Qis0-P95Mwi215UZX2KfAPCg"
+        var members = ["kty": "OKP", "crv": "Ed25519", "x": "qSQm_0AoB-OpeGi-zZA1he1mgj6ATQiuqBg3jLU9PQA"]
+        members["alg"] = named
+        let key = try #require(PublicKey(.object(members.mapValues(ClaimValue.string))))
+        #expect(key.hasSigned(try #require(SignedToken(token))) == isAccepted)
+    }
+
+    @Test(arguments: [
+        (
+            #"{"a": {"1": "example.org"}, "b": true, "c": ["x"], "d": false, "e": null, "f": [], "g": "no"}"#,
+            ["a", "b", "c"]
+        ),
+        (#"["a", 42, 1.5, 9007199254740993]"#, ["42", "a"]), (#""a b""#, ["a", "b"]), ("42", ["42"]), ("true", []),
+    ])
+    func rolesAreReadInEveryForm(_ json: String, _ expected: [String]) throws {
+        let claims = try JSONDecoder().decode(Claims.self, from: Data(#"{"roles": \#(json)}"#.utf8))
+        #expect(claims.roles("roles").sorted() == expected)
+    }
+
     @Test func keysForOtherUsesAreNone() {
         #expect(PublicKey(.object(["kty": .string("RSA"), "use": .string("enc")])) == nil)
         #expect(PublicKey(.object(["kty": .string("oct"), "k": .string("AAAA")])) == nil)

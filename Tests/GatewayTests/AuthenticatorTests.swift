@@ -89,6 +89,8 @@ import Testing
         let cases: [(CeleryMap, String)] = [
             (["sub": "bank"], "no client lists"), (["sub": nil], "no sub claim"), (["aud": "monitor"], "audience"),
             (["iss": "other"], "issuer"), (["exp": nil], "no expiry"), (["exp": .double(now + 3600)], "more than 10m"),
+            (["exp": .double(now + 3600)], "gateway.jwt.max_lifetime"), (["nbf": "4102444800"], "not a number"),
+            (["sub": 7], "no client lists \"7\""), (["aud": ["gateway": true]], "audience"),
         ]
         for (changes, reason) in cases {
             #expect(await denial(authenticator, jwt(changes)).contains(reason), "\(reason)")

@@ -39,7 +39,7 @@ struct Approvers: Sendable, Hashable {
     /// The roles of whom a token tells; of addresses only those that its issuer calls verified.
     func roles(_ claims: Claims, groups claim: String, trustsUnverified: Bool = false) -> Set<String> {
         let email = claims.email(trustsUnverified: trustsUnverified)
-        let groups = claims.texts(claim)
+        let groups = claims.roles(claim)
         return Set(
             roles.filter { _, members in
                 !members.groups.isDisjoint(with: groups) || email.map(members.people.contains) ?? false

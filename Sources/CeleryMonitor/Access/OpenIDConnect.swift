@@ -115,7 +115,7 @@ actor OpenIDConnect {
         let name = settings.roles.name(claims)
         let isAdmitted =
             email.map(settings.emails.contains) ?? false || domain.map(settings.domains.contains) ?? false
-            || !settings.groups.isDisjoint(with: claims.texts(settings.roles.claim))
+            || !settings.groups.isDisjoint(with: claims.roles(settings.roles.claim))
         guard isAdmitted, let role = settings.roles.role(claims, also: email) else {
             throw TokenProblem(
                 "\(name) is not allowed to log in; ask an operator to grant a role in monitor.access.oidc"

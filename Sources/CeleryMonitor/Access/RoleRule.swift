@@ -26,7 +26,7 @@ struct RoleRule: Sendable, Hashable {
     ///
     /// - Parameter also: What counts beside the claim: an e-mail address.
     func role(_ claims: Claims, also: String? = nil) -> Role? {
-        let values = claims.texts(claim).union(also.map { [$0] } ?? [])
+        let values = claims.roles(claim).union(also.map { [$0] } ?? [])
         if !operators.isDisjoint(with: values) { return .operator_ }
         return viewers.contains("*") || !viewers.isDisjoint(with: values) ? .viewer : nil
     }

@@ -107,9 +107,12 @@ final class Authenticator: Sendable {
             throw invalid(reason)
         }
         guard let end = claims.number("exp"), end - now <= jwt.maxLifetime.secondsValue + Self.leeway else {
-            throw invalid("it is valid for more than \(jwt.maxLifetime.settingText); issue shorter-lived tokens")
+            throw invalid(
+                "it is valid for more than \(jwt.maxLifetime.settingText); issue shorter-lived tokens, or raise "
+                    + "gateway.jwt.max_lifetime"
+            )
         }
-        guard let subject = claims.text(jwt.subjectClaim) else { throw invalid("it has no \(jwt.subjectClaim) claim") }
+        guard let subject = claims.name(jwt.subjectClaim) else { throw invalid("it has no \(jwt.subjectClaim) claim") }
         guard let client = settings.subjects[subject] else {
             throw invalid("no client lists \"\(subject.prefix(200))\" in its subjects")
         }

@@ -13,6 +13,7 @@ package struct Claims: Decodable, Sendable {
     package func problem(issuer: String, audience: Set<String>, now: Double) -> String? {
         guard let expiry = number("exp") else { return "it has no expiry time (exp)" }
         guard expiry + Self.leeway > now else { return "it has expired" }
+        if has("nbf"), number("nbf") == nil { return "its start time (nbf) is not a number" }
         if let begin = number("nbf"), begin - Self.leeway > now { return "it is not valid yet" }
         if let issued = number("iat"), issued - Self.leeway > now { return "it was issued in the future" }
         guard text("iss") == issuer else { return "its issuer (iss) is not \(issuer)" }
@@ -51,6 +52,9 @@ package struct Claims: Decodable, Sendable {
         return text
     }
 
+    /// A claim that identifies someone: a string, or the digits of an integer.
+    package func name(_ path: String) -> String? { value(path)?.name }
+
     package func number(_ path: String) -> Double? {
         guard case .number(let number) = value(path) else { return nil }
         return number
@@ -75,10 +79,15 @@ package struct Claims: Decodable, Sendable {
     package func texts(_ path: String, splitting: Bool = true) -> Set<String> {
         switch value(path) {
         case .string(let text): splitting ? Set(text.split(separator: " ").map(String.init)) : [text]
-        case .array(let items):
-            Set(items.compactMap { if case .string(let text) = $0 { text } else { nil } })
-        default: []
+        case .array(let items): Set(items.compactMap(\.name))
+        case let other: Set([other?.name].compactMap(\.self))
         }
+    }
+
+    /// The roles or groups in a claim. Besides the forms of `texts`, it can be an object with one key for each.
+    package func roles(_ path: String) -> Set<String> {
+        guard case .object(let members) = value(path) else { return texts(path) }
+        return Set(members.filter(\.value.grantsItsKey).keys)
     }
 }
 
@@ -90,6 +99,24 @@ package indirect enum ClaimValue: Codable, Sendable, Hashable {
     case string(String)
     case array([ClaimValue])
     case object([String: ClaimValue])
+
+    /// From 2^53, a double may be another integer than the one in the token.
+    fileprivate var name: String? {
+        switch self {
+        case .string(let text): text
+        case .number(let number) where abs(number) < 0x1p53: Int(exactly: number).map { String($0) }
+        default: nil
+        }
+    }
+
+    /// `{"admin": false}` and `{"admin": []}` do not grant the role.
+    fileprivate var grantsItsKey: Bool {
+        switch self {
+        case .bool(true), .object: true
+        case .array(let items): !items.isEmpty
+        default: false
+        }
+    }
 
     package init(from decoder: any Decoder) throws {
         let container = try decoder.singleValueContainer()

@@ -45,12 +45,15 @@ struct PublicKey: Sendable, Hashable {
         case "OKP":
             guard let curve = text("crv").flatMap(EdDSA.init), let x = bytes("x"), x.count == curve.keySize
             else { return nil }
-            algorithms = ["EdDSA"]
+            // RFC 9864 names the algorithm after the curve. Issuers mix both names in keys and tokens.
+            algorithms = ["EdDSA", curve.rawValue]
             material = .edwards(curve, Array(x))
         default: return nil
         }
         id = text("kid")
-        if let only = text("alg") { algorithms.formIntersection([only]) }
+        guard let only = text("alg") else { return }
+        if case .edwards = material, algorithms.contains(only) { return }
+        algorithms.formIntersection([only])
     }
 
     /// Why the key is not trusted, if it is too weak.

@@ -61,6 +61,6 @@ package struct TokenVerifier: Sendable {
     }
 
     private static let publicKeyAlgorithms: Set = [
-        "RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA",
+        "RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA", "Ed25519", "Ed448",
     ]
 }
