@@ -39,6 +39,9 @@ public struct Signature: Sendable, Hashable {
         if case .array(let args) = map["args"] { self.args = args }
         if case .map(let kwargs) = map["kwargs"] { self.kwargs = kwargs }
         if case .map(let options) = map["options"] { self.options = options }
+        for name in Self.idOptions where options[name]?.stringValue == nil {
+            if let id = TaskHeaders.text(options[name]) { options[name] = .string(id) }
+        }
         if case .string(let type) = map["subtask_type"], !type.isEmpty { subtaskType = type }
         isImmutable = TaskHeaders.flag(map["immutable"]) ?? false
         for key in Self.keys {
@@ -48,6 +51,8 @@ public struct Signature: Sendable, Hashable {
     }
 
     private static let keys = ["task", "args", "kwargs", "options", "subtask_type", "immutable"]
+    /// A sender may set these to a `uuid.UUID` or an integer. Workflows read them as strings.
+    private static let idOptions = ["task_id", "group_id", "root_id", "parent_id"]
 
     /// As on the wire, keys in Celery's order.
     public var celeryValue: CeleryValue {

@@ -48,6 +48,45 @@ import Testing
         #expect(merged.options == ["stamped_headers": ["s"], "s": "own", "x": 1])
     }
 
+    private func draft(_ options: CeleryMap) throws -> TaskMessage.Draft {
+        let signature = try #require(Signature(celeryValue: ["task": "t", "options": .map(options)]))
+        return try TaskMessage.Draft(signature, id: "i", origin: "o", now: Timestamp(microsecondsSince1970: 0))
+    }
+
+    @Test func optionsAreConvertedWithoutLoss() throws {
+        let draft = try draft(["countdown": "2", "time_limit": .decimal("1.5"), "priority": "3", "headers": []])
+        #expect(draft.eta == Timestamp(microsecondsSince1970: 2_000_000))
+        #expect(draft.hardTimeLimit == 1.5 && draft.priority == 3)
+        let ids: CeleryValue = ["task_id": .uuid(String(repeating: "0", count: 32)), "group_id": 7]
+        let signature = Signature(celeryValue: ["task": "t", "options": ids])
+        #expect(signature?.options == ["task_id": "00000000-0000-0000-0000-000000000000", "group_id": "7"])
+    }
+
+    @Test(
+        arguments: [
+            ("countdown", "soon"), ("countdown", 1e12), ("countdown", .double(.nan)), ("time_limit", [30]),
+            ("priority", "high"), ("retries", 1.5), ("queue", ["name": "mail"]), ("headers", "a=b"),
+        ] as [(String, CeleryValue)]
+    )
+    func anOptionOfTheWrongTypeIsRejected(_ name: String, _ value: CeleryValue) {
+        let error = #expect(throws: SerializationError.self) { try draft([name: value]) }
+        #expect(error.map { "\($0)".contains(name) } == true)
+    }
+
+    @Test(arguments: [0, "2"] as [CeleryValue]) func numbersInHeadersMayBeStrings(_ retries: CeleryValue) throws {
+        var properties = BasicProperties()
+        properties.contentType = "application/json"
+        properties.headers = ["task": "t", "id": "i", "retries": retries, "timelimit": ["30", .null]]
+        let (head, body) = (try properties.encoded(), Array("[[], {}, null]".utf8))
+        let message = try TaskMessage.decode(
+            properties: 0..<head.count,
+            body: head.count..<head.count + body.count,
+            in: head + body,
+            deliveryInfo: DeliveryInfo(exchange: "", routingKey: "q")
+        )
+        #expect(message.hardTimeLimit == 30 && message.retries == (retries == 0 ? 0 : 2))
+    }
+
     @Test func becomesAMessage() throws {
         let now = Timestamp(microsecondsSince1970: 1_000_000)
         let signature = Signature(

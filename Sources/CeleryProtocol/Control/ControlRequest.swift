@@ -49,8 +49,8 @@ public struct ControlRequest: Sendable, Hashable {
         self.method = method
         arguments = try Self.arguments(map["arguments"])
         destination = Self.names(map["destination"])
-        pattern = map["pattern"]?.stringValue
-        matcher = map["matcher"]?.stringValue
+        pattern = Self.name(map["pattern"])
+        matcher = Self.name(map["matcher"])
         ticket = map["ticket"]?.stringValue
         clock = message.clock
         guard let target = map["reply_to"], target != .null, target != [:] else { return }
@@ -71,11 +71,19 @@ public struct ControlRequest: Sendable, Hashable {
         }
     }
 
+    /// A name of the wrong type matches no node. Leaving it out would address every node, as with `destination=[None]`.
     private static func names(_ value: CeleryValue?) -> [String] {
         switch value {
-        case .string(let name): [name]
-        case .array(let names): names.compactMap(\.stringValue)
-        default: []
+        case .array(let names): names.map(PythonRepr.str)
+        case .map(let names): Array(names.keys)
+        default: name(value).map { [$0] } ?? []
+        }
+    }
+
+    private static func name(_ value: CeleryValue?) -> String? {
+        switch value {
+        case nil, .null, .bool(false): nil
+        case .some(let value): PythonRepr.str(value)
         }
     }
 

@@ -90,8 +90,10 @@ struct PlainHeaders {
         else { return false }
         hardTimeLimit = Self.seconds(hard)
         softTimeLimit = Self.seconds(soft)
-        return true
+        return (hardTimeLimit != nil || Self.isNull(hard)) && (softTimeLimit != nil || Self.isNull(soft))
     }
+
+    private static func isNull(_ value: AMQPFieldValue) -> Bool { if case .null = value { true } else { false } }
 
     private static func seconds(_ value: AMQPFieldValue) -> Double? {
         switch value {

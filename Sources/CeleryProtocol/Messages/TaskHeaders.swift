@@ -2,7 +2,7 @@ import OrderedCollections
 
 /// The headers of a task message that are read at once, in protocol 2's terms (`celery/app/amqp.py` `as_task_v2`).
 ///
-/// Reading is lenient: integers of any width, numbers where texts stand and bytes in place of texts are understood, and
+/// Reading is lenient: integers of any width, numbers for texts, texts for numbers and bytes for texts are understood, and
 /// what is null or of no use counts as missing. An ETA or expiry that is no date is remembered in `problem`.
 struct TaskHeaders {
     var task: String?
@@ -49,7 +49,7 @@ struct TaskHeaders {
         case .bytes(let bytes) where !bytes.isEmpty: String(decoding: bytes, as: UTF8.self)
         case .int(let number): String(number)
         case .bigInt(let digits): digits
-        case .uuid(let digits): digits
+        case .uuid(let digits): PythonUUID.hyphenated(digits)
         default: nil
         }
     }
@@ -59,6 +59,7 @@ struct TaskHeaders {
         case .int(let number): number
         case .double(let number): Int(exactly: number)
         case .bool(let bool): bool ? 1 : 0
+        case .string(let text), .decimal(let text): Int(text)
         default: nil
         }
     }
@@ -75,6 +76,7 @@ struct TaskHeaders {
         switch value {
         case .int(let number): Double(number)
         case .double(let number) where number.isFinite: number
+        case .string(let text), .decimal(let text): Double(text).flatMap { $0.isFinite ? $0 : nil }
         default: nil
         }
     }

@@ -13,10 +13,11 @@ extension TaskMessage.Draft {
     ///   - id: the task's id, as a rule the option `task_id`.
     ///   - origin: `gen<pid>@<hostname>`; the option wins.
     ///   - now: what `countdown` and a number of seconds as `expires` are counted from.
-    /// - Throws: `UnknownSerializer`, or `SerializationError` for a time that is no date.
+    /// - Throws: `UnknownSerializer`, or `SerializationError` for an option of the wrong type.
     public init(_ signature: Signature, id: String, origin: String, now: Timestamp) throws {
         self.init(id: id, task: signature.task, args: signature.args, kwargs: signature.kwargs, origin: origin)
         let options = signature.options
+        try Self.checkTypes(of: options)
         func text(_ name: String) -> String? { TaskHeaders.text(options[name]) }
         self.origin = text("origin") ?? origin
         rootID = text("root_id")
@@ -48,6 +49,24 @@ extension TaskMessage.Draft {
         if let name = text("serializer") {
             guard let type = ContentType(serializer: name) else { throw UnknownSerializer(name: name) }
             contentType = type
+        }
+    }
+
+    /// An option that cannot be converted must not become its default, such as no delay or the default queue.
+    private static func checkTypes(of options: CeleryMap) throws(SerializationError) {
+        for (name, value) in options {
+            let (isValid, expected): (Bool, String)
+            switch name {
+            case "countdown", "time_limit", "soft_time_limit":
+                (isValid, expected) = (TaskHeaders.number(value).map { abs($0) < 1e11 } ?? false, "a number of seconds")
+            case "priority", "retries": (isValid, expected) = (TaskHeaders.integer(value) != nil, "an integer")
+            case "queue", "exchange", "routing_key": (isValid, expected) = (value.stringValue != nil, "a string")
+            case "headers": (isValid, expected) = (value.mapValue != nil, "a dict")
+            default: continue
+            }
+            // Python takes these for an option that is not set.
+            guard !isValid, ![.null, .bool(false), .string(""), .array([])].contains(value) else { continue }
+            throw SerializationError("the signature option \(name) must be \(expected), not this \(value.pythonTypeName)")
         }
     }
 

@@ -20,7 +20,7 @@ struct RevokeCommand: ControlCommand {
     func run(on core: WorkerCore) throws -> CeleryValue? {
         guard let revoke = core.control.actions.revoke else { return .unavailable("revoke") }
         let elements = taskID.asList.unique
-        let ids = elements.compactMap(\.stringValue)
+        let ids = elements.compactMap(AgentID.text)
         // Before anything happens: a wrong name must not leave half of it done.
         let signal = terminate?.isTrue == true ? try SignalName.normalized(signal) : nil
         try revoke(core, ids)

@@ -54,7 +54,7 @@ struct QueryTask: ControlCommand {
     var ids: CeleryValue
 
     func run(on core: WorkerCore) -> CeleryValue? {
-        let wanted = Set(ids.asList.compactMap(\.stringValue))
+        let wanted = Set(ids.asList.compactMap(AgentID.text))
         guard !wanted.isEmpty else { return [:] }
         var found: CeleryMap = [:]
         for run in core.runs.running.all where wanted.contains(run.message.id) {

@@ -44,6 +44,12 @@ import Testing
         #expect(all[4].replyTo == .init(exchange: "reply.celery.pidbox", routingKey: "oid-1"))
     }
 
+    @Test(arguments: [("[null]", ["None"]), ("[7]", ["7"]), ("7", ["7"]), (#"{"w@h": 1}"#, ["w@h"]), ("null", [])])
+    func aDestinationOfTheWrongTypeIsNotEveryNode(_ json: String, _ names: [String]) throws {
+        #expect(try decode(#"{"method": "shutdown", "destination": \#(json)}"#).destination == names)
+        #expect(try decode(#"{"method": "shutdown", "pattern": 7, "matcher": "glob"}"#).pattern == "7")
+    }
+
     @Test func littleIsNeeded() throws {
         #expect(try decode(#"{"method": "ping"}"#) == ControlRequest("ping"))
         #expect(try decode(#"{"method": "ping", "arguments": null, "reply_to": {}}"#) == ControlRequest("ping"))

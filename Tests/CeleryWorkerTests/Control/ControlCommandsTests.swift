@@ -49,6 +49,12 @@ import Testing
         #expect(core.events.isEnabled)
     }
 
+    @Test func aRevokedIDMayBeAnIntegerOrAUUID() throws {
+        let core = try TestRun.core()
+        _ = try run("revoke", ["task_id": [7, .uuid(String(repeating: "0", count: 32))]], on: core)
+        #expect(core.revocations.snapshot == ["7", "00000000-0000-0000-0000-000000000000"])
+    }
+
     @Test func helloTellsWhatIsRevoked() throws {
         let core = try TestRun.core()
         core.revocations.revoke(["mine"])
