@@ -12,6 +12,12 @@ from .values import FRAMES, wrong_data
 
 _SOCKET_SCHEMES = ("redis+socket", "socket", "unix", "redis+unix")
 _TIMEOUT = 10
+#: The parameters about TLS, with their values if only some are valid.
+_TLS_PARAMETERS = {
+    **dict.fromkeys(("ssl", "ssl_ca_certs", "ssl_certfile", "ssl_keyfile", "ssl_check_hostname"), ()),
+    "ssl_cert_reqs": ("required", "optional", "none", "cert_required", "cert_optional", "cert_none"),
+    "ssl_min_version": ("1.2", "1.3", "771", "772"),
+}
 
 
 class Connection:
@@ -70,6 +76,8 @@ def connect(url: str) -> Any:
         addresses = [(one.hostname or "localhost", one.port or default_port) for one in servers]
         number = "" if scheme in _SOCKET_SCHEMES else path.strip("/")
         database = int(number or query.get("virtual_host") or query.get("db") or 0)
+        if database < 0 or (database and scheme in CLUSTER_SCHEMES):
+            raise ValueError(database)
     except ValueError:
         # The original message may quote a part of the password.
         raise ValueError("the Redis URL has an invalid port or database; use redis://host:6379/0") from None
@@ -99,6 +107,11 @@ def connect(url: str) -> Any:
 
 
 def _tls(scheme: str, query: dict[str, str]) -> dict[str, Any]:
+    for key, value in query.items():
+        if key.lower().startswith(("ssl", "tls")) and key not in _TLS_PARAMETERS:
+            raise ValueError(f"the Redis URL's parameter {key} is not supported; for TLS, start the URL with rediss")
+        if (valid := _TLS_PARAMETERS.get(key)) and value.lower() not in valid:
+            raise ValueError(f"{key} in the Redis URL must be one of {', '.join(valid)}")
     if not scheme.startswith("rediss") and not _is_true(query.get("ssl", "false")):
         if name := next((name for name in query if name.startswith("ssl_")), None):
             raise ValueError(f"{name} needs TLS; start the Redis URL with rediss, or add ssl=true to sentinel://")

@@ -3,6 +3,7 @@
 import hashlib
 import inspect
 from collections.abc import Mapping, Sequence
+from enum import Enum
 from fnmatch import fnmatchcase
 from typing import Any
 from uuid import UUID
@@ -23,7 +24,12 @@ def find_id(name: str, task: Any, args: Sequence[Any] | None, kwargs: Any, heade
 
 def _text(value: object) -> str | None:
     is_id = isinstance(value, str | int | UUID) and not isinstance(value, bool) and value != ""
-    return str(value) if is_id else None
+    return _as_sent(value) if is_id else None
+
+
+def _as_sent(id: object) -> str:
+    """`str` gives the name of an enum's member, but the message has its value."""
+    return str(id.value if isinstance(id, Enum) else id)
 
 
 class PartitionRouter:
@@ -32,6 +38,8 @@ class PartitionRouter:
     def __init__(self, *routes: str, count: int = 10, exchange: str = "ai.tasks", agent: str = "agent_id") -> None:
         if not routes or not all(isinstance(route, str) for route in routes):
             raise TypeError('pass the names or patterns of the ordered tasks, as in PartitionRouter("chat.*")')
+        if type(count) is not int:
+            raise TypeError(f"count must be an integer, not {type(count).__name__}")
         if count < 1:
             raise ValueError(f"count must be at least 1, not {count}")
         self._routes = routes
@@ -40,7 +48,7 @@ class PartitionRouter:
         self._agent = agent
 
     def partition(self, id: str | int | UUID) -> int:
-        return int(hashlib.md5(str(id).encode(), usedforsecurity=False).hexdigest(), 16) % self._count
+        return int(hashlib.md5(_as_sent(id).encode(), usedforsecurity=False).hexdigest(), 16) % self._count
 
     def __call__(
         self,
