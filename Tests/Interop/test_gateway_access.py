@@ -18,6 +18,7 @@ WAIT = {"Prefer": "wait=50"}
 ADD = {"task": "examples.add", "args": [2, 3]}
 CLIENTS = {
     "shop": {"tenant": 7, "headers": ["locale"], "sessions": ["shop:*"], "subjects": ["web"]},
+    "agency": {"tenant": "*"},
     "hasty": {"rate": "1/h", "burst": 5},
     "frugal": {"quota": "2/d"},
     "narrow": {"max_in_flight": 2},
@@ -122,6 +123,17 @@ def test_a_denied_task_stops_its_batch_and_an_allowed_one_carries_its_tenant(sit
         bare.close()
     expected = {"id": sent.json["id"], "tenant_id": 7, "locale": "de", "session_id": "shop:1"}
     assert expected.items() <= message.headers.items()
+
+
+def test_a_client_of_any_tenant_sets_the_header_and_null_is_no_value(site):
+    task = {**ADD, "queue": "idle.tenants", "countdown": None}
+    tasks = [{**task, "tenant": "acme"}, {**task, "tenant": None, "kwargs": {"tenant_id": 8}}]
+    assert send(site, "agency", {"tasks": tasks}).status == 202
+    bare = Bare(site.broker)
+    try:
+        assert [bare.take("idle.tenants")[0].headers["tenant_id"] for _ in tasks] == ["acme", 8]
+    finally:
+        bare.close()
 
 
 def test_the_rate_is_shared_by_the_replicas(site):
