@@ -373,7 +373,7 @@ let package = Package(
             name: "CeleryWorkerTests",
             dependencies: [
                 "CeleryProtocol", "CeleryWorker", "ChardAMQP", "ChardChildProcesses", "ChardCompression", "ChardHTTP",
-                "ChardIO", "ChardMemory", "ChardRedis", "ChardTestClock",
+                "ChardIO", "ChardMemory", "ChardRedis", "ChardTestClock", "ProcessEngine",
             ],
             resources: [.copy("Fixtures")]
         ),

@@ -8,6 +8,7 @@ This file also runs as a script, so it has no relative imports.
 
 import functools
 import os
+import re
 import sys
 from typing import Any
 
@@ -18,9 +19,23 @@ _VARIABLE = "CHARD_ENVIRONMENT"
 _AMQP = (None, "amqp", "amqps", "pyamqp", "librabbitmq")
 
 
+def variable(name: str) -> str | None:
+    """An environment variable as Chard's programs read it: from the file that `NAME_FILE` names, and without quotes."""
+    path = os.environ.get(f"{name}_FILE", "").strip()
+    text = (_content(path) if path else os.environ.get(name, "")).strip()
+    return (text[1:-1] if re.fullmatch(r""" "[^"]*" | '[^']*' """, text, re.VERBOSE) else text) or None
+
+
+@functools.cache
+def _content(path: str) -> str:
+    """Read once, because the process may lose its permission when it changes its user."""
+    with open(path, encoding="utf-8-sig") as file:
+        return file.read()
+
+
 def name_of(app: Celery) -> str | None:
     """The environment from CHARD_ENVIRONMENT, or else from the app's setting `chard_environment`."""
-    name = str(os.environ.get(_VARIABLE, "").strip() or app.conf.get("chard_environment") or "none")
+    name = str(variable(_VARIABLE) or app.conf.get("chard_environment") or "none")
     return None if name.lower() in ("none", "null", "~") else name
 
 

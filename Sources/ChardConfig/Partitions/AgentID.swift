@@ -7,6 +7,7 @@ package enum AgentID {
         switch value {
         case .string(let text) where !text.isEmpty: text
         case .int(let number): String(number)
+        case .bigInt(let digits): digits
         case .uuid(let hex) where hex.count == 32: hyphenated(Array(hex.lowercased()))
         default: nil
         }

@@ -10,6 +10,8 @@ package struct SigningSettings: Sendable {
         case strict
     }
 
+    static let maxAges = Duration.seconds(1) ... .seconds(365 * 86_400)
+
     /// The paths. Key and certificate are nil for a program that only verifies.
     package let key: String?
     package let certificate: String?
@@ -34,7 +36,7 @@ package struct SigningSettings: Sendable {
         let signsHeaders = reader.flag(keys.signHeaders) ?? (mode == .strict)
         let signsEvents = reader.flag(keys.events) ?? false
         (self.mode, self.signsHeaders, self.signsEvents) = (mode, signsHeaders, signsEvents)
-        maxAge = reader.duration(keys.maxAge, in: .seconds(1) ... .seconds(365 * 86_400)) ?? .seconds(3 * 86_400)
+        maxAge = reader.duration(keys.maxAge, in: Self.maxAges) ?? .seconds(3 * 86_400)
         guard keys.all.contains(where: reader.has) else { return nil }
 
         if mode == .strict, !signsHeaders { reader.problem("must be true in strict mode", keys.signHeaders) }

@@ -44,7 +44,7 @@ struct ProcessAction: CeleryTask {
         }
     }
 
-    private func wish(task: String) throws -> ProcessRequest.Wish {
+    func wish(task: String) throws -> ProcessRequest.Wish {
         switch action {
         case "start": .start(try start(task: task))
         case "signal": .command(.signal(try required(name, "name"), value ?? .null, id: signalID ?? task))
@@ -65,9 +65,18 @@ struct ProcessAction: CeleryTask {
         start.replies = true
         if let signal, !signal.isNull {
             let name = try required(signal["name"]?.stringValue, "signal.name")
-            start.signal = (name, signal["value"] ?? .null, signal["id"]?.stringValue ?? signalID ?? task)
+            start.signal = (name, signal["value"] ?? .null, try id(of: signal) ?? signalID ?? task)
         }
         return start
+    }
+
+    /// Without its ID, a repeated signal would count twice.
+    private func id(of signal: CeleryValue) throws -> String? {
+        guard let id = signal["id"], !id.isNull else { return nil }
+        guard let text = id.stringValue ?? AgentID.text(id) else {
+            throw ProcessRefusal("signal.id must be a string, an integer or a UUID, not \(id.pythonTypeName)")
+        }
+        return text
     }
 
     private func required(_ text: String?, _ field: String) throws -> String {

@@ -8,7 +8,7 @@ import time
 import uuid
 from base64 import b64encode
 from contextvars import ContextVar
-from datetime import datetime
+from datetime import datetime, timezone
 from typing import Any, Protocol
 
 from amqp.serialization import dumps
@@ -80,7 +80,7 @@ def _table(
     body: bytes, headers: dict[str, Any], properties: dict[str, Any], exchange: str, routing_key: str, lifetime: int
 ) -> bytes:
     now, eta, reply_to = int(time.time()), headers.get("eta"), properties.get("reply_to")
-    due = int(datetime.fromisoformat(eta.replace("Z", "+00:00")).timestamp()) if isinstance(eta, str) else now
+    due = _timestamp(eta) if isinstance(eta, str) else now
     values = {
         "nonce": str(uuid.uuid4()),
         "time": now,
@@ -96,3 +96,9 @@ def _table(
         "headers": {name: value for name, value in headers.items() if name != _HEADER},
     }
     return bytes(dumps("F", [values]))
+
+
+def _timestamp(iso: str) -> int:
+    """The worker reads a time without a zone as UTC, whatever the zone of this machine is."""
+    moment = datetime.fromisoformat(iso.replace("Z", "+00:00"))
+    return int((moment if moment.tzinfo else moment.replace(tzinfo=timezone.utc)).timestamp())

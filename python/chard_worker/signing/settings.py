@@ -3,10 +3,12 @@
 import os
 import re
 from dataclasses import dataclass, field
-from pathlib import Path
 from typing import Any
 
+from .. import environment
+
 _SECONDS = {"ms": 0.001, "": 1, "s": 1, "m": 60, "h": 3600, "d": 86400}
+_FLAGS = dict.fromkeys(("true", "yes", "on", "1"), True) | dict.fromkeys(("false", "no", "off", "0"), False)
 
 
 @dataclass(frozen=True)
@@ -41,7 +43,7 @@ class SigningSettings:
             raise ValueError("signing needs a key, its certificate and the trusted certificates; set all three")
         password = key_password or variable("key_password") or conf.security_key_password
         if events is None:
-            events = conf.event_serializer == "auth" or (variable("events") or "").lower() in ("true", "yes", "on", "1")
+            events = conf.event_serializer == "auth" or _flag(variable("events") or "false")
         return cls(
             key=os.path.abspath(key) if key else None,
             key_password=password.decode() if isinstance(password, bytes) else password,
@@ -54,13 +56,17 @@ class SigningSettings:
 
 
 def variable(name: str) -> str | None:
-    name = f"CHARD_SIGNING_{name.upper()}"
-    if path := os.environ.get(f"{name}_FILE"):
-        return Path(path).read_text("utf-8-sig").strip()
-    return os.environ.get(name, "").strip() or None
+    return environment.variable(f"CHARD_SIGNING_{name.upper()}")
+
+
+def _flag(text: str) -> bool:
+    if text.lower() not in _FLAGS:
+        raise ValueError(f"CHARD_SIGNING_EVENTS must be true or false, not {text!r}")
+    return _FLAGS[text.lower()]
 
 
 def _seconds(text: str) -> float:
-    if not (match := re.fullmatch(r"(\d+(?:\.\d+)?) ?(ms|s|m|h|d|)", text)):
-        raise ValueError(f"CHARD_SIGNING_MAX_AGE must be a duration such as 3d, not {text!r}")
-    return float(match[1]) * _SECONDS[match[2]]
+    match = re.fullmatch(r"((?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?) ?(ms|s|m|h|d|)", text)
+    if not match or not 1 <= (seconds := float(match[1]) * _SECONDS[match[2]]) <= 365 * _SECONDS["d"]:
+        raise ValueError(f"CHARD_SIGNING_MAX_AGE must be a duration from 1s to 365d, such as 3d, not {text!r}")
+    return seconds
