@@ -285,6 +285,13 @@ def test_redis_urls(check: Check, settings: dict[str, Any], url: str) -> None:
     assert (found.settings["result_backend"]["url"], found.shares_backend, found.notes) == (url, True, [])
 
 
+@pytest.mark.parametrize("prefix", ["shop:", "shop_"])
+def test_chard_writes_results_under_the_apps_own_keys(check: Check, prefix: str) -> None:
+    app = make(result_backend=REDIS, result_backend_transport_options={"global_keyprefix": prefix})
+    found = check(app).settings["result_backend"]["key_prefix"]
+    assert app.backend.get_key_for_task("id") == f"{found}celery-task-meta-id".encode()
+
+
 def test_a_shared_backend(check: Check) -> None:
     options = {"global_keyprefix": "shop", "result_chord_ordered": False}
     app = make(result_backend=REDIS, result_backend_transport_options=options, result_expires=0, result_extended=True)

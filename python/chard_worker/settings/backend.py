@@ -69,6 +69,8 @@ def _redis(app: Celery, kind: type, url: str | None, report: Report) -> Results:
     prefix = str(options.get("global_keyprefix") or "")
     if prefix and (obstacle or reads_as_none(prefix)) and prefix[-1] not in ":_-.":
         prefix += "_"  # As Celery and Chard do before a result's key.
+    elif prefix and not obstacle and prefix[-1] in ":_-." and _always_adds_underscore(app, prefix):
+        prefix += "_"
     if obstacle:
         prefix += OWN_PREFIX
         report.note_for_swift(f"the app cannot read the results of Swift tasks, because {obstacle}")
@@ -88,6 +90,12 @@ def _redis(app: Celery, kind: type, url: str | None, report: Report) -> Results:
     if options.get("min_other_sentinels"):
         report.note("result_backend_transport_options: min_other_sentinels applies only to Python's connections")
     return Results(section, is_shared=obstacle is None, has_redis=True)
+
+
+def _always_adds_underscore(app: Celery, prefix: str) -> bool:
+    """Celery 5.3 adds one even after a prefix that ends with a separator. Chard and newer versions do not."""
+    key: bytes = BaseKeyValueStoreBackend(app=app).get_key_for_task("id")
+    return key.endswith(f"{prefix}_celery-task-meta-id".encode())
 
 
 def _obstacle(app: Celery, kind: type, expires: int) -> str | None:
