@@ -1,12 +1,13 @@
 """Sends all tasks of a session or an agent to the same partition, as Chard's own senders do."""
 
 import hashlib
-import inspect
 from collections.abc import Mapping, Sequence
 from enum import Enum
 from fnmatch import fnmatchcase
 from typing import Any
 from uuid import UUID
+
+from .. import parameters
 
 
 def find_id(name: str, task: Any, args: Sequence[Any] | None, kwargs: Any, headers: Any) -> str | None:
@@ -16,10 +17,8 @@ def find_id(name: str, task: Any, args: Sequence[Any] | None, kwargs: Any, heade
             return text
     if task is None or not args:
         return None
-    try:
-        return _text(inspect.signature(task.run).bind_partial(*args).arguments.get(name))
-    except (TypeError, ValueError):
-        return None
+    names = [one.name for one in parameters.positional(parameters.of_task(task))]
+    return _text(dict(zip(names, args, strict=False)).get(name))
 
 
 def _text(value: object) -> str | None:
