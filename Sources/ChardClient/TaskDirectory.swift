@@ -1,3 +1,5 @@
+import CeleryProtocol
+import OrderedCollections
 import Synchronization
 
 /// What a producer knows of the tasks that its process has registered.
@@ -7,14 +9,15 @@ package final class TaskDirectory: Sendable {
     struct Entry: Sendable {
         var options: TaskOptions
         var parameterNames: [String] = []
+        var defaults: CeleryMap = [:]
     }
 
     private let entries = Mutex<[String: Entry]>([:])
     private let hasUnique = Atomic(false)
 
-    package func add(_ name: String, options: TaskOptions, parameterNames: [String]) {
+    package func add(_ name: String, options: TaskOptions, parameterNames: [String], defaults: CeleryMap = [:]) {
         if options.unique != nil { hasUnique.store(true, ordering: .relaxed) }
-        entries.withLock { $0[name] = Entry(options: options, parameterNames: parameterNames) }
+        entries.withLock { $0[name] = Entry(options: options, parameterNames: parameterNames, defaults: defaults) }
     }
 
     var hasUniqueTasks: Bool { hasUnique.load(ordering: .relaxed) }

@@ -11,7 +11,7 @@ package final class TaskRegistry: Sendable {
 
     /// Adds a task; of two with one name the later one counts.
     func register(_ task: RegisteredTask) {
-        directory.add(task.name, options: task.options, parameterNames: task.parameterNames)
+        directory.add(task.name, options: task.options, parameterNames: task.parameterNames, defaults: task.python?.defaults ?? [:])
         let former = tasks.withLock { tasks in
             defer { tasks[task.name] = task }
             return tasks[task.name]

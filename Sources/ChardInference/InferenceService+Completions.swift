@@ -10,11 +10,13 @@ extension InferenceService {
     /// - Parameters:
     ///   - usesCache: False: it is generated for this request alone, and not kept. nil: true if the request is
     ///     deterministic.
+    ///   - owner: Only requests of the same owner share answers.
     ///   - onProgress: Told how far it is after every piece of text, in order; must not block. Not called for an answer
     ///     that was kept.
     package func complete(
         _ request: ModelRequest,
         usesCache: Bool? = nil,
+        owner: String = "",
         onProgress: Listener? = nil
     ) async throws -> InferenceAnswer {
         try check(request)
@@ -23,13 +25,14 @@ extension InferenceService {
         guard usesCache ?? request.isDeterministic else {
             return try await generate(request, onProgress ?? { _ in }).answer(request.model, isShared: false)
         }
-        let key = CacheKey.completion(request)
+        let key = CacheKey.scoped(CacheKey.completion(request), to: owner)
         if let kept = Self.decode(parts.cache.local(key), .local) {
             count(.localHits)
             return kept.answer(request.model, isShared: false)
         }
         let found = try await parts.completions.value(for: key, listener: onProgress) { report in
-            let stored = await parts.cache.shared([key], formerKeys: [CacheKey.formerCompletion(request)])
+            let formerKeys = owner.isEmpty ? [CacheKey.formerCompletion(request)] : []
+            let stored = await parts.cache.shared([key], formerKeys: formerKeys)
             if let kept = Self.decode(stored[0], .redis) { return kept }
             let made = try await self.generate(request, report)
             let isEmpty = made.completion.text.isEmpty && made.completion.toolCalls.isEmpty

@@ -2,19 +2,22 @@ import ChardAIClients
 
 extension InferenceService {
     /// The vectors of texts, in their order.
-    package func embed(model: String, texts: [String]) async throws -> [[Float]] {
-        try await embeddings(of: texts, model: model).vectors
+    package func embed(model: String, texts: [String], owner: String = "") async throws -> [[Float]] {
+        try await embeddings(of: texts, model: model, owner: owner).vectors
     }
 
     /// The vectors of texts, in their order, and where they came from.
     ///
     /// Each text is looked up for itself; those that no cache knows are sent with other requests' texts.
     ///
-    /// - Parameter usesCache: False: they are computed anew, and not kept.
+    /// - Parameters:
+    ///   - usesCache: False: they are computed anew, and not kept.
+    ///   - owner: Only requests of the same owner share vectors.
     package func embeddings(
         of texts: [String],
         model: String,
-        usesCache: Bool = true
+        usesCache: Bool = true,
+        owner: String = ""
     ) async throws -> EmbeddingAnswer {
         try check(model: model)
         try check(texts)
@@ -22,11 +25,11 @@ extension InferenceService {
         count(.requests, texts.count)
         var answer = EmbeddingAnswer(model: model, vectors: Array(repeating: [], count: texts.count), hits: 0)
         var missing = Array(texts.indices)
-        let keys = usesCache ? texts.map { CacheKey.embedding($0, model: model) } : []
+        let keys = usesCache ? texts.map { CacheKey.scoped(CacheKey.embedding($0, model: model), to: owner) } : []
         if usesCache {
             missing = missing.filter { !Self.take(parts.cache.local(keys[$0]), $0, &answer) }
             let localHits = answer.hits
-            let formerKeys = missing.map { CacheKey.formerEmbedding(texts[$0], model: model) }
+            let formerKeys = owner.isEmpty ? missing.map { CacheKey.formerEmbedding(texts[$0], model: model) } : []
             let found = await parts.cache.shared(missing.map { keys[$0] }, formerKeys: formerKeys)
             missing = zip(missing, found).filter { !Self.take($1, $0, &answer) }.map(\.0)
             let redisHits = answer.hits - localHits

@@ -9,6 +9,7 @@ struct MemoryBurst {
     private var skipped: String?
     private var first: Int?
     private var due = 0
+    private var late = 0
     private var isOver = false
     private var source: (channel: String, place: UInt64)?
 
@@ -36,23 +37,25 @@ struct MemoryBurst {
         if spare == nil || source?.channel != member.channel { sparePlace = 0 }
         due = min(now + rule.wait.milliseconds, rule.atMost.map { (first ?? now) + $0.milliseconds } ?? .max)
         (last, isOver, skipped, source) = (member.name, false, nil, (member.channel, member.place))
+        late = 0
         return due - now > 5 ? wait(due - now) : nil
     }
 
     private mutating func comeBack(_ member: BurstMember, now: Int) -> BurstTurn? {
-        if member.name == ran || member.name == skipped { return .run }
+        if member.name == ran || member.name == skipped || first == nil { return .run }
         if let ran, isOver || member.round > 1 && member.round < first ?? 0 { return .after(ran) }
         guard let other = last, other != member.name else {
             last = member.name
             return due - now > 5 ? wait(due - now) : nil
         }
         if let spare, spare != member.name { return .after(spare) }
-        guard now < due + HoldLimits.lease.milliseconds else {
+        guard late < BurstMember.lateWaits else {
             skipped = other
             return nil
         }
-        spare = member.name
-        return wait(max(due - now, 0) + 250)
+        let time = max(due - now, 0) + 250 << min(late, 4)
+        (spare, late) = (member.name, now < due ? 0 : late + 1)
+        return wait(time)
     }
 
     mutating func remove(_ member: String) -> String? {

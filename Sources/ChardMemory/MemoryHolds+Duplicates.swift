@@ -1,4 +1,5 @@
 import ChardClient
+import OrderedCollections
 
 /// Claims, bursts and followers in memory.
 extension MemoryHolds {
@@ -91,6 +92,43 @@ extension MemoryHolds {
             for follower in followers { _ = left.firstIndex(of: follower).map { left.remove(at: $0) } }
             state.followers[id] = left.isEmpty ? nil : left
             return !left.isEmpty
+        }
+    }
+
+    package func watchOriginal(
+        _ original: FollowedTask,
+        in queue: String,
+        after delay: Duration,
+        isSilent: Bool
+    ) async throws {
+        try await perform { state, now in
+            guard state.followers[original.id] != nil else { return }
+            let old = state.followed[queue]?[original]
+            let deadline = isSilent ? now : old?.deadline ?? now + FollowedTask.patience.milliseconds
+            state.followed[queue, default: [:]][original] = (max(now + delay.milliseconds, old?.due ?? 0), deadline)
+        }
+    }
+
+    package func dueOriginals(in queue: String) async throws -> [(original: FollowedTask, isOverdue: Bool)] {
+        try await perform { state, now in
+            let due = state.followed[queue, default: [:]].filter { $0.value.due <= now }
+            return due.elements.prefix(FollowedTask.page).map { original, times in
+                let listed = FollowedTask.patience - .milliseconds(times.deadline - now)
+                let interval = min(
+                    max(listed / 10, FollowedTask.intervals.lowerBound),
+                    FollowedTask.intervals.upperBound
+                )
+                state.followed[queue]?[original]?.due = now + interval.milliseconds
+                return (original, times.deadline <= now)
+            }
+        }
+    }
+
+    package func unwatchOriginal(_ original: FollowedTask, in queue: String) async throws -> Bool {
+        try await perform { state, _ in
+            guard state.followers[original.id] == nil else { return false }
+            state.followed[queue]?[original] = nil
+            return true
         }
     }
 

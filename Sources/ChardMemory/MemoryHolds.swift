@@ -22,6 +22,7 @@ package struct MemoryHolds: HoldStore {
         var bursts: [String: MemoryBurst] = [:]
         var followers: [String: [String]] = [:]
         var ends: [String: (mark: Following, at: Int, until: Int)] = [:]
+        var followed: [String: OrderedDictionary<FollowedTask, (due: Int, deadline: Int)>] = [:]
         var watched: [String: OrderedDictionary<String, Int>] = [:]
 
         /// The number of slots in use.

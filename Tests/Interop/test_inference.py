@@ -58,8 +58,8 @@ def start(worker, new_queue, models, redis):
 def send(make_app):
     app = make_app()
 
-    def make(worker, task, **arguments):
-        return app.send_task(f"ai.inference.{task}", kwargs=arguments, queue=worker.queue)
+    def make(worker, task, headers=None, **arguments):
+        return app.send_task(f"ai.inference.{task}", kwargs=arguments, queue=worker.queue, headers=headers)
     return make
 
 
@@ -219,6 +219,17 @@ def test_an_answer_is_kept_here_and_for_other_workers(start, send, models, new_q
     again = send(first, "generate", **arguments, cache=False).get(timeout=WAIT)
     assert (other["cached"], again["cached"]) == (None, None) and again["text"] == fresh["text"] != other["text"]
     assert sum(one.calls() for one in models) == 3
+
+
+def test_tenants_and_clients_do_not_share_the_cache(start, send):
+    worker = start()
+    owners = [{}, {"tenant_id": 7}, {"tenant_id": 8}, {"tenant_id": 7, "chard_client": "shop"}, {"tenant_id": 7}]
+    for task, kwargs in (
+        ("generate", {"model": "chard-test", "prompt": "Whose tea?", "options": {"seed": 7}}),
+        ("embed", {"model": "all-minilm", "texts": ["whose tea"]}),
+    ):
+        found = [send(worker, task, headers=one, **kwargs).get(timeout=WAIT)["cached"] for one in owners]
+        assert found == [None, None, None, None, "local"]
 
 
 def test_answers_that_earlier_releases_have_cached_are_found(start, send, models, redis):

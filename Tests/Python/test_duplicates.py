@@ -2,14 +2,21 @@
 
 import itertools
 import json
-from datetime import date
+from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from uuid import UUID
 
 import pytest
 from celery.exceptions import TaskRevokedError
 from chard_worker.duplicates import Duplicates
+from chard_worker.state.routing import find_id
+from kombu.utils import json as kombu_json
+from support import ROOT
 from support.tasks import define, deliver
+
+#: `KeyMeaningTests` in Swift checks the keys of each `json`.
+KEYS = json.loads((ROOT / "Tests/CeleryWorkerTests/Fixtures/flow/keys.json").read_text())
+TYPES = {kind.__name__: kind for kind in (UUID, Decimal, date, datetime, time, timedelta, timezone)}
 
 
 class Customer:
@@ -63,8 +70,16 @@ def test_different_arguments_never_look_equal(job, describe):
 def test_equal_arguments_look_equal(job, describe):
     # 0 and 8 collide in a small set, so these two iterate in different orders.
     pairs = [({0, 8}, {8, 0}), ({1}, frozenset({1})), ((1, 2), [1, 2]), (Customer(1), Customer(1))]
-    pairs += [(UUID(int=1), str(UUID(int=1))), (Decimal("1.5"), Decimal("1.5"))]
     assert [pair for pair in pairs if describe(job.s(a=pair[0])) != describe(job.s(a=pair[1]))] == []
+
+
+@pytest.mark.parametrize("row", KEYS, ids=lambda row: row["python"])
+def test_a_pickled_value_has_the_keys_of_its_json(job, describe, row):
+    value = eval(row["python"], dict(TYPES))
+    assert json.loads(kombu_json.dumps(value)) == row["json"]
+    # Bytes have two spellings.
+    assert repr(kombu_json.loads(describe(job.s(value)))["args"]) == repr([value])
+    assert find_id("agent_id", None, (), {"agent_id": value}, None) == row["agent"]
 
 
 def test_only_a_task_outside_a_workflow_is_alone(job, describe):

@@ -11,6 +11,8 @@ struct TimedTask: CeleryTask {
     /// How long it runs, in seconds.
     var work = 0
     var retries = 0
+    /// Only for keys.
+    var x: CeleryValue?
 }
 
 /// Real engines without faults or random choices, on which nothing takes time but a sleep. Times are milliseconds.
@@ -98,6 +100,8 @@ final class TimedWorld {
     func send(_ task: TimedTask = TimedTask(), _ options: SendOptions = SendOptions()) {
         perform { try await $0.send(task, options) }
     }
+
+    func state(of id: String) -> TaskState? { servers.results { $0.documents[id]?.status } }
 
     func run(until time: Int) {
         let end = VirtualClock.start + Int64(time) * 1000

@@ -3,7 +3,8 @@
 import hashlib
 import json
 import pickle
-from datetime import date, time
+from base64 import b64encode
+from datetime import date, datetime, time
 from decimal import Decimal
 from typing import Any
 from uuid import UUID
@@ -60,8 +61,18 @@ def _plain(value: Any) -> Any:
     if isinstance(value, (set, frozenset)):
         # Not a list, which an argument could equal.
         return _digest("set", json.dumps(sorted(json.dumps(_plain(item)) for item in value)).encode())
-    if isinstance(value, (UUID, Decimal, date, time)):
-        return str(value)
+    # The worker gets these as in a JSON message, and compares them by their meaning.
+    if isinstance(value, UUID):
+        return {"__type__": "uuid", "__value__": {"hex": value.hex}}
+    if isinstance(value, Decimal):
+        return {"__type__": "decimal", "__value__": str(value)}
+    if isinstance(value, bytes):
+        return {"__type__": "base64", "__value__": b64encode(value).decode()}
+    # A subclass may have more digits than the worker reads.
+    if type(value) in (datetime, date, time):
+        return {"__type__": type(value).__name__, "__value__": value.isoformat()}
+    if isinstance(value, (date, time)):
+        return value.isoformat()
     # Not `repr`, which may be the same for different objects.
     return _digest(type(value).__qualname__, pickle.dumps(value))
 

@@ -1,7 +1,6 @@
 """Describes the app to the worker. `Sources/ChardConfig/Python/PythonManifest.swift` reads it."""
 
 import importlib.util
-import inspect
 import logging
 import math
 import os
@@ -19,6 +18,7 @@ from .celery_request import has_own_request
 from .children import Setup
 from .command_line import CommandLine
 from .control import own_commands
+from .parameters import of_task as task_parameters
 from .settings import Translation, Unsupported, translate
 from .worker_options import WorkerOptions
 
@@ -32,7 +32,12 @@ _FIRST_DIRECTORY = os.getcwd()
 
 def of_app(app: Any, line: CommandLine, for_file: bool) -> dict[str, Any]:
     _sign_by_variables(app)
-    return _common(translate(app, for_file=for_file), [line.command, *line.rest] if line.command else [])
+    translation = translate(app, for_file=for_file)
+    manifest = _common(translation, [line.command, *line.rest] if line.command else [])
+    if line.command == "call" and translation.shares_backend:
+        # To recognize duplicates, the sender needs the tasks' options and parameters.
+        manifest["tasks"] = {name: _task(app.tasks[name], one, False) for name, one in translation.tasks.items()}
+    return manifest
 
 
 def of_worker(worker: Any, own_options: list[str], async_concurrency: str | None) -> tuple[dict[str, Any], Setup]:
@@ -172,11 +177,7 @@ def _async_concurrency(value: Any) -> int:
 
 
 def _task(task: Any, options: dict[str, Any], is_async: bool) -> dict[str, Any]:
-    try:
-        parameters = list(_signature(getattr(task, "_orig_run", task.run)).parameters.values())
-    except Exception:
-        # `run` may be any callable. Without its signature, keys can name only keyword arguments.
-        parameters = [inspect.Parameter("args", inspect.Parameter.VAR_POSITIONAL)]
+    parameters = task_parameters(task)
     return {
         "options": options,
         "parameters": [one.name for one in parameters if one.kind <= one.POSITIONAL_OR_KEYWORD],
@@ -187,16 +188,6 @@ def _task(task: Any, options: dict[str, Any], is_async: bool) -> dict[str, Any]:
         "events": bool(task.send_events),
         "own_request": has_own_request(task),
     }
-
-
-def _signature(function: Any) -> inspect.Signature:
-    if sys.version_info < (3, 14):
-        return inspect.signature(function)
-    else:
-        import annotationlib
-
-        # An annotation may name something that is imported only for type checkers.
-        return inspect.signature(function, annotation_format=annotationlib.Format.STRING)
 
 
 def _is_scalar(value: Any) -> bool:

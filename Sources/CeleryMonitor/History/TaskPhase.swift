@@ -85,9 +85,13 @@ extension TaskRecord {
     fileprivate func hasArgument(_ name: String, value: String) -> Bool {
         let isWord = ["true", "false", "null"].contains(value)
         guard isWord || kwargs?.contains(value) == true || args?.contains(value) == true else { return false }
+        if ["UUID", "Decimal"].contains(where: { args?.contains("\($0)('\(value)')") == true }) { return true }
         let positions = args.flatMap { try? PythonReprReader.arguments($0) } ?? []
         guard let keywords = try? PythonReprReader.keywords(kwargs ?? "{}") else {
-            // Celery has truncated the text.
+            // Celery has truncated the text, or it has a typed value.
+            if ["UUID", "Decimal"].contains(where: { kwargs?.contains("'\(name)': \($0)('\(value)')") == true }) {
+                return true
+            }
             return [", ", "}"].contains { end in
                 ["", "'"].contains { kwargs?.contains("'\(name)': \($0)\(value)\($0)\(end)") == true }
             }

@@ -67,6 +67,7 @@ struct CallCommand: AsyncParsableCommand {
         if waiting.wait != nil, configuration.resultBackend.url == nil { throw CeleryError.noResultBackend("the task") }
         let celery = Celery(configuration: configuration)
         defer { celery.close() }
+        celery.learnPythonTasks()
         celery.startTraces()
         let result = try await celery.send(name, args: args, kwargs: kwargs, options)
         await celery.flushTraces()

@@ -36,8 +36,9 @@ extension CompletionTask {
         _ inference: InferenceTasks,
         _ context: TaskContext
     ) async throws -> InferenceAnswer {
+        let owner = KeyScope(ownerOf: context.message).prefix
         let ask: @Sendable (InferenceService.Listener?) async throws -> InferenceAnswer = { listener in
-            try await inference.service.complete(request, usesCache: cache, onProgress: listener)
+            try await inference.service.complete(request, usesCache: cache, owner: owner, onProgress: listener)
         }
         return try await context.attempt {
             guard progress ?? true else { return try await ask(nil) }

@@ -51,11 +51,11 @@ final class Stores: Sendable {
     /// The vectors of texts.
     ///
     /// - Parameter model: nil: `inference.embedding_model` of the settings.
-    func embed(_ texts: [String], model: String?) async throws -> [[Float]] {
+    func embed(_ texts: [String], model: String?, for context: TaskContext) async throws -> [[Float]] {
         guard let model = model ?? inference.embeddingModel else {
             throw ExceptionRecord.valueError("pass a model, or set inference.embedding_model in queues.yaml")
         }
-        return try await inference.service.embed(model: model, texts: texts)
+        return try await inference.service.embed(model: model, texts: texts, owner: KeyScope(ownerOf: context.message).prefix)
     }
 
     /// What `system.health.check` looks at beside broker, Redis and the machine.

@@ -53,8 +53,9 @@ struct EmbedTask: CeleryTask {
 
     func run(_ inference: InferenceTasks, _ context: TaskContext) async throws -> Result {
         let begin = MonotonicTime.now
+        let owner = KeyScope(ownerOf: context.message).prefix
         let answer = try await context.attempt {
-            try await inference.service.embeddings(of: texts, model: model, usesCache: cache ?? true)
+            try await inference.service.embeddings(of: texts, model: model, usesCache: cache ?? true, owner: owner)
         }
         let total = Duration.nanoseconds(MonotonicTime.now.nanoseconds(since: begin))
         return Result(

@@ -57,7 +57,7 @@ struct IndexTask: CeleryTask {
             let rows = try stores.rows(of: context)
             // Before anything is written: nobody would find the vectors of a tenant that no server owns.
             guard rows.layout.map.entry(of: tenantID) != nil else { throw TenantError.unknownTenant(tenantID) }
-            let vectors = try await stores.embed(documents.map(\.text), model: model)
+            let vectors = try await stores.embed(documents.map(\.text), model: model, for: context)
             let points = zip(documents, vectors).map { document, vector in
                 VectorPoint(id: document.id, vector: vector, document: document.text, metadata: document.metadata)
             }

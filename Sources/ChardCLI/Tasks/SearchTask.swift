@@ -36,7 +36,7 @@ struct SearchTask: CeleryTask {
         let matches = try await context.attempt {
             let nearest =
                 if let vector { vector.map(Float.init) } else {
-                    try await stores.embed([text ?? ""], model: model).first ?? []
+                    try await stores.embed([text ?? ""], model: model, for: context).first ?? []
                 }
             return try await stores.vectors().search(nearest, in: name, limit: limit ?? 10, where: filter)
         }

@@ -8,12 +8,15 @@ package struct FlowArguments: Sendable {
     package static let stepHeader = "x-chard-step"
     package static let none = FlowArguments(args: [], kwargs: [:], parameters: [])
 
-    package let args: [CeleryValue]
-    package let kwargs: CeleryMap
+    package private(set) var args: [CeleryValue]
+    package private(set) var kwargs: CeleryMap
     /// The names of the positions, as far as they are known.
     package let parameters: [String]
     /// Whether the task is no part of a workflow.
     package var isAlone = true
+    private var owner = KeyScope()
+    /// The session and the agent, which senders may pass as headers instead of arguments.
+    private var recipient = KeyScope()
 
     package init(args: [CeleryValue], kwargs: CeleryMap, parameters: [String]) {
         (self.args, self.kwargs, self.parameters) = (args, kwargs, parameters)
@@ -26,9 +29,23 @@ package struct FlowArguments: Sendable {
         isAlone = values != nil && !message.body.continuesWorkflow
     }
 
-    /// - Parameter name: Of a keyword, a known parameter or a position, with the keys of maps inside behind dots.
+    package mutating func readHeaders(_ catalogue: QueueCatalogue, _ header: (String) -> CeleryValue?) {
+        owner = KeyScope(KeyScope.ownerHeaders, header: header)
+        let agentKey = (catalogue.partitions ?? PartitionSettings()).agentKey
+        recipient = KeyScope([StateSettings.sessionKey, agentKey], header: header)
+    }
+
+    /// A parameter that the caller left out counts with its default value.
+    package func adding(defaults: CeleryMap) -> FlowArguments {
+        let given = parameters.prefix(args.count)
+        var arguments = self
+        arguments.kwargs.merge(defaults.filter { !given.contains($0.key) }) { passed, _ in passed }
+        return arguments
+    }
+
+    /// - Parameter name: Of a keyword, a known parameter, a position or an owner's header, with the keys of maps inside behind dots.
     package subscript(name: String) -> CeleryValue? {
-        if let value = argument(name) { return value }
+        if let value = argument(name) ?? owner[name] { return value }
         let parts = name.split(separator: ".").map(String.init)
         guard parts.count > 1, var value = argument(parts[0]) else { return nil }
         for part in parts.dropFirst() {
@@ -48,22 +65,48 @@ package struct FlowArguments: Sendable {
     }
 
     /// A key for limits and pauses, under which 42 and "42" are the same. A missing argument is null.
+    ///
+    /// It has the owner only if `names` asks for it, because a limit protects something that all tenants share.
     package func key(_ names: [String]) -> String {
-        names.map { Self.key($0, Self.text(self[$0] ?? .null)) }.joined(separator: ",")
+        names.map { Self.key($0, Self.text(owner[$0] ?? self[$0] ?? .null)) }.joined(separator: ",")
     }
 
     static func key(_ name: String, _ value: String) -> String { "\(name)=\(short(value))" }
 
     /// Whether an argument has the value that an operator has typed, in JSON's or in Python's spelling.
     func has(_ name: String, value: String) -> Bool {
-        let python = ["True": true, "False": false, "None": CeleryValue.null]
-        return key([name]) == Self.key(name, value) || python[value].map { $0 == self[name] } == true
+        guard let argument = self[name] else { return value == "null" }
+        return [argument, owner[name]].contains { one in
+            guard let one else { return false }
+            // Earlier releases matched a typed value only by its JSON.
+            return Self.text(one) == Self.short(value) || one.isSpelled(value)
+                || one.hasTypedValue && Self.json(one) == value
+        }
     }
 
     /// A key for duplicates, which is equal only for equal JSON values. Nil if an argument is missing.
-    package func exactKey(_ names: [String]) -> String? {
+    private func exactKey(_ names: [String]) -> String? {
         let parts = names.compactMap { name in self[name].map { "\(name)=\(Self.exact($0))" } }
         return parts.count == names.count ? parts.joined(separator: ",") : nil
+    }
+
+    /// The key of duplicates: the task, its owner and the named arguments. Nil if an argument is missing.
+    ///
+    /// - Parameter names: Nil for all arguments.
+    fileprivate func duplicateKey(_ task: String, _ names: [String]?) -> String? {
+        guard let names else { return "\(task)\t\(owner.prefix)\(recipient.prefix)\(all)" }
+        return exactKey(names).map { "\(task)\t\(owner.prefix)\($0)" }
+    }
+
+    fileprivate var hasTypedValue: Bool {
+        args.contains(where: \.hasTypedValue) || kwargs.values.contains(where: \.hasTypedValue)
+    }
+
+    fileprivate var byMeaning: FlowArguments {
+        guard hasTypedValue else { return self }
+        var arguments = self
+        (arguments.args, arguments.kwargs) = (args.map(\.meaning), kwargs.mapValues(\.meaning))
+        return arguments
     }
 
     /// The same for all arguments, whether they are passed by name or by position.
@@ -71,7 +114,12 @@ package struct FlowArguments: Sendable {
         var named = kwargs
         var rest: [CeleryValue] = []
         for (position, value) in args.enumerated() {
-            if let name = parameters[safe: position] { named[name] = value } else { rest.append(value) }
+            // A keyword may have the name of a positional-only parameter.
+            if let name = parameters[safe: position], named[name] == nil {
+                named[name] = value
+            } else {
+                rest.append(value)
+            }
         }
         let sorted = named.sorted { $0.key < $1.key }.map { "\(Self.exact(.string($0.key)))=\(Self.exact($0.value))" }
         return Self.short((rest.map(Self.exact) + sorted).joined(separator: ","))
@@ -80,7 +128,15 @@ package struct FlowArguments: Sendable {
     private static let longest = 100
 
     /// Long ones by their hash: they are part of a key.
-    private static func text(_ value: CeleryValue) -> String { short(value.stringValue ?? json(value)) }
+    static func text(_ value: CeleryValue) -> String {
+        let value = value.meaning
+        switch value {
+        case .string(let text), .decimal(let text): return short(text)
+        case .bytes(let bytes): return short(String(validating: bytes, as: UTF8.self) ?? json(value))
+        case .double(let number): return Int(exactly: number).map { String($0) } ?? json(value)
+        default: return short(json(value))
+        }
+    }
 
     /// A string has quotes only if it could be mistaken for something else, so that most keys of format 2 stay valid.
     private static func exact(_ value: CeleryValue) -> String {
@@ -90,7 +146,7 @@ package struct FlowArguments: Sendable {
         return short(text)
     }
 
-    private static func json(_ value: CeleryValue) -> String {
+    static func json(_ value: CeleryValue) -> String {
         String(decoding: JSONWriter.bytes(canonical(value)), as: UTF8.self)
     }
 
@@ -129,6 +185,18 @@ extension Array {
 extension Uniqueness {
     /// Nil if an argument of the key is missing.
     package func claimKey(_ task: String, _ arguments: FlowArguments) -> String? {
-        (key.isEmpty ? arguments.all : arguments.exactKey(key)).map { "\(task)\t\($0)" }
+        arguments.byMeaning.duplicateKey(task, key.isEmpty ? nil : key)
+    }
+
+    /// The key in format 3, which has typed values as they were sent. Nil if there are none.
+    package func formerClaimKey(_ task: String, _ arguments: FlowArguments) -> String? {
+        arguments.hasTypedValue ? arguments.duplicateKey(task, key.isEmpty ? nil : key) : nil
+    }
+}
+
+extension Debounce {
+    /// Nil if an argument of the key is missing.
+    package func burstKey(_ task: String, _ arguments: FlowArguments) -> String? {
+        arguments.byMeaning.duplicateKey(task, key)
     }
 }

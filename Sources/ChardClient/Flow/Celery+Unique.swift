@@ -12,6 +12,7 @@ extension Celery {
         var (drafts, ids) = (drafts, drafts.map(\.id))
         var claims: [String: String] = [:]
         var new: [Int] = []
+        var book: FlowBook?
         let store = holdStore
         for index in drafts.indices {
             if let store, let (key, rule) = claim(of: drafts[index]) {
@@ -19,11 +20,16 @@ extension Celery {
                 var holder = claims[key]
                 if holder == nil { holder = try? await self.holder(of: key, rule, draft, queues[index], store) }
                 if let holder {
-                    ids[index] = holder
-                    continue
+                    if book == nil { book = (try? await store.entries()).map { FlowBook($0) } }
+                    // A rule that was set at run time may say that these are no duplicates.
+                    if book?.rules(of: draft.task, FlowRules(TaskOptions(unique: rule), nil)).unique == rule {
+                        ids[index] = holder
+                        continue
+                    }
+                } else {
+                    claims[key] = draft.id
+                    drafts[index].headers[Claim.header] = .string(key)
                 }
-                claims[key] = draft.id
-                drafts[index].headers[Claim.header] = .string(key)
             }
             new.append(index)
         }
@@ -35,6 +41,16 @@ extension Celery {
             throw error
         }
         return ids
+    }
+
+    /// Lets this producer recognize the duplicates of the Python app's tasks.
+    ///
+    /// That needs their results, which show that a Celery worker has ended an original.
+    package func learnPythonTasks() {
+        guard let python = configuration.python, python.sharesBackend else { return }
+        for task in python.tasks {
+            directory.add(task.name, options: task.options, parameterNames: task.parameters, defaults: task.defaults)
+        }
     }
 
     /// Whether any task is unique, so that the producers of others make no requests.
@@ -52,7 +68,7 @@ extension Celery {
         let delay = draft.eta.map(until) ?? .zero
         // A message with a countdown is in its queue too, until a worker delays it.
         var own = Claim.waiting(draft.id, in: queue)
-        own.ignoresResult = draft.ignoreResult ?? false
+        own.ignoresResult = draft.ignoreResult ?? directory[draft.task]?.options.ignoreResult ?? false
         let time = min(rule.time + delay, draft.expires.map(until) ?? rule.time + delay)
         var expected: Claim?
         while case .found(let found) = try await store.swapClaim(
@@ -93,7 +109,9 @@ extension Celery {
             draft.headers[FlowArguments.stepHeader] == nil,
             case .values(let args, let kwargs) = draft.arguments
         else { return nil }
-        let arguments = FlowArguments(args: args, kwargs: kwargs, parameters: task?.parameterNames ?? [])
+        var arguments = FlowArguments(args: args, kwargs: kwargs, parameters: task?.parameterNames ?? [])
+            .adding(defaults: task?.defaults ?? [:])
+        arguments.readHeaders(configuration.catalogue) { draft.headers[$0] }
         return rule.claimKey(draft.task, arguments).map {
             (configuration.encryption.keys?.hiding(claim: $0) ?? $0, rule)
         }

@@ -2,7 +2,10 @@ import ChardRedis
 
 /// The Redis scripts of unique tasks and debouncing. Times are milliseconds on Redis's clock.
 enum DuplicateScripts {
-    static let all = [readClaim, swapClaim, listed, burst, leaveBurst, follow, close, answered, watch, lapsed]
+    static let all = [
+        readClaim, swapClaim, listed, burst, leaveBurst, follow, close, answered, watchOriginal, dueOriginals,
+        unwatchOriginal, watch, lapsed,
+    ]
 
     /// Reads the hash `unique:KEY`, or the string `claim:KEY` of format 2, into `held`.
     private static let held =
@@ -51,13 +54,15 @@ enum DuplicateScripts {
     ///
     /// The hash has the last member (`id`), when the burst began (`first`) and is `due`, and whether it is `over`. One earlier
     /// member stays in the broker as a `spare`, and runs if the last one never does. `ran` is the member that ran for the
-    /// previous burst, and `skipped` a last member that was overdue.
+    /// previous burst, and `skipped` a last member that was overdue. `late` counts the spare's waits since the burst was due.
+    ///
+    /// A member runs if it comes back to a burst that is unknown, because nothing shows that a later member exists.
     ///
     /// Keys: the burst, the member's end mark. Arguments: member, wait, longest wait or 0, round, channel, place.
     static let burst = RedisScript(
         FlowScripts.clock + """
             local f = redis.call('HMGET', KEYS[1], 'id', 'first', 'due', 'over', 'from', 'place', 'spare', 'ran', 'skipped',
-              'spare_place')
+              'spare_place', 'late')
             local id, round = ARGV[1], tonumber(ARGV[4])
             local last, first, due, over, spare = f[1], tonumber(f[2]), tonumber(f[3]) or 0, f[4], f[7]
             local ran, sparePlace = over and last or f[8], tonumber(f[10]) or 0
@@ -84,15 +89,16 @@ enum DuplicateScripts {
               if ran then redis.call('HSET', KEYS[1], 'ran', ran) end
               redis.call('PEXPIRE', KEYS[1], 2 * ARGV[2] + 3600000)
               if due - now > 5 then return wait(due - now) end
-            elseif id == ran or id == f[9] then
+            elseif id == ran or id == f[9] or not (last or first) then
               return {'run'}
             elseif over or (ran and round > 1 and round < first) then
               return {'after', ran}
             elseif last and id ~= last then
               if spare and id ~= spare then return {'after', spare} end
-              if now < due + \(HoldLimits.lease.milliseconds) then
-                redis.call('HSET', KEYS[1], 'spare', id)
-                return wait(math.max(due - now, 0) + 250)
+              local late = tonumber(f[11]) or 0
+              if late < \(BurstMember.lateWaits) then
+                redis.call('HSET', KEYS[1], 'spare', id, 'late', now < due and 0 or late + 1)
+                return wait(math.max(due - now, 0) + 250 * 2 ^ math.min(late, 4))
               end
               redis.call('HSET', KEYS[1], 'skipped', last)
             elseif due - now > 5 then
@@ -149,6 +155,45 @@ enum DuplicateScripts {
         """
         for _, id in ipairs(ARGV) do redis.call('LREM', KEYS[1], 1, id) end
         return redis.call('LLEN', KEYS[1])
+        """
+    )
+
+    /// Keys: followed tasks by their next check, their deadlines, the task's followers.
+    /// Arguments: task, delay, 1 if it will store no result.
+    static let watchOriginal = RedisScript(
+        FlowScripts.clock + """
+            if redis.call('EXISTS', KEYS[3]) == 0 then return 0 end
+            local due = math.max(now + ARGV[2], tonumber(redis.call('ZSCORE', KEYS[1], ARGV[1])) or 0)
+            redis.call('ZADD', KEYS[1], due, ARGV[1])
+            if ARGV[3] == '1' then redis.call('HSET', KEYS[2], ARGV[1], now) end
+            redis.call('HSETNX', KEYS[2], ARGV[1], now + \(FollowedTask.patience.milliseconds))
+            redis.call('PEXPIRE', KEYS[1], 604800000)
+            return redis.call('PEXPIRE', KEYS[2], 604800000)
+            """
+    )
+
+    /// Keys: followed tasks, their deadlines. Returns each task behind a 1 if it is overdue, or else a 0.
+    static let dueOriginals = RedisScript(
+        FlowScripts.clock + """
+            local patience = \(FollowedTask.patience.milliseconds)
+            local due = redis.call('ZRANGEBYSCORE', KEYS[1], '-inf', now, 'LIMIT', 0, \(FollowedTask.page))
+            for index, task in ipairs(due) do
+              local left = (tonumber(redis.call('HGET', KEYS[2], task)) or now + patience) - now
+              local interval = math.max(math.floor((patience - left) / 10), \(FollowedTask.intervals.lowerBound.milliseconds))
+              redis.call('ZADD', KEYS[1], now + math.min(interval, \(FollowedTask.intervals.upperBound.milliseconds)), task)
+              due[index] = (left <= 0 and '1' or '0') .. task
+            end
+            return due
+            """
+    )
+
+    /// Keys: followed tasks, their deadlines, the task's followers. Arguments: task.
+    static let unwatchOriginal = RedisScript(
+        """
+        if redis.call('EXISTS', KEYS[3]) == 1 then return 0 end
+        redis.call('ZREM', KEYS[1], ARGV[1])
+        redis.call('HDEL', KEYS[2], ARGV[1])
+        return 1
         """
     )
 

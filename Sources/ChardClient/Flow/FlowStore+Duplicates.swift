@@ -98,6 +98,34 @@ extension FlowStore {
         return try await client.evaluate(DuplicateScripts.answered, keys: [key], arguments: followers).integer ?? 0 > 0
     }
 
+    private func originalKeys(_ queue: String) -> [any RedisArgument] {
+        ["\(prefix)followed:\(queue)", "\(prefix)followed-until:\(queue)"]
+    }
+
+    func watchOriginal(_ original: FollowedTask, in queue: String, after delay: Duration, isSilent: Bool) async throws {
+        _ = try await client.evaluate(
+            DuplicateScripts.watchOriginal,
+            keys: originalKeys(queue) + [followers(original.id)],
+            arguments: ["\(original.task)\t\(original.id)", delay.milliseconds, isSilent ? 1 : 0]
+        )
+    }
+
+    func dueOriginals(in queue: String) async throws -> [(original: FollowedTask, isOverdue: Bool)] {
+        let reply = try await client.evaluate(DuplicateScripts.dueOriginals, keys: originalKeys(queue))
+        return (reply.array ?? []).compactMap(\.text).map { text in
+            let task = text.dropFirst().prefix { $0 != "\t" }
+            return (FollowedTask(task: String(task), id: String(text.dropFirst(task.count + 2))), text.first == "1")
+        }
+    }
+
+    func unwatchOriginal(_ original: FollowedTask, in queue: String) async throws -> Bool {
+        try await client.evaluate(
+            DuplicateScripts.unwatchOriginal,
+            keys: originalKeys(queue) + [followers(original.id)],
+            arguments: ["\(original.task)\t\(original.id)"]
+        ).integer == 1
+    }
+
     func watch(_ run: String, in queue: String) async throws {
         let arguments: [any RedisArgument] = [run, HoldLimits.lease.milliseconds]
         _ = try await client.evaluate(DuplicateScripts.watch, keys: [watched(queue)], arguments: arguments)

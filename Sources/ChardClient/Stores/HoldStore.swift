@@ -81,6 +81,15 @@ package protocol HoldStore: Sendable {
     /// Removes followers. Returns whether more are waiting.
     func answered(_ followers: [String], of id: String) async throws -> Bool
 
+    /// Lists a task, if it has followers, so that `dueOriginals` returns it after `delay` at the earliest.
+    ///
+    /// - Parameter isSilent: Whether the task will store no result, so that it is overdue as soon as it is due.
+    func watchOriginal(_ original: FollowedTask, in queue: String, after delay: Duration, isSilent: Bool) async throws
+    /// One page of the listed tasks that are due. Each is due again after a tenth of the time that it has been listed.
+    func dueOriginals(in queue: String) async throws -> [(original: FollowedTask, isOverdue: Bool)]
+    /// Removes a task from the list unless it has followers. Returns whether it was removed.
+    func unwatchOriginal(_ original: FollowedTask, in queue: String) async throws -> Bool
+
     /// Takes or renews a lease for a run that the broker would not deliver again.
     func watch(_ run: String, in queue: String) async throws
     func unwatch(_ run: String, in queue: String) async throws
@@ -121,6 +130,14 @@ package enum ClaimSwap: Sendable, Hashable {
 }
 
 package struct BurstMember: Sendable {
+    /// How often the spare waits for a last member that is late, before it runs instead.
+    ///
+    /// These are counted, not timed, because no member can come back while the workers are down.
+    package static let lateWaits = 6
+
+    /// Ends the name of a member that will store no result.
+    package static let silentSuffix = "\tsilent"
+
     /// The task's id, and after a tab a suffix if other messages may have the same id.
     package var name: String
     /// The burst that it joined: 0 for a new arrival, 1 if that is unknown.
@@ -162,6 +179,23 @@ package struct Follower: Sendable, Hashable {
 
 extension Follower {
     package init(text: String) { self.init(id: String(text.trimmingPrefix("\t")), wantsResult: !text.hasPrefix("\t")) }
+}
+
+/// A task whose result dropped duplicates are waiting for.
+package struct FollowedTask: Sendable, Hashable {
+    package static let page = 100
+    /// After this time without a result, the task is overdue. The list of its followers is stored for a day longer.
+    package static let patience = Duration.seconds(6 * 86_400)
+    /// The time between two checks for its result.
+    package static let intervals = Duration.seconds(3)...Duration.seconds(600)
+
+    package var task: String
+    package var id: String
+
+    package init(task: String, id: String) {
+        self.task = task
+        self.id = id
+    }
 }
 
 package enum Following: Sendable, Hashable {

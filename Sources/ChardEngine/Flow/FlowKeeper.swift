@@ -73,7 +73,20 @@ package final class FlowKeeper: WorkerPart {
             try await notifyOrphans(store)
             return nil
         }
-        await BackgroundLoop.run([lines, holds])
+        let check = FollowerCheck(store: store, followers: parts.followers)
+        let duplicates = BackgroundLoop(
+            "checking the results that duplicates wait for",
+            every: .seconds(3),
+            for: celery
+        ) {
+            [self] _ in
+            var hasMore = false
+            for lane in pool.consumed where isControlled(lane) && !broker.isDraining.load(ordering: .relaxed) {
+                hasMore = try await check.run(lane) || hasMore
+            }
+            return hasMore ? .zero : nil
+        }
+        await BackgroundLoop.run([lines, holds, duplicates])
     }
 
     private func isControlled(_ lane: Lane) -> Bool { lane.hasFlowRules || !gate.book.isEmpty }
@@ -117,7 +130,16 @@ package final class FlowKeeper: WorkerPart {
     private func renewHolds(_ store: any HoldStore) async throws {
         try await withThrowingTaskGroup { group in
             for run in runs.running.all {
-                if let holds = run.holds { group.addTask { try await self.renew(holds, run.delivery.lane, store) } }
+                guard let holds = run.holds else { continue }
+                group.addTask {
+                    try await self.renew(holds, run.delivery.lane, store)
+                    guard holds.isShared else { return }
+                    // While the task is here, its followers need no check, which could find the state of an earlier run.
+                    let (original, queue) = (
+                        FollowedTask(task: run.message.task, id: run.message.id), run.delivery.lane.queue
+                    )
+                    try await store.watchOriginal(original, in: queue.name, after: HoldLimits.lease, isSilent: false)
+                }
             }
             try await group.waitForAll()
         }

@@ -22,7 +22,7 @@ package enum FlowKeyCheck {
 
     private static func isParameter(_ key: String, of parameters: [String]) -> Bool {
         let first = String(key.prefix { $0 != "." })
-        return parameters.contains(key) || parameters.contains(first)
+        return parameters.contains(key) || parameters.contains(first) || KeyScope.ownerHeaders.contains(key)
             || Int(first).map(parameters.indices.contains) == true
     }
 }

@@ -23,6 +23,7 @@ final class FlowKeys: WorkerPart {
         } else {
             arguments = FlowArguments(run.message, parameters: run.known.task.parameterNames)
         }
+        arguments.readHeaders(configuration.catalogue, run.message.header)
         if arguments.isAlone, run.holds?.isShared == true, try await isWorkflowStep(run.message) {
             arguments.isAlone = false
         }
@@ -47,13 +48,18 @@ final class FlowKeys: WorkerPart {
         return rule.claimKey(run.message.task, arguments).map(stored)
     }
 
+    /// The key under which an earlier release may have stored the claim; nil if the task has no typed values.
+    func formerClaim(of run: TaskRun) async throws -> String? {
+        try await run.holds?.rules.unique?.formerClaimKey(run.message.task, arguments(of: run)).map(stored)
+    }
+
     /// Nil for a task that is in no burst.
     func burst(of run: TaskRun) async throws -> String? {
         guard let rule = run.holds?.rules.debounce else { return nil }
         let arguments = try await arguments(of: run)
         guard arguments.isAlone else { return nil }
         warnIfMissing(rule.key, arguments, run, rule: "debounce", effect: "such tasks are not debounced")
-        return arguments.exactKey(rule.key).map { stored("\(run.message.task)\t\($0)") }
+        return rule.burstKey(run.message.task, arguments).map(stored)
     }
 
     private func stored(_ key: String) -> String { configuration.encryption.keys?.hiding(claim: key) ?? key }

@@ -49,11 +49,16 @@ final class Followers: WorkerPart {
 
     // MARK: Dropping a duplicate
 
-    /// - Parameter mayRun: Whether the duplicate runs if the original has ended without a result. The verdict is nil then.
-    func follow(_ original: String, _ run: TaskRun, mayRun: Bool) async throws -> Verdict? {
+    /// - Parameters:
+    ///   - ignoringResult: Whether the original has `ignore_result`.
+    ///   - mayRun: Whether the duplicate runs if the original has ended without a result. The verdict is nil then.
+    func follow(_ original: String, ignoringResult: Bool, _ run: TaskRun, mayRun: Bool) async throws -> Verdict? {
         guard original != run.message.id else { return dropped(run, for: original) }
         switch try await join(original, follower(run), run.holds?.rules) {
-        case (let root, .added): return dropped(run, for: root)
+        case (let root, .added):
+            // Only a Python task has no result to share then.
+            try await watch(root, isSilent: ignoringResult && root == original && run.known.rules.isPython, for: run)
+            return dropped(run, for: root)
         case (let root, .ended(let end)): return try await copy(root, end, to: run, mayRun: mayRun)
         case (_, .forwarded): return nil
         }
@@ -69,6 +74,18 @@ final class Followers: WorkerPart {
             target = next
         }
         return (target, .forwarded(to: target))
+    }
+
+    /// Lists the original for `FollowerCheck`, because a worker that is not Chard's may end it.
+    private func watch(_ id: String, isSilent: Bool, for run: TaskRun) async throws {
+        // Under an ID that is used again, a final state may be that of an earlier run.
+        let mayBeOutdated = TaskID.isUnique(id) ? false : try await stored(id, run.known) != nil
+        try await flow.store?.watchOriginal(
+            FollowedTask(task: run.message.task, id: id),
+            in: run.delivery.lane.queue.name,
+            after: mayBeOutdated ? .seconds(3600) : HoldLimits.lease,
+            isSilent: isSilent
+        )
     }
 
     /// The members of a burst come back long after its end, while a duplicate has seen the claim a moment ago.
@@ -137,18 +154,29 @@ final class Followers: WorkerPart {
         try await answerFollowers(of: id, ending, &seen)
     }
 
+    /// Unlike `close`, it still lets later followers be added.
+    func answerFollowers(with ending: Ending) async throws {
+        var seen = Set([ending.id])
+        try await answerFollowers(of: ending.id, ending, &seen)
+    }
+
     /// The followers of a task that will not run follow another one.
     func handOver(from run: TaskRun, to heir: String) async throws {
         let (id, known) = (run.message.id, run.known)
         guard let store = flow.store, heir != id else { return }
         while case let followers = try await store.followers(of: id), !followers.isEmpty {
+            var watched: String?
             for text in followers {
                 let (root, following) = try await join(heir, Follower(text: text), run.holds?.rules)
                 // If the heir was dropped for this task or for the follower, they share this task's end.
                 if case .forwarded = following { return }
                 if root == id { return }
-                guard case .ended = following else { continue }
-                try await answer([text], with: try await stored(root, known) ?? Ending(of: root, known))
+                if case .ended = following {
+                    try await answer([text], with: try await stored(root, known) ?? Ending(of: root, known))
+                } else if root != watched {
+                    try await watch(root, isSilent: false, for: run)
+                    watched = root
+                }
             }
             guard try await store.answered(followers, of: id) else { return }
         }

@@ -20,7 +20,8 @@ struct DebounceGate: Gate {
         guard let store = flow.store, let rule = run.holds?.rules.debounce, let key = try await keys.burst(of: run)
         else { return .pass }
         let (id, delivery) = (run.message.id, run.delivery)
-        let suffix = TaskID.isUnique(id) ? run.identity.digestText : TaskID.make()
+        var suffix = TaskID.isUnique(id) ? run.identity.digestText : TaskID.make()
+        if run.ignoresResult { suffix += BurstMember.silentSuffix }
         let (round, name) = Self.membership(of: run.message) ?? (0, "\(id)\t\(suffix)")
         let channel = "\(flow.worker) \(delivery.epoch) \(delivery.frame.channel)"
         let member = BurstMember(name: name, round: round, channel: channel, place: delivery.frame.deliveryTag)
@@ -40,7 +41,8 @@ struct DebounceGate: Gate {
         case .wait(let time, let round):
             return .wait(.inBroker(time, headers: [Self.header: .string("\(round) \(name)")]))
         case .after(let other):
-            return try await followers.follow(BurstMember.taskID(of: other), run, mayRun: false) ?? .pass
+            let (original, isSilent) = (BurstMember.taskID(of: other), other.hasSuffix(BurstMember.silentSuffix))
+            return try await followers.follow(original, ignoringResult: isSilent, run, mayRun: false) ?? .pass
         }
     }
 

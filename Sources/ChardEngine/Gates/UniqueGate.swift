@@ -19,19 +19,21 @@ struct UniqueGate: Gate {
         }
         // The copy of a task that has succeeded is discarded later. With a claim it would hand out an old result.
         guard let key, try await !followers.hasSucceeded(repeat: run) else { return .pass }
+        if let former = try await keys.formerClaim(of: run), former != key {
+            let candidate = candidate(run)
+            if let found = try await store.claim(former), found.id != message.id,
+                let verdict = try await verdict(found.decide(candidate, rule), found, run, rule)
+            {
+                return verdict
+            }
+        }
         var own = Claim(id: message.id, token: TaskID.make(), state: .running)
         (own.queue, own.ignoresResult) = (run.delivery.lane.queue.name, run.ignoresResult)
         let held = Holds.HeldClaim(key: key, claim: own, rule: rule)
         holds.update { $0.claim = held }
         var expected: Claim?
         while true {
-            // Measured before the request, so that a slow reply cannot make the message seem older.
-            let candidate = Claim.Candidate(
-                id: message.id,
-                waited: run.waited(clock),
-                isRepeat: run.isRepeat,
-                isRetry: message.retries > 0
-            )
+            let candidate = candidate(run)
             let swap = try await store.swapClaim(
                 key,
                 from: expected,
@@ -46,6 +48,16 @@ struct UniqueGate: Gate {
             }
             expected = found
         }
+    }
+
+    /// Call it before the request, so that a slow reply cannot make the message seem older.
+    private func candidate(_ run: TaskRun) -> Claim.Candidate {
+        Claim.Candidate(
+            id: run.message.id,
+            waited: run.waited(clock),
+            isRepeat: run.isRepeat,
+            isRetry: run.message.retries > 0
+        )
     }
 
     /// Nil if the message takes the claim over.
@@ -64,11 +76,11 @@ struct UniqueGate: Gate {
             if run.known.rules.isPython, try await followers.stored(claim.id, run.known)?.succeeded == true {
                 return .wait(.here(.milliseconds(100)))
             }
-            return try await followers.follow(claim.id, run, mayRun: mayRun)
+            return try await followers.follow(claim.id, ignoringResult: claim.ignoresResult, run, mayRun: mayRun)
         case .followIfUnfinished:
             if revocations.contains(claim.id) { return nil }
             guard let ending = try await followers.stored(claim.id, run.known) else {
-                return try await followers.follow(claim.id, run, mayRun: mayRun)
+                return try await followers.follow(claim.id, ignoringResult: claim.ignoresResult, run, mayRun: mayRun)
             }
             return mayRun || claim.state != .legacy ? nil : try await followers.drop(run, with: ending)
         case .copy(let succeeded):

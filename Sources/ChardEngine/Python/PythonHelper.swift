@@ -137,14 +137,3 @@ package struct PythonHelper: Sendable {
         func cancel() { timer.withLock { $0?.cancel() } }
     }
 }
-
-extension FlowArguments {
-    /// A parameter that the caller left out counts with its default value.
-    func adding(defaults: CeleryMap) -> FlowArguments {
-        let given = parameters.prefix(args.count)
-        let all = kwargs.merging(defaults.filter { !given.contains($0.key) }) { passed, _ in passed }
-        var arguments = FlowArguments(args: args, kwargs: all, parameters: parameters)
-        arguments.isAlone = isAlone
-        return arguments
-    }
-}

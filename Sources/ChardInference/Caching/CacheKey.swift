@@ -42,6 +42,13 @@ enum CacheKey {
         return name == ModelName.key(model) ? nil : hash(Array("embed\0\(name)\0\(text)".utf8))
     }
 
+    /// A hit shows that somebody has sent the same request, so each owner has keys of its own.
+    ///
+    /// - Parameter owner: Empty for a request without a tenant or a client.
+    static func scoped(_ key: String, to owner: String) -> String {
+        owner.isEmpty ? key : hash(Array("owner\0\(key)\0\(owner)".utf8))
+    }
+
     private static func hash(_ bytes: [UInt8]) -> String {
         Digest.hex(Digest.sha256(bytes))
     }

@@ -144,6 +144,42 @@ struct HoldStoreTests {
         }
     }
 
+    @Test(arguments: StoreUnderTest.available) func aTaskIsListedWhileItHasFollowers(kind: StoreUnderTest) async throws
+    {
+        try await kind.use { (store, _, name) async throws in
+            let tasks = ["alone", "loud", "silent", "later"].map { FollowedTask(task: "t", id: name + $0) }
+            for task in tasks.dropFirst() { _ = try await store.follow(task.id, Follower(id: name), for: Self.hour) }
+            try await store.watchOriginal(tasks[3], in: name, after: Self.hour, isSilent: false)
+            for task in tasks {
+                try await store.watchOriginal(task, in: name, after: .zero, isSilent: task == tasks[2])
+            }
+            let due = try await store.dueOriginals(in: name)
+            #expect(due.map(\.original) == [tasks[1], tasks[2]] && due.map(\.isOverdue) == [false, true])
+            #expect(try await !store.unwatchOriginal(tasks[1], in: name))
+            #expect(try await !store.answered([name], of: tasks[1].id))
+            #expect(try await store.unwatchOriginal(tasks[1], in: name))
+        }
+    }
+
+    @Test(arguments: StoreUnderTest.available) func theSpareWaitsSeveralTimesForALateMember(
+        kind: StoreUnderTest
+    ) async throws {
+        try await kind.use { (store, _, key) async throws in
+            func ask(_ name: String, round: Int) async throws -> BurstTurn {
+                let member = BurstMember(name: name, round: round, channel: name, place: 0)
+                return try await store.burst(key, member, Debounce(.milliseconds(50)))
+            }
+            #expect(try await ask("unknown", round: 2) == .run)
+            for name in ["spare", "last"] { #expect(try await ask(name, round: 0).waits) }
+            var waits: [Int] = []
+            while case .wait(let time, _) = try await ask("spare", round: 1), waits.count < 100_000 {
+                waits.append(time.milliseconds)
+            }
+            #expect(waits.suffix(BurstMember.lateWaits) == [250, 500, 1000, 2000, 4000, 4000])
+            #expect(try await ask("last", round: 1) == .run)
+        }
+    }
+
     @Test(.enabled(if: StoreUnderTest.available.count == 2, ServersUnderTest.reason), arguments: 0..<20)
     func randomRequestsGetTheSameReplies(seed: Int) async throws {
         // Replies are comparable only while no lease has expired, so a stalled attempt is repeated.

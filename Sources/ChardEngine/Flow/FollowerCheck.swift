@@ -1,0 +1,27 @@
+/// Answers the followers of tasks that ended elsewhere, such as in a Celery worker, which knows nothing of followers.
+///
+/// The list of followed tasks is in the store, so any worker of the followers' queue can do this.
+struct FollowerCheck {
+    let store: any HoldStore
+    let followers: Followers
+
+    /// Returns whether more tasks may be due.
+    func run(_ lane: Lane) async throws -> Bool {
+        let due = try await store.dueOriginals(in: lane.queue.name)
+        var failure: (any Error)?
+        for (original, isOverdue) in due {
+            // One result that cannot be read must not hold up the others.
+            do { try await check(original, isOverdue: isOverdue, lane) } catch { failure = error }
+        }
+        if let failure { throw failure }
+        return due.count == FollowedTask.page
+    }
+
+    private func check(_ original: FollowedTask, isOverdue: Bool, _ lane: Lane) async throws {
+        guard try await !store.unwatchOriginal(original, in: lane.queue.name), let known = lane.tasks[original.task]
+        else { return }
+        let stored = try await followers.stored(original.id, known)
+        guard let ending = stored ?? (isOverdue ? Followers.Ending(of: original.id, known) : nil) else { return }
+        try await followers.answerFollowers(with: ending)
+    }
+}
