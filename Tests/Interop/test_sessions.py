@@ -1,6 +1,6 @@
 """Sessions stay with their worker: the cache, writes that count once, and stale owners.
 
-CHARD_TEST_SESSIONS is the number of sessions of the slow test (default 10,000).
+CHARD_TEST_SESSIONS is the number of sessions of the longest test (default 10,000).
 """
 import json
 import os
@@ -140,14 +140,16 @@ def test_every_counter_is_exact_while_workers_are_killed_frozen_added_and_draine
     keys = [f"session:{session}:data" for session in sessions]
     def send(number):
         """Without results, every redelivered task runs again, so only the write log prevents a second write."""
-        with counters.app.producer_or_acquire() as producer:
+        # A confirm for each message would take most of the test's time.
+        with counters.app.connection_for_write(transport_options={"confirm_publish": False}) as connection:
+            producer = counters.app.amqp.Producer(connection, auto_declare=False)
             for session in sessions:
                 counters.app.send_task("agents.count", kwargs={"session_id": session, "number": number},
                                        exchange="ai.tasks", routing_key=f"ai.tasks.{partition(session)}",
                                        mandatory=True, ignore_result=True, producer=producer)
 
     def written():
-        return sum(parse(value)["count"] for value in redis.mget(keys) if value)
+        return sum(map(int, re.findall(r'"count": ?(\d+)', "".join(filter(None, redis.mget(keys))))))
 
     def under_load(number, fault):
         """Builds up a backlog of one task per session, and injects the fault while the workers process it."""
@@ -158,7 +160,7 @@ def test_every_counter_is_exact_while_workers_are_killed_frozen_added_and_draine
         eventually(lambda: written() > before, 120, every=0.01, what="progress")
         fault()
         backlogs.append((number + 1) * SESSIONS - written())
-        eventually(lambda: written() >= (number + 1) * SESSIONS, 300, every=0.2, what=f"the end of step {number}")
+        eventually(lambda: written() >= (number + 1) * SESSIONS, 300, every=0.5, what=f"the end of step {number}")
 
     def join():
         members.append(added)
