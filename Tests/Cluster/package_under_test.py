@@ -54,7 +54,9 @@ def first_package() -> Path:
     checkout = folder / "checkout"
     subprocess.run(["git", "clone", "--quiet", ROOT, checkout], check=True)
     subprocess.run(["git", "-C", checkout, "checkout", "--quiet", FIRST], check=True)
-    subprocess.run(["bash", "-c", "source scripts/lib.sh && build debug chard >&2"], cwd=checkout, check=True)
+    # That version needs libraries that later ones do not.
+    build = "(scripts/install packages && source scripts/lib.sh && build debug chard) >&2"
+    subprocess.run(["bash", "-c", build], cwd=checkout, check=True)
     made = shutil.copy(packed(checkout, checkout / ".build" / "debug" / "chard"), folder)
     shutil.rmtree(checkout)
     return Path(made)
