@@ -286,10 +286,11 @@ def test_redis_urls(check: Check, settings: dict[str, Any], url: str) -> None:
 
 
 @pytest.mark.parametrize("prefix", ["shop:", "shop_"])
-def test_chard_writes_results_under_the_apps_own_keys(check: Check, prefix: str) -> None:
+def test_chard_writes_results_only_under_the_apps_own_keys(check: Check, prefix: str) -> None:
     app = make(result_backend=REDIS, result_backend_transport_options={"global_keyprefix": prefix})
-    found = check(app).settings["result_backend"]["key_prefix"]
-    assert app.backend.get_key_for_task("id") == f"{found}celery-task-meta-id".encode()
+    found = check(app)
+    assert found.settings["result_backend"]["key_prefix"] == prefix
+    assert found.shares_backend == (app.backend.get_key_for_task("id") == f"{prefix}celery-task-meta-id".encode())
 
 
 def test_a_shared_backend(check: Check) -> None:

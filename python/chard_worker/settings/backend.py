@@ -69,8 +69,10 @@ def _redis(app: Celery, kind: type, url: str | None, report: Report) -> Results:
     prefix = str(options.get("global_keyprefix") or "")
     if prefix and (obstacle or reads_as_none(prefix)) and prefix[-1] not in ":_-.":
         prefix += "_"  # As Celery and Chard do before a result's key.
-    elif prefix and not obstacle and prefix[-1] in ":_-." and _always_adds_underscore(app, prefix):
-        prefix += "_"
+    # Python then stores all results itself. Another prefix would move Chard's own keys, such as leases and sessions.
+    has_other_keys = bool(prefix) and not obstacle and _adds_second_separator(app, prefix)
+    if has_other_keys:
+        report.note_for_swift("the app cannot read the results of Swift tasks, because Celery extends global_keyprefix")
     if obstacle:
         prefix += OWN_PREFIX
         report.note_for_swift(f"the app cannot read the results of Swift tasks, because {obstacle}")
@@ -89,11 +91,13 @@ def _redis(app: Celery, kind: type, url: str | None, report: Report) -> Results:
     )
     if options.get("min_other_sentinels"):
         report.note("result_backend_transport_options: min_other_sentinels applies only to Python's connections")
-    return Results(section, is_shared=obstacle is None, has_redis=True)
+    return Results(section, is_shared=obstacle is None and not has_other_keys, has_redis=True)
 
 
-def _always_adds_underscore(app: Celery, prefix: str) -> bool:
-    """Celery 5.3 adds one even after a prefix that ends with a separator. Chard and newer versions do not."""
+def _adds_second_separator(app: Celery, prefix: str) -> bool:
+    """Celery 5.3 adds an underscore even after a prefix that ends with a separator. Chard and newer versions do not."""
+    if prefix[-1] not in ":_-.":
+        return False
     key: bytes = BaseKeyValueStoreBackend(app=app).get_key_for_task("id")
     return key.endswith(f"{prefix}_celery-task-meta-id".encode())
 
