@@ -9,8 +9,8 @@ final class OutboxDeclarations {
     private static let errorLifetime = Duration.seconds(1)
 
     private let celery: Celery
-    private var attempted: Set<OutboxTopology> = []
-    private var errors: [OutboxTopology: (error: AMQPError, until: MonotonicTime)] = [:]
+    private var attempted: Set<MessageTopology> = []
+    private var errors: [MessageTopology: (error: AMQPError, until: MonotonicTime)] = [:]
 
     init(_ celery: Celery) { self.celery = celery }
 
@@ -24,7 +24,7 @@ final class OutboxDeclarations {
 
     /// - Returns: The broker's error, or nil if the topology exists now.
     /// - Throws: If the broker is unreachable.
-    func declare(_ topology: OutboxTopology) async throws -> AMQPError? {
+    func declare(_ topology: MessageTopology) async throws -> AMQPError? {
         if let (error, until) = errors[topology], MonotonicTime.now < until { return error }
         do {
             try await topology.declare(with: celery)

@@ -141,7 +141,7 @@ final class OutboxDrain {
     private func triage(_ failures: [(OutboxTask, AMQPError)], _ isAlone: Bool) async throws -> [OutboxTable.Refusal] {
         if failures.contains(where: { $0.1.endsConnection }) { _ = try await celery.checkBroker() }
         var refused: [OutboxTable.Refusal] = []
-        var declared: Set<OutboxTopology> = []
+        var declared: Set<MessageTopology> = []
         for (task, var error) in failures {
             if error.isMissingDestination, returned.insert(task.row.id).inserted {
                 if declared.contains(task.topology) { continue }

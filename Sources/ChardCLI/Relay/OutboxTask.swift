@@ -21,7 +21,7 @@ struct OutboxTask: Sendable {
     private static let largestProperties = 131_000
 
     let row: OutboxRow
-    let topology: OutboxTopology
+    let topology: MessageTopology
     /// For the `task-sent` event. Python apps put their own events into the outbox.
     let outgoing: EncodedTask?
     private(set) var message: AMQPMessage
@@ -33,9 +33,10 @@ struct OutboxTask: Sendable {
             let outgoing = try celery.outgoing(try Self.call(row, args: args, ttl: ttl))
             (message, topology, self.outgoing) = (outgoing.message, .configured(queue: outgoing.queue), outgoing)
         } else {
-            let envelope = try OutboxEnvelope(row.kwargs, ttl: ttl)
-            let sealed = try celery.envelopes?.seal(envelope.message) ?? envelope.message
-            (message, topology, outgoing) = (sealed, envelope.topology, nil)
+            guard let recorded = try RecordedMessage(JSONParser.parse(row.kwargs), ttl: ttl, for: celery) else {
+                throw Invalid("args is NULL, but kwargs is not a message from chard_worker.outbox")
+            }
+            (message, topology, outgoing) = (recorded.message, recorded.topology, nil)
         }
         guard message.routingKey.utf8.count < 256, message.exchange.utf8.count < 256 else {
             throw Invalid("the name of the queue or exchange is longer than 255 bytes")

@@ -1,4 +1,4 @@
-"""Turns a call of kombu's `Producer.publish` into a row of the outbox. OutboxEnvelope.swift reads its envelope."""
+"""Turns a call of kombu's `Producer.publish` into a row of the outbox. RecordedMessage.swift reads the envelope."""
 
 import struct
 import uuid

@@ -1,31 +1,33 @@
-import CeleryWorker
+package import CeleryProtocol
 import ChardAMQP
 import ChardIO
 import Foundation
 
 /// A message that a Python app has already routed and serialized. `chard_worker/outbox/rows.py` writes it.
-struct OutboxEnvelope {
-    let message: AMQPMessage
-    let topology: OutboxTopology
+package struct RecordedMessage: Sendable {
+    package let message: AMQPMessage
+    package let topology: MessageTopology
 
-    /// - Parameter ttl: The time that is left until the task expires.
-    init(_ json: [UInt8], ttl: Duration?) throws {
-        let fields = try JSONParser.parse(json)
+    /// Signs and encrypts it as the settings say. Nil if the fields are not such a message.
+    ///
+    /// - Parameter ttl: The time that is left until the broker drops it.
+    package init?(_ fields: CeleryValue, ttl: Duration?, for celery: Celery) throws {
         guard let exchange = fields["exchange"]?.stringValue, let key = fields["routing_key"]?.stringValue,
             var properties = Self.bytes(fields["properties"]), let body = Self.bytes(fields["body"])
-        else { throw OutboxTask.Invalid("args is NULL, but kwargs is not a message from chard_worker.outbox") }
+        else { return nil }
         if let ttl {
             var decoded = try BasicProperties(decoding: properties)
             decoded.expiration = "\(ttl.nanoseconds / 1_000_000)"
             properties = try decoded.encoded()
         }
-        message = AMQPMessage(
+        let plain = AMQPMessage(
             exchange: exchange,
             routingKey: key,
             mandatory: fields["mandatory"]?.boolValue ?? true,
             properties: properties,
             body: body
         )
+        message = try celery.envelopes?.seal(plain) ?? plain
         topology = .app(exchanges: fields["exchanges"]?.arrayValue ?? [], queues: fields["queues"]?.arrayValue ?? [])
     }
 

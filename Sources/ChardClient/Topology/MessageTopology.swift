@@ -1,14 +1,15 @@
-import CeleryWorker
+package import CeleryProtocol
 import ChardAMQP
+import OrderedCollections
 
 /// The queues and exchanges that a message needs. Those that exist are used as they are.
-enum OutboxTopology: Sendable, Hashable {
-    /// A queue as the relay's settings describe it.
+package enum MessageTopology: Sendable, Hashable {
+    /// A queue as the sender's settings describe it.
     case configured(queue: String)
-    /// The declarations of a Python app, from an ``OutboxEnvelope``.
+    /// The declarations of a Python app, from an `RecordedMessage`.
     case app(exchanges: [CeleryValue], queues: [CeleryValue])
 
-    func declare(with celery: Celery) async throws(AMQPError) {
+    package func declare(with celery: Celery) async throws(AMQPError) {
         switch self {
         case .configured(let queue):
             try await celery.declare(queue)
