@@ -205,8 +205,8 @@ let package = Package(
         .target(
             name: "ChardGateway",
             dependencies: [
-                "CeleryWorker", "ChardAMQP", "ChardDurableProcesses", "ChardHTTP", "ChardIO", "ChardRedis", "ChardState",
-                "ChardWeb", "ProcessEngine",
+                "CeleryWorker", "ChardAMQP", "ChardChildProcesses", "ChardDurableProcesses", "ChardHTTP", "ChardIO",
+                "ChardRedis", "ChardState", "ChardWeb", "ProcessEngine",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "NIOCore", package: "swift-nio"),

@@ -61,7 +61,7 @@ struct TaskEventsTests {
 
     @Test func resourcesMatchTheirSchema() {
         let failure = ExceptionRecord.valueError("no").value
-        let unreadable = TaskBackend.meta([0x80, 4], of: "id")
+        let unreadable = TaskStates.meta([0x80, 4], of: "id")
         let views = [view(nil), view(.success, 1), view(.failure, failure), view(.revoked), generating("a")]
         for view in views + [view(unreadable.status, unreadable.result)] {
             #expect(TaskSchemas.task.violation(in: view.resource) == nil)

@@ -7,7 +7,7 @@ import Testing
 struct TaskResourceTests {
     private func resource(stored document: String) -> CeleryValue {
         let record = TaskRecord(id: "id", task: "t", environment: "", created: 0)
-        return TaskView(record: record, meta: TaskBackend.meta(Array(document.utf8), of: "id")).resource
+        return TaskView(record: record, meta: TaskStates.meta(Array(document.utf8), of: "id")).resource
     }
 
     private static func nested(_ inner: String, levels: Int) -> String {

@@ -45,6 +45,11 @@ def run(mode: str, arguments: list[str]) -> NoReturn:
         signing.follow_celery()
         if is_daemon:
             _load_daemon(line, loader, serves=mode == "run")
+        elif mode == "gateway":
+            # Not before: importing it patches Celery's producer.
+            from . import gateway
+
+            _load(line, lambda app: gateway.serve(app, loader))
         else:
             _load(line, lambda app: loader.report(manifest.of_app(app, line, for_file=mode == "export")))
     except (Unsupported, patches.IncompatibleLibrary) as error:

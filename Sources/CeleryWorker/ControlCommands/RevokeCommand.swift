@@ -39,7 +39,9 @@ extension WorkerCore {
     /// - Returns: The ids of both.
     fileprivate func terminate(_ ids: [String], _ signal: String) throws -> [String] {
         let wanted = Set(ids)
-        let runs = self.runs.running.all.filter { wanted.contains($0.message.id) }
+        let runs = self.runs.running.all.filter { run in
+            wanted.contains(run.message.id) || run.message.gatewayTaskID.map(wanted.contains) == true
+        }
         for run in runs {
             logger.info("Terminating \(run.message.id) (\(signal))")
             try control.actions.terminate?(self, (run, signal))

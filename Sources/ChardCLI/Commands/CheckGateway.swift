@@ -22,6 +22,9 @@ enum CheckGateway {
         if let replica = replicas.first(where: { $0.problem != nil }) {
             return .init(.problem, "gateway", "\(replica.name) is failing: \(replica.problem ?? "")")
         }
+        if let replica = replicas.first(where: { $0.warning != nil }) {
+            return .init(.problem, "gateway", "\(replica.name) reports: \(replica.warning ?? "")")
+        }
         if replicas.isEmpty { return .init(.note, "gateway", "no replica is running; start one with chard gateway") }
         return .init(
             .ok,

@@ -18,6 +18,13 @@ extension Dependency {
             }
             let failing = replicas.filter { $0.problem != nil }
             guard let first = failing.first else {
+                if let replica = replicas.first(where: { $0.warning != nil }) {
+                    return .degraded(
+                        "misses results",
+                        "The gateway cannot see the results of some tasks.",
+                        advice: "\(replica.name) reports: \(replica.warning ?? "")"
+                    )
+                }
                 return .ok(replicas.count == 1 ? "1 replica" : "\(replicas.count) replicas")
             }
             let advice = "\(first.name) reports: \(first.problem ?? "")"

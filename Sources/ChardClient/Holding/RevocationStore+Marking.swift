@@ -7,22 +7,24 @@ extension RevocationStore {
 
     /// Stores REVOKED for the tasks that have neither begun nor ended, so that who waits for them learns of it
     /// (`celery/worker/control.py`, _revoke). Every worker does so; the first has done it for all.
-    package func markRevoked(_ ids: [String]) async throws {
-        guard results.client.url.isCluster else { return try await markTogether(ids) }
+    ///
+    /// - Parameter evenIfStarted: For tasks that no worker is running, whatever their state says.
+    package func markRevoked(_ ids: [String], evenIfStarted: Bool = false) async throws {
+        guard results.client.url.isCluster else { return try await markTogether(ids, evenIfStarted) }
         for group in Dictionary(grouping: ids, by: { RedisSlot.of(results.commands.key(of: $0)) }).values {
-            try await markTogether(group)
+            try await markTogether(group, evenIfStarted)
         }
     }
 
     /// Those of tasks whose results are in one slot, if there are slots.
-    private func markTogether(_ ids: [String]) async throws {
+    private func markTogether(_ ids: [String], _ evenIfStarted: Bool) async throws {
         for start in stride(from: 0, to: ids.count, by: Self.idsPerCall) {
             let part = ids[start..<min(start + Self.idsPerCall, ids.count)]
             let documents = part.map { results.commands.protect(Self.document($0)) }
             _ = try await results.client.evaluate(
                 Self.markScript,
                 keys: part.map { results.commands.key(of: $0) },
-                arguments: [String(results.commands.expiry ?? 0)] + documents as [any RedisArgument]
+                arguments: [String(results.commands.expiry ?? 0)] + documents + [evenIfStarted ? "1" : "0"] as [any RedisArgument]
             )
         }
     }
@@ -41,14 +43,17 @@ extension RevocationStore {
     private static let markScript = RedisScript(
         """
         local untouched = { PENDING = true, RECEIVED = true, RETRY = true, REJECTED = true }
+        local final = { SUCCESS = true, FAILURE = true, REVOKED = true }
         local count = 0
         for index, key in ipairs(KEYS) do
           local stored = redis.call('GET', key)
           local state = 'PENDING'
           if stored then
-            state = string.match(stored, '^{"status": "([^"]+)"') or cjson.decode(stored)['status']
+            state = string.match(stored, '^{"status": "([^"]+)"')
+            -- A compressed state cannot be read here, and may be final.
+            if not state then pcall(function() state = cjson.decode(stored)['status'] end) end
           end
-          if untouched[state] then
+          if untouched[state] or (ARGV[#ARGV] == '1' and state and not final[state]) then
             if tonumber(ARGV[1]) > 0 then
               redis.call('SETEX', key, ARGV[1], ARGV[index + 1])
             else

@@ -30,7 +30,7 @@ package struct SendAttempt: Sendable, Hashable {
     /// The value of the header.
     package var text: String { "\(number)/\(seconds)" }
 
-    /// A random UUID of version 8. The version lets workers skip the search for the header in all other messages.
+    /// A random UUID of version 8. The version lets workers skip these checks for all other messages.
     package static func makeTaskID() -> String {
         var bytes = Array(TaskID.make().utf8)
         bytes[14] = UInt8(ascii: "8")
@@ -51,6 +51,11 @@ package struct SendAttempt: Sendable, Hashable {
             arguments: [number, seconds]
         ).text
         return holder == String(number) ? .first : holder == Self.cancelled ? .cancelled : .duplicate
+    }
+
+    /// For a message without the header, such as a retry.
+    package static func isCancelled(_ id: String, in results: RedisResults) async throws -> Bool {
+        try await results.client.send(RedisCommand("GET", key: key(id, results))).text == cancelled
     }
 
     /// Revokes every attempt, for longer than workers remember revoked IDs.

@@ -52,6 +52,22 @@ package struct AppSettings: Sendable {
         return (own, tasks)
     }
 
+    /// Starts the app for the gateway.
+    ///
+    /// - Parameter other: The name and the URLs of an environment that is not the gateway's own.
+    package func gatewayRequest(in other: (name: String, broker: String?, results: String?)?) -> SpawnRequest {
+        var request = app.program.request(.gateway)
+        guard let other else { return request }
+        request.environment[DeploymentEnvironment.variable] = other.name
+        // If the app's backend is not Redis, that URL names only Chard's own Redis.
+        for (variable, url) in zip(Self.urlVariables, [other.broker, backend.url == nil ? nil : other.results]) {
+            guard let url else { continue }
+            request.environment[variable] = url
+            request.environment[variable + ConfigKeys.fileSuffix] = nil
+        }
+        return request
+    }
+
     /// Whether queues.yaml, a secret's file or the program itself has changed since startup.
     package func haveFilesChanged(_ file: String?) -> Bool {
         let path = file ?? "\(app.manifest.workingDirectory ?? ".")/queues.yaml"

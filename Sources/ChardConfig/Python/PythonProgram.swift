@@ -26,6 +26,8 @@ package struct PythonProgram: Sendable {
         case describe
         /// Report the app as settings for a file.
         case export
+        /// Stay to build messages and read results for the gateway.
+        case gateway
     }
 
     func request(_ mode: Mode) -> SpawnRequest {

@@ -1,6 +1,14 @@
 import CeleryWorker
 
 extension ExceptionRecord {
+    /// The app's own exception, which Celery wraps if its constructor does not take its `args`.
+    var unwrapped: ExceptionRecord {
+        guard type == "UnpickleableExceptionWrapper", message.count >= 3, let module = message[0].stringValue,
+            let name = message[1].stringValue, let arguments = message[2].arrayValue
+        else { return self }
+        return ExceptionRecord(module: module, type: name, message: arguments)
+    }
+
     /// The message for a client in any language. Python prints several arguments as a tuple, and so does `pythonString`.
     var plainMessage: String {
         let parts = message.map(PythonRepr.str)

@@ -8,6 +8,8 @@ import ChardRedis
 /// works for every way in which a task can end, also on a Python worker.
 actor InFlightSweeper {
     typealias Backends = @Sendable (_ environment: String) -> Celery?
+    /// The progress of tasks whose states only the app can read. Nil if their environment has none of those.
+    typealias AppStates = @Sendable (_ environment: String, _ ids: [String]) async throws -> [InFlightTask.Progress]?
 
     /// The pause between sweeps bounds the work that a client causes by retrying at its limit.
     private static let minPause = Duration.milliseconds(10)
@@ -34,7 +36,7 @@ actor InFlightSweeper {
     /// Waits for a sweep that begins after this call. Concurrent callers share one.
     ///
     /// - Returns: False if the next sweep is too far off.
-    func sweep(_ backends: @escaping Backends) async throws -> Bool {
+    func sweep(inApp: @escaping AppStates = { _, _ in nil }, _ backends: @escaping Backends) async throws -> Bool {
         guard notBefore - .now <= Self.maxWait else { return false }
         if !isPending {
             isPending = true
@@ -42,7 +44,7 @@ actor InFlightSweeper {
                 _ = await previous?.result
                 try await Task.sleep(until: notBefore)
                 isPending = false
-                let count = try await releaseAll(backends)
+                let count = try await releaseAll(backends, inApp)
                 notBefore = .now + Self.minPause + Self.pausePerTask * count
             }
         }
@@ -51,7 +53,7 @@ actor InFlightSweeper {
     }
 
     /// - Returns: The number of tasks that remain in flight.
-    private func releaseAll(_ backends: Backends) async throws -> Int {
+    private func releaseAll(_ backends: Backends, _ inApp: AppStates) async throws -> Int {
         var (cursor, remaining) = ("0", 0)
         repeat {
             let reply = try await redis.send(RedisCommand("HSCAN", key: key, cursor, "COUNT", 1000)).array ?? []
@@ -61,7 +63,7 @@ actor InFlightSweeper {
                 InFlightTask(id: fields[$0 - 1].text ?? "", entry: fields[$0].text ?? "")
             }
             for (environment, tasks) in Dictionary(grouping: tasks, by: \.environment) {
-                let ids = try await over(tasks, in: backends(environment))
+                let ids = try await over(tasks, in: backends(environment), known: inApp(environment, tasks.map(\.id)))
                 remaining += tasks.count - ids.count
                 if !ids.isEmpty { _ = try await redis.send(RedisCommand("HDEL", key: key, arguments: ids)) }
             }
@@ -70,20 +72,32 @@ actor InFlightSweeper {
     }
 
     /// The IDs of the tasks that no longer count. That is all of them if their environment was removed.
-    private func over(_ tasks: [InFlightTask], in celery: Celery?) async throws -> [String] {
+    private func over(
+        _ tasks: [InFlightTask],
+        in celery: Celery?,
+        known: [InFlightTask.Progress]?
+    ) async throws -> [String] {
         guard let celery, let results = celery.results else { return tasks.map(\.id) }
         async let purges = celery.purgeTimes()
+        let progress = if let known { known } else { try await Self.progress(of: tasks, in: celery, results) }
+        let (purged, now) = (try await purges, Int(clock.wallTime / 1000))
+        return zip(tasks, progress).filter { task, progress in
+            task.isOver(progress, purged: purged[task.queue], timeout: timeout, now: now)
+        }.map { $0.0.id }
+    }
+
+    private static func progress(
+        of tasks: [InFlightTask],
+        in celery: Celery,
+        _ results: RedisResults
+    ) async throws -> [InFlightTask.Progress] {
         // A result can be large, and its state comes first.
         let heads = try await results.client.pipeline(
             tasks.map { RedisCommand("GETRANGE", key: results.commands.key(of: $0.id), 0, 31) }
         )
-        let progress = heads.map { Self.progress(head: $0.bytes ?? []) }
-        let ends = try await celery.storedEnds(of: zip(tasks, progress).filter { $1 == nil }.map { $0.0.id })
-        let (purged, now) = (try await purges, Int(clock.wallTime / 1000))
-        return zip(tasks, progress).filter { task, known in
-            let progress = known ?? (ends[task.id] == nil ? .running : .ended)
-            return task.isOver(progress, purged: purged[task.queue], timeout: timeout, now: now)
-        }.map { $0.0.id }
+        let known = heads.map { progress(head: $0.bytes ?? []) }
+        let ends = try await celery.storedEnds(of: zip(tasks, known).filter { $1 == nil }.map { $0.0.id })
+        return zip(tasks, known).map { $1 ?? (ends[$0.id] == nil ? .running : .ended) }
     }
 
     /// Nil if the start of a stored result does not show its state, for example because it is compressed.

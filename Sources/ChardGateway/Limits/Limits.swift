@@ -26,8 +26,14 @@ final class Limits: GatewayPart {
     /// - Returns: Whether to call `admit` again.
     func makeRoom(after reason: String, for client: GatewayClient, in gateway: Gateway) async throws -> Bool {
         guard reason == "flight", let sweeper = sweepers[client.name] else { return false }
+        let inApp: InFlightSweeper.AppStates = { environment, ids in
+            guard (try? gateway.tasks.backend(named: environment))?.states.needsApp == true else { return nil }
+            return try await gateway.tasks.views(of: ids, client: client.name, in: gateway).map { view in
+                view?.meta == nil ? .unknown : view?.hasEnded == true ? .ended : .running
+            }
+        }
         return try await withDeadline(site.settings.timeout, "counting the tasks in flight", clock: site.clock) {
-            try await sweeper.sweep { gateway.environments[$0]?.celery }
+            try await sweeper.sweep(inApp: inApp) { gateway.environments[$0]?.celery }
         }
     }
 

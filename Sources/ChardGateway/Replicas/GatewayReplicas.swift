@@ -7,6 +7,8 @@ package enum GatewayReplicas {
         package let name: String
         /// Nil if it is healthy.
         package let problem: String?
+        /// Why the results of some tasks never arrive, with the fix.
+        package let warning: String?
     }
 
     /// The arguments are empty, or the ID and the report of a replica. Returns the reports of the last 20 s.
@@ -36,12 +38,17 @@ package enum GatewayReplicas {
         let key = results.commands.globalPrefix + "chard:gateway:replicas"
         let reports = try await results.client.evaluate(script, keys: [key]).array ?? []
         return reports.compactMap(\.bytes).compactMap { try? JSONParser.parse($0) }.map {
-            Replica(name: $0["name"]?.stringValue ?? "", problem: $0["problem"]?.stringValue)
+            Replica(
+                name: $0["name"]?.stringValue ?? "",
+                problem: $0["problem"]?.stringValue,
+                warning: $0["warning"]?.stringValue
+            )
         }
     }
 
     /// Reports until it is cancelled, and then removes the report.
-    static func report(_ source: any HealthSource, at site: GatewaySite) async {
+    static func report(_ source: any HealthSource, of gateway: Gateway) async {
+        let site = gateway.site
         let (key, id) = (site.prefix + "replicas", TaskID.make())
         let connected = ContinuousClock.now + .seconds(5)
         await BackgroundLoop("reporting the gateway's health to Redis", every: .seconds(5), for: site.celery) { _ in
@@ -50,6 +57,7 @@ package enum GatewayReplicas {
             if problem != nil, ContinuousClock.now < connected { return .milliseconds(250) }
             let report: CeleryValue = [
                 "name": .string(source.name), "problem": problem.map(CeleryValue.string) ?? .null,
+                "warning": gateway.tasks.warning.map(CeleryValue.string) ?? .null,
             ]
             _ = try await site.redis.evaluate(script, keys: [key], arguments: [id, JSONWriter.bytes(report)])
             return nil

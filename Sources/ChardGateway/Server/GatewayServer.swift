@@ -34,6 +34,7 @@ package final class GatewayServer: Sendable {
             gateway.site.redis.close()
         }
         raiseFileLimit()
+        try await gateway.tasks.start()
         let responder = Responder(gateway, health: status)
         // The publisher and the Redis client have a thread each, and are as busy as a loop.
         let group = MultiThreadedEventLoopGroup(numberOfThreads: min(max(1, System.coreCount / 2), 8))
@@ -46,7 +47,7 @@ package final class GatewayServer: Sendable {
         let background = Task { [gateway, status] in
             await withDiscardingTaskGroup { group in
                 for part in gateway.parts { group.addTask { await part.run(in: gateway) } }
-                group.addTask { await GatewayReplicas.report(status, at: gateway.site) }
+                group.addTask { await GatewayReplicas.report(status, of: gateway) }
             }
         }
         let host = settings.address.contains(":") ? "[\(settings.address)]" : settings.address

@@ -10,7 +10,7 @@ extension ConfigKeys {
         )
         static let retention = ConfigKey(
             "retention",
-            "How long tasks and idempotency keys are remembered, 1m to 90d. Default: 1d, or `result_backend.expires` if that is shorter."
+            "How long tasks and idempotency keys are remembered, 1m to 90d. Default: 1d."
         )
         static let maxWait = ConfigKey("max_wait", "The longest `Prefer: wait`, 1s to 1h. Default: 1m.")
         static let maxConnections = ConfigKey(
@@ -23,7 +23,7 @@ extension ConfigKeys {
         )
         static let checkTaskNames = ConfigKey(
             "check_task_names",
-            "Whether to reject a task that no worker of its queue has registered. Default: true."
+            "Whether to ask the workers for their tasks and result settings, and reject a task that no worker of its queue has registered. Default: true."
         )
         static let corsOrigins = ConfigKey(
             "cors_origins",

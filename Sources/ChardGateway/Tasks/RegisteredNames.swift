@@ -100,7 +100,7 @@ final class RegisteredNames: Sendable {
     }
 
     /// Celery may append a task's options to its name.
-    private static func taskName(_ entry: CeleryValue) -> String? {
+    static func taskName(_ entry: CeleryValue) -> String? {
         entry.stringValue.map { String($0.prefix { $0 != " " }) }
     }
 

@@ -1,6 +1,5 @@
 import CeleryWorker
 import ChardAMQP
-import ChardCrypto
 import ChardIO
 import ChardRedis
 import Synchronization
@@ -11,22 +10,29 @@ final class TaskBackend: Sendable {
         var broker: AMQPError?
         var redis: RedisError?
         var lastConfirm = MonotonicTime(nanoseconds: 0)
+        var app: String?
         var isChecked = false
+        var declared: Set<MessageTopology> = []
     }
 
     let name: String
     let celery: Celery
     let registered: RegisteredNames?
-    private let results: RedisResults
-    private let subscriber: RedisSubscriber
+    let results: RedisResults
+    /// Nil without `-A`.
+    let app: AppProcess?
+    /// The app's queues and routes, without those of queues.yaml.
+    let appRoutes: QueueCatalogue?
+    let states: TaskStates
+    /// Nil with `-A`, because the app's settings are known then.
+    let survey: WorkerSurvey?
     /// A call blocks its connection's thread while the broker is blocked, so probes have a connection of their own.
     private let prober: AMQPPublisher
-    private let isCluster: Bool
     private let isOwn: Bool
     private let timeout: Duration
     private let status = Mutex(Status())
 
-    init(_ environment: GatewayEnvironment, isOwn: Bool, site: GatewaySite) throws(GatewayError) {
+    init(_ environment: GatewayEnvironment, isOwn: Bool, site: GatewaySite) throws {
         guard let results = environment.celery.results else {
             throw GatewayError(
                 "cannot start the gateway: the environment \(environment.name) has no Redis result backend"
@@ -34,8 +40,12 @@ final class TaskBackend: Sendable {
         }
         (name, celery, self.results, self.isOwn) = (environment.name, environment.celery, results, isOwn)
         timeout = site.settings.timeout
-        subscriber = RedisSubscriber(url: results.client.url)
-        isCluster = results.client.url.isCluster
+        let urls = site.settings.routing.targets.first { $0.name == environment.name }?.overrides ?? [:]
+        let other = isOwn ? nil : (environment.name, urls["broker.url"], urls["result_backend.url"])
+        app = site.celery.configuration.python.map { AppProcess($0.gatewayRequest(in: other), site: site) }
+        appRoutes = try site.celery.configuration.python.map { try AppSettings.read($0.app.manifest).0.catalogue }
+        states = TaskStates(results, app: app, site: site)
+        survey = app == nil && site.settings.checksTaskNames ? WorkerSurvey(environment.celery, site: site) : nil
         let configuration = environment.celery.configuration
         var quiet = site.logger
         quiet.logLevel = .critical
@@ -47,10 +57,33 @@ final class TaskBackend: Sendable {
         registered = site.settings.checksTaskNames ? RegisteredNames(environment.celery, timeout: timeout) : nil
     }
 
-    var resultLifetime: Duration? { results.commands.expiry.map { .seconds($0) } }
+    /// The shortest time for which a result is kept, as far as that is known.
+    var resultLifetime: Duration? {
+        let own: Duration? = results.commands.expiry.map { .seconds($0) }
+        return [own, states.needsApp ? app?.description?.resultLifetime : nil, survey?.resultLifetime]
+            .compactMap { $0 }.min()
+    }
+
+    /// Why the results of some tasks never arrive, with the fix.
+    var warning: String? {
+        guard app?.description?.results == .disabled else { return survey?.finding }
+        return "the Celery app has no result backend, so its tasks stay PENDING; set its result_backend"
+    }
+
+    /// Whether this task will stay PENDING.
+    func hidesResult(of task: String) -> Bool {
+        guard let app = app?.description else { return survey?.hides(task) == true }
+        return app.results == .disabled && app.tasks.contains(task) && !app.ownBackends.contains(task)
+    }
+
+    func start() async throws {
+        try await app?.start()
+        if let warning { celery.logger.warning("gateway: \(warning)") }
+    }
 
     func close() {
-        subscriber.close()
+        app?.close()
+        states.close()
         prober.stop()
     }
 
@@ -59,16 +92,36 @@ final class TaskBackend: Sendable {
     /// Why the broker takes no messages. While it is set, requests fail at once instead of piling up.
     var outage: AMQPError? { status.withLock { $0.broker } }
 
-    func publish(_ tasks: [EncodedTask]) async throws(AMQPError) {
+    func publish(_ tasks: [TaskMessages]) async throws(AMQPError) {
         do throws(AMQPError) {
-            try await celery.publish(tasks.map(\.message), timeout: timeout)
+            try await declare(tasks.flatMap(\.topologies))
+            try await celery.publish(tasks.flatMap(\.messages), timeout: timeout)
             status.withLock { $0.lastConfirm = .now }
         } catch {
-            if error.endsConnection || error.code == .blocked { status.withLock { $0.broker = error } }
+            status.withLock { status in
+                // The cause may be that someone has deleted one of them.
+                status.declared = []
+                if error.endsConnection || error.code == .blocked { status.broker = error }
+            }
             throw error
         }
-        guard celery.configuration.broker.sendSentEvent else { return }
-        try? await withDeadline(timeout, "sending events", clock: celery.clock) { await self.celery.announce(tasks) }
+        let events = tasks.flatMap(\.events)
+        guard celery.configuration.broker.sendSentEvent || !events.isEmpty else { return }
+        try? await withDeadline(timeout, "sending events", clock: celery.clock) {
+            await self.celery.announce(tasks.compactMap(\.encoded))
+            if !events.isEmpty { try await self.celery.publish(events, timeout: self.timeout) }
+        }
+    }
+
+    /// A user who may not declare a queue may still be able to publish to it.
+    private func declare(_ topologies: [MessageTopology]) async throws(AMQPError) {
+        for topology in topologies where !status.withLock({ $0.declared.contains(topology) }) {
+            do { try await topology.declare(with: celery) } catch { if error.endsConnection { throw error } }
+            status.withLock { status in
+                if status.declared.count >= 10_000 { status.declared = [] }
+                status.declared.insert(topology)
+            }
+        }
     }
 
     /// Makes Chard's workers discard the messages that this environment may have for a task.
@@ -80,124 +133,44 @@ final class TaskBackend: Sendable {
         }
     }
 
-    /// - Parameter lifetime: Set for a task that may be delayed for longer than workers remember revoked IDs.
-    func revoke(_ id: String, attemptsFor lifetime: Duration?) async throws {
-        if let outage { throw outage }
-        try await withDeadline(timeout, "revoking a task", clock: celery.clock) {
-            try await self.revokeEverywhere(id, attemptsFor: lifetime)
-        }
-    }
-
-    private func revokeEverywhere(_ id: String, attemptsFor lifetime: Duration?) async throws {
-        if let lifetime { try await SendAttempt.cancelAll(of: id, for: lifetime, in: results) }
-        let worker = celery.configuration.worker
-        let store = RevocationStore(results, limit: worker.revokesMax, lifetime: worker.revokeExpires.secondsValue)
-        try await store.save(ids: [id], now: celery.clock.seconds)
-        try await celery.control.revoke(id, terminate: true)
-        try await store.markRevoked([id])
-    }
-
-    // MARK: States
-
-    func states(of ids: [String]) async throws -> [ResultMeta?] {
-        let commands = ids.map { RedisCommand("GET", key: results.commands.key(of: $0)) }
-        let replies = try await results.client.pipeline(commands, timeout: timeout)
-        if let error = replies.lazy.compactMap(\.firstError).first { throw RedisError.server(error) }
-        return try zip(ids, replies).map { id, reply in try reply.bytes.map { try Self.state($0, of: id) } }
-    }
-
-    /// Passes on the current state and later ones, up to a final one. A slow caller skips to the latest.
-    ///
-    /// - Parameter everyState: False if only the final state matters.
-    func follow(_ record: TaskRecord, everyState: Bool, _ receive: (TaskView) async throws -> Void) async throws {
-        let key = results.commands.key(of: record.id)
-        let subscription = try await subscriber.subscribe(key, buffering: everyState ? 4 : 1, timeout: timeout)
-        defer { subscription.cancel() }
-        // The nodes of a cluster silently drop what is published while they cannot reach each other.
-        let doubt = isCluster ? Task { await subscription.suspectGaps(every: .seconds(5)) } : nil
-        defer { doubt?.cancel() }
-        var events = subscription.events.makeAsyncIterator()
-        var view = try await read(record, at: key)
-        try await receive(view)
-        // The end replaces the last progress report in Redis, so that report may exist only as a message.
-        var lastReport: TaskView?
-        while !view.hasEnded {
-            guard let event = await events.next() else { throw CancellationError() }
-            let published: TaskView? =
-                if case .message(let bytes) = event { try Self.view(of: record, bytes) } else { nil }
-            if let published, published.hasEnded || !everyState {
-                if let lastReport { try await receive(lastReport) }
-                view = published
-            } else {
-                // A message may be older than the state that was read before it.
-                let stored = try await read(record, at: key)
-                lastReport = stored.hasEnded ? published : nil
-                if lastReport != nil { continue }
-                view = stored
-            }
-            try await receive(view)
-        }
-    }
-
-    private func read(_ record: TaskRecord, at key: String) async throws -> TaskView {
-        try Self.view(of: record, await results.client.send(RedisCommand("GET", key: key), timeout: timeout).bytes)
-    }
-
-    /// Not inlined, which keeps the large `ResultMeta` out of the frame of a waiting request.
-    @inline(never)
-    private static func view(of record: TaskRecord, _ bytes: [UInt8]?) throws -> TaskView {
-        TaskView(record: record, meta: try bytes.map { try state($0, of: record.id) })
-    }
-
-    /// - Throws: For a missing key. A failure would be made final, although the result can be read later.
-    private static func state(_ bytes: [UInt8], of id: String) throws(Problem) -> ResultMeta {
-        do {
-            return try VerbatimResult.meta(json: ResultMeta.text(stored: bytes))
-        } catch DecryptionError.missingKey(let key) {
-            throw Problem(
-                .unavailable,
-                "the gateway lacks the encryption key \(key) of a result",
-                retryAfter: .seconds(5)
-            )
-        } catch {
-            return meta(bytes, of: id)
-        }
-    }
-
-    static func meta(_ bytes: [UInt8], of id: String) -> ResultMeta {
-        do {
-            return try VerbatimResult.meta(json: ResultMeta.text(stored: bytes))
-        } catch {
-            let reason = "the gateway cannot read the task's state: \(error); set result_serializer to json"
-            let exception = ExceptionRecord(module: "chard", type: "UnreadableResult", message: [.string(reason)])
-            return ResultMeta(taskID: id, status: .unreadable, result: exception.value)
-        }
-    }
-
     // MARK: Health
 
     var checks: [ProcessHealth.Check] {
         let status = status.withLock { $0 }
-        func check(_ server: String, _ error: (any Error)?) -> ProcessHealth.Check {
-            let reason = status.isChecked ? error.map { "\($0)" } : "not connected yet"
+        func check(_ server: String, _ error: String?) -> ProcessHealth.Check {
+            let reason = status.isChecked ? error : "not connected yet"
             let verdict = reason.map { isOwn ? ProcessHealth.Verdict.failing($0) : .impaired($0) } ?? .fine
             return ProcessHealth.Check(isOwn ? server : "\(server)_\(name)", verdict)
         }
-        return [check("broker", status.broker), check("result_backend", status.redis)]
+        return [check("broker", status.broker?.description), check("result_backend", status.redis?.description)]
+            + (app == nil ? [] : [check("app", status.app)])
     }
 
-    func watch() async {
+    func run() async {
+        await withDiscardingTaskGroup { group in
+            group.addTask { await self.watch() }
+            guard let app else { return }
+            group.addTask { await app.supervise() }
+            if app.description?.results == .replies {
+                group.addTask { await AppReplies(app, into: self.results).run(for: self.celery) }
+            }
+        }
+    }
+
+    private func watch() async {
         registered?.refresh()
+        survey?.refresh()
         var reported = false
         while !Task.isCancelled {
             await probe()
             guard !Task.isCancelled else { return }
-            let failure = status.withLock { $0.broker.map { "\($0)" } ?? $0.redis.map { "\($0)" } }
+            let failure = status.withLock { $0.broker.map { "\($0)" } ?? $0.redis.map { "\($0)" } ?? $0.app }
             let place = name.isEmpty ? "" : " for the environment \(name)"
             if let failure, !reported { celery.logger.error("gateway: cannot serve tasks\(place): \(failure)") }
             if failure == nil, reported { celery.logger.notice("gateway: serving tasks\(place) again") }
             reported = failure != nil
             celery.troubles.review()
+            if survey?.finding != nil { survey?.refresh() }
             for _ in 0..<10 {
                 try? await Task.sleep(for: .milliseconds(250))
                 if reported || outage != nil { break }
@@ -225,6 +198,18 @@ final class TaskBackend: Sendable {
         do throws(RedisError) { _ = try await results.client.send(RedisCommand("PING"), timeout: timeout) } catch {
             failure = error
         }
-        status.withLock { ($0.redis, $0.isChecked) = (failure, true) }
+        let appProblem = await probeApp()
+        status.withLock { ($0.redis, $0.app, $0.isChecked) = (failure, appProblem, true) }
+    }
+
+    private func probeApp() async -> String? {
+        guard let app else { return nil }
+        do {
+            let tasks: CeleryValue = states.reader(of: "") == nil ? [] : [["", "chard-health-check"]]
+            _ = try await app.ask("states", ["tasks": tasks], timeout: max(timeout, .seconds(5)))
+            return nil
+        } catch {
+            return "the Celery app or its result backend is unavailable: \(error)"
+        }
     }
 }

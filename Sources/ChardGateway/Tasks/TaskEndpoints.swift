@@ -74,8 +74,8 @@ enum TaskEndpoints {
         let sent = try await request.beforeWaiting {
             try await TaskSender(request).send(batch ?? [request.body], isBatch: batch != nil)
         }
-        var views = sent.records.map { TaskView(record: $0) }
-        if sent.isRepeat { views = try await current(views, request) }
+        var views =
+            sent.isRepeat ? try await repeated(sent.records, request) : sent.records.map(request.gateway.tasks.pending)
         // The task is stored, so the client must get its ID even if the wait fails.
         views = (try? await waited(for: views, request)) ?? views
         let status = views.allSatisfy(\.hasEnded) ? 200 : 202
@@ -105,7 +105,7 @@ enum TaskEndpoints {
     @Sendable private static func cancel(_ request: GatewayRequest) async throws -> Reply {
         var view = try await find(request)
         if !view.hasEnded {
-            try await request.gateway.tasks.cancel(view.record, of: request.client.name)
+            try await request.gateway.tasks.cancel(view)
             view = try await waited(for: current([view], request), request)[0]
         }
         return Reply(view.hasEnded ? 200 : 202, view.resource)
@@ -115,16 +115,17 @@ enum TaskEndpoints {
         let first = try await find(request)
         let last = request.parameters[lastEventID.name]?.stringValue
         guard last != TaskEvents.endID else { return Reply(204) }
-        let (backend, ledger) = (try request.gateway.tasks.backend(of: first.record), request.gateway.tasks.ledger)
+        let (states, tasks) = (try request.gateway.tasks.backend(of: first.record).states, request.gateway.tasks)
         return Reply { stream in
             var events = TaskEvents(after: last)
             func send(_ view: TaskView) async throws {
-                for event in events.next(try await ledger.settled([view])[0]) {
+                let view = try await tasks.settled([view])[0]
+                for event in view.isForgotten ? [] : events.next(view) {
                     try await stream.send(event.name, event.data, id: event.id)
                 }
             }
             guard !first.hasEnded else { return try await send(first) }
-            try await backend.follow(first.record, everyState: true, send)
+            try await states.follow(first.record, everyState: true, send)
         }
     }
 
@@ -132,9 +133,28 @@ enum TaskEndpoints {
         let gateway = request.gateway
         guard let view = try await gateway.tasks.views(of: [request["id"]], client: request.client.name, in: gateway)[0]
         else {
-            throw Problem(.notFound, "the client has no task with this ID, or the task is older than gateway.retention")
+            throw Problem(
+                .notFound,
+                "the client has no task with this ID, or its result or gateway.retention has expired"
+            )
         }
         return view
+    }
+
+    /// The tasks that an earlier request with the same key has created.
+    private static func repeated(_ records: [TaskRecord], _ request: GatewayRequest) async throws -> [TaskView] {
+        let (gateway, ids) = (request.gateway, records.map(\.id))
+        return try zip(ids, try await gateway.tasks.views(of: ids, client: request.client.name, in: gateway)).map {
+            id,
+            view in
+            guard let view else {
+                throw Problem(
+                    .conflict,
+                    "this Idempotency-Key has already run the task \(id), whose result has expired"
+                )
+            }
+            return view
+        }
     }
 
     /// The same tasks after `Prefer: wait`.
@@ -145,11 +165,16 @@ enum TaskEndpoints {
             var views = views
             for index in views.indices where !views[index].hasEnded {
                 let view = views[index]
-                try await tasks.backend(of: view.record).follow(view.record, everyState: false) { views[index] = $0 }
+                try await tasks.backend(of: view.record).states.follow(view.record, everyState: false) {
+                    views[index] = $0
+                }
             }
             return views
         }
-        if let ended { return try await tasks.ledger.settled(ended) }
+        if let ended {
+            let settled = try await tasks.settled(ended)
+            if !settled.contains(where: \.isForgotten) { return settled }
+        }
         return try await current(views, request)
     }
 

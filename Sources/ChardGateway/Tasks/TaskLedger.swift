@@ -13,6 +13,8 @@ final class TaskLedger: Sendable {
         /// For the limit on tasks in flight, as is `due`.
         var queue = ""
         var due: Timestamp
+        /// Whether it may be published more than once, so that its messages must be numbered.
+        var hasAttempts = false
     }
 
     struct Admission: Sendable {
@@ -82,10 +84,18 @@ final class TaskLedger: Sendable {
     /// Removes the records of tasks that the broker did not confirm, and refunds the client's limits. It is safe to repeat,
     /// and to call if the outcome of `admit` is unknown.
     ///
-    /// - Parameter ids: Those of the entries that were given to `admit`.
-    func abandon(_ ids: [String], key: IdempotencyKey?, client: String, limits: String) async throws {
+    /// - Parameters:
+    ///   - ids: Those of the entries that were given to `admit`.
+    ///   - isUnsent: Whether nothing was published, which frees a new key for another body.
+    func abandon(
+        _ ids: [String],
+        key: IdempotencyKey?,
+        client: String,
+        limits: String,
+        isUnsent: Bool = false
+    ) async throws {
         let prefix = site.prefix(of: client)
-        let arguments: [any RedisArgument] = [prefix, limits, key?.name ?? ""] + ids
+        let arguments: [any RedisArgument] = [prefix, limits, key?.name ?? "", isUnsent ? 1 : 0] + ids
         _ = try await site.redis.evaluate(TaskScripts.abandon, keys: [prefix + "tasks"], arguments: arguments)
     }
 
@@ -101,28 +111,30 @@ final class TaskLedger: Sendable {
             == 1
     }
 
-    /// Makes each FAILURE and REVOKED final before a client sees it. In the result backend, a later run can replace them,
-    /// and those of a delayed task can expire before its record. Neither happens to a SUCCESS.
+    /// Makes each end final before a client sees it. In the result backend, it can expire or be replaced by a later run.
+    /// A FAILURE or REVOKED is copied. A result can be large, so a SUCCESS is only marked, and forgotten with its result.
     ///
     /// - Parameter views: Tasks of one client.
     func settled(_ views: [TaskView]) async throws -> [TaskView] {
         let places = views.indices.filter {
-            views[$0].hasEnded && views[$0].meta?.status != .success && views[$0].record.end == nil
+            views[$0].hasEnded && views[$0].record.end == nil && !views[$0].record.hasSucceeded
         }
         guard !places.isEmpty else { return views }
         let prefix = site.prefix(of: views[0].record.client)
         var arguments: [any RedisArgument] = [prefix]
         for place in places {
-            let end = Self.end(of: views[place])
-            arguments +=
-                [views[place].record.id, site.celery.configuration.encryption.keys?.encrypt(end) ?? end]
-                as [any RedisArgument]
+            var end: [UInt8] = []
+            if views[place].meta?.status != .success {
+                end = Self.end(of: views[place])
+                end = site.celery.configuration.encryption.keys?.encrypt(end) ?? end
+            }
+            arguments += [views[place].record.id, end] as [any RedisArgument]
         }
         let reply = try await site.redis.evaluate(TaskScripts.settle, keys: [prefix + "tasks"], arguments: arguments)
         var views = views
         for (place, end) in zip(places, reply.array ?? []) {
             var record = views[place].record
-            record.end = end.bytes
+            if end.bytes?.isEmpty == true { record.hasSucceeded = true } else { record.end = end.bytes }
             views[place] = TaskView(record: record, meta: views[place].meta)
         }
         return views
@@ -140,15 +152,19 @@ final class TaskLedger: Sendable {
 
     func records(of ids: [String], client: String) async throws -> [TaskRecord?] {
         guard !ids.isEmpty else { return [] }
-        let prefix = site.prefix(of: client) + "task:"
-        let reply = try await site.redis.send(RedisCommand("MGET", keys: ids.map { prefix + $0 }))
-        return zip(ids, reply.array ?? []).map { id, value in
+        let prefix = site.prefix(of: client)
+        let keys = ids.map { prefix + "task:" + $0 } + ids.map { prefix + "succeeded:" + $0 }
+        let values = try await site.redis.send(RedisCommand("MGET", keys: keys)).array ?? []
+        return zip(ids, zip(values, values.dropFirst(ids.count))).map { id, stored in
+            let (value, success) = stored
             let lines = (value.bytes ?? []).split(separator: 0x0A, maxSplits: 1, omittingEmptySubsequences: false)
             let parts = lines[0].split(separator: 0x20, maxSplits: 2, omittingEmptySubsequences: false)
                 .map { String(decoding: $0, as: UTF8.self) }
             guard parts.count == 3, let created = Int(parts[0]) else { return nil }
-            let end = lines.count > 1 ? Array(lines[1]) : nil
-            return TaskRecord(id: id, task: parts[2], environment: parts[1], created: created, client: client, end: end)
+            var record = TaskRecord(id: id, task: parts[2], environment: parts[1], created: created, client: client)
+            record.end = lines.count > 1 ? Array(lines[1]) : nil
+            record.hasSucceeded = record.end == nil && success.bytes != nil
+            return record
         }
     }
 

@@ -56,6 +56,7 @@ enum TaskSchemas {
             .optional("ended_at", .time, "When the task ended."),
             .optional("later_state", .string(), "Another state that a worker stored after the task had ended."),
             .optional("environment", .string(), "The environment that runs the task."),
+            .optional("warning", .string(), "Why the gateway cannot show the task's state or result."),
             .optional("progress", .any, "The task's last progress report."),
             .optional("result", .any, "The return value, in the state SUCCESS."),
             .optional("error", error, "The exception, in the states FAILURE, REVOKED, RETRY and UNREADABLE."),
@@ -95,6 +96,7 @@ extension TaskSubmission {
         }
         let call = TaskCall(fields.name, args: fields.args, kwargs: fields.kwargs, options)
         self.init(call: call, tenant: tenant, webhook: webhook, environment: environment)
+        hasPriority = body["priority"]?.intValue != nil
         guard options.eta == nil || options.countdown == nil else {
             throw Problem(.invalid, "the task has both eta and countdown; remove one")
         }
@@ -125,13 +127,19 @@ extension TaskView {
             "created_at": .string(Timestamp(microsecondsSince1970: Int64(record.created) * 1000).iso),
         ]
         if !record.environment.isEmpty { map["environment"] = .string(record.environment) }
+        if isHidden, meta == nil {
+            map["warning"] =
+                "the gateway cannot see this task's state, so it stays PENDING; the gateway's log has the fix"
+        }
         guard let meta else { return .map(map) }
         if hasEnded, let time = meta.doneAt { map["ended_at"] = .string(time.iso) }
         if let laterState { map["later_state"] = .string(laterState.rawValue) }
-        if state == .success {
+        if state == .success, let reason = meta.others["chard_not_json"]?.stringValue {
+            map["warning"] = .string("the result cannot be written as JSON: \(reason)")
+        } else if state == .success {
             map["result"] = meta.result
         } else if state.isException || state == .unreadable {
-            let exception = ExceptionRecord(meta.result)
+            let exception = ExceptionRecord(meta.result)?.unwrapped
             map["error"] = [
                 "type": .string(exception?.className ?? "Exception"), "message": .string(exception?.plainMessage ?? ""),
             ]

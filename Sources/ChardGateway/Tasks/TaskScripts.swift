@@ -3,6 +3,7 @@ import ChardRedis
 /// The scripts of `TaskLedger`. A client's keys share a hash tag, so they are all on the node of the declared key.
 ///
 /// * `task:ID` is `CREATED ENVIRONMENT NAME`, and on a second line the FAILURE or REVOKED that was reported, if any.
+/// * `succeeded:ID` exists if SUCCESS was reported. It is not in the record, where earlier releases would read a result.
 /// * `void:TOKEN` marks an abandoned request. A request's token is the ID that it made for its first task.
 /// * `tasks` is a sorted set of `CREATED ID`, all with score 0, so that a member is an exact position for a cursor.
 /// * `key:HASH` is a hash: the body's `fingerprint`, the `tasks` as `ID:ENVIRONMENT`, `created`, the last `attempt`, its
@@ -83,18 +84,19 @@ enum TaskScripts {
         """
     )
 
-    /// Undoes `admit`, whether or not it has run. Arguments: prefix, limits, key, and the IDs that the request made.
+    /// Undoes `admit`, whether or not it has run. Arguments: prefix, limits, key, whether nothing was published, and
+    /// the IDs that the request made.
     static let abandon = RedisScript(
         prelude + """
-            redis.call('SET', prefix .. 'void:' .. ARGV[4], 1, 'EX', 900)
+            redis.call('SET', prefix .. 'void:' .. ARGV[5], 1, 'EX', 900)
             local ids = {}
             if key then
-              local old = redis.call('HMGET', key, 'state', 'token', 'tasks')
-              if old[1] ~= 'sending' or old[2] ~= ARGV[4] then return 0 end
-              redis.call('HSET', key, 'state', 'failed')
+              local old = redis.call('HMGET', key, 'state', 'token', 'tasks', 'attempt')
+              if old[1] ~= 'sending' or old[2] ~= ARGV[5] then return 0 end
+              if ARGV[4] == '1' and old[4] == '1' then redis.call('DEL', key) else redis.call('HSET', key, 'state', 'failed') end
               for id in string.gmatch(old[3], '([^ :]+):[^ ]*') do ids[#ids + 1] = id end
             else
-              for at = 4, #ARGV do ids[#ids + 1] = ARGV[at] end
+              for at = 5, #ARGV do ids[#ids + 1] = ARGV[at] end
             end
             local tasks = {}
             for _, id in ipairs(ids) do
@@ -137,14 +139,21 @@ enum TaskScripts {
     )
 
     /// Keeps the first end of each task, and returns it. Arguments: prefix, and for each task its ID and end.
+    /// An empty end stands for SUCCESS.
     static let settle = RedisScript(
         """
         local ends = {}
         for at = 2, #ARGV, 2 do
-          local name = ARGV[1] .. 'task:' .. ARGV[at]
+          local name, success = ARGV[1] .. 'task:' .. ARGV[at], ARGV[1] .. 'succeeded:' .. ARGV[at]
           local record = redis.call('GET', name)
-          local first = record and string.match(record, '\\n(.*)')
-          if record and not first then redis.call('APPEND', name, '\\n' .. ARGV[at + 1]) end
+          local first = record and string.match(record, '\\n(.*)') or redis.call('GET', success)
+          if record and not first then
+            if ARGV[at + 1] == '' then
+              redis.call('SET', success, '', 'PX', math.max(redis.call('PTTL', name), 0) + 1)
+            else
+              redis.call('APPEND', name, '\\n' .. ARGV[at + 1])
+            end
+          end
           redis.call('HDEL', ARGV[1] .. 'flight', ARGV[at])
           ends[#ends + 1] = first or ARGV[at + 1]
         end

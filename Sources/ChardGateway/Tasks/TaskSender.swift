@@ -4,15 +4,14 @@ import ChardIO
 import ChardRedis
 
 /// Sends the tasks of one request: authorize, route, encode, admit and record, publish, record the confirm.
+///
+/// A task that the app encodes is encoded after its admission.
 struct TaskSender {
     private struct Prepared {
         var submission: TaskSubmission
         var entry: TaskLedger.Entry
-        var message: EncodedTask
+        var messages: TaskMessages?
     }
-
-    /// Far below AMQP's frame size. A larger header frame would make the broker close the connection.
-    private static let maxHeaderBytes = 32 << 10
 
     private let request: GatewayRequest
     private let now: Timestamp
@@ -28,15 +27,7 @@ struct TaskSender {
     func send(_ bodies: [CeleryValue], isBatch: Bool) async throws -> (records: [TaskRecord], isRepeat: Bool) {
         var tasks: [Prepared] = []
         for (index, body) in bodies.enumerated() {
-            do {
-                tasks.append(try await prepare(body))
-            } catch {
-                guard isBatch, var problem = error as? Problem ?? (error as? any ProblemConvertible)?.problem else {
-                    throw error
-                }
-                problem.pointer = "/tasks/\(index)"
-                throw problem
-            }
+            do { tasks.append(try await prepare(body)) } catch { throw Self.located(error, at: isBatch ? index : nil) }
         }
         let key = request.idempotencyKey.map { IdempotencyKey($0, body: request.body) }
         var admission: TaskLedger.Admission
@@ -48,8 +39,16 @@ struct TaskSender {
             throw error
         }
         guard let attempt = admission.attempt else { return (admission.records, true) }
+        let unsent: [Prepared]
         do {
-            try await publish(tasks, as: &admission.records, attempt: attempt, key: key)
+            unsent = try await complete(tasks, as: admission.records, attempt: attempt, key: key, isBatch: isBatch)
+        } catch {
+            await abandon(tasks, key, after: error, isUnsent: true)
+            throw error
+        }
+        do {
+            try await register(tasks, as: admission.records)
+            try await publish(unsent, as: &admission.records, attempt: attempt, token: tasks[0].entry.id, key: key)
         } catch {
             await abandon(tasks, key, after: error)
             throw Self.problem(for: error)
@@ -57,6 +56,14 @@ struct TaskSender {
         if let key { try await confirm(admission, key) }
         gateway.tasks.countSent(tasks.count, by: request.client.name)
         return (admission.records, attempt > 1)
+    }
+
+    private static func located(_ error: any Error, at index: Int?) -> any Error {
+        guard let index, var problem = error as? Problem ?? (error as? any ProblemConvertible)?.problem else {
+            return error
+        }
+        problem.pointer = "/tasks/\(index)"
+        return problem
     }
 
     private static let overtaken = Problem(
@@ -73,9 +80,16 @@ struct TaskSender {
         if !isConfirmed { throw Self.overtaken }
     }
 
-    private func abandon(_ tasks: [Prepared], _ key: IdempotencyKey?, after error: any Error) async {
+    private func abandon(
+        _ tasks: [Prepared],
+        _ key: IdempotencyKey?,
+        after error: any Error,
+        isUnsent: Bool = false
+    ) async {
         let (ledger, ids, client, limits) = (ledger, tasks.map(\.entry.id), request.client.name, limits)
-        let repair: Repairs.Repair = { try await ledger.abandon(ids, key: key, client: client, limits: limits) }
+        let repair: Repairs.Repair = {
+            try await ledger.abandon(ids, key: key, client: client, limits: limits, isUnsent: isUnsent)
+        }
         // The response must not wait for Redis a second time.
         guard !(error is RedisError) else { return ledger.repairs.add(repair) }
         do { try await repair() } catch { ledger.repairs.add(repair) }
@@ -90,44 +104,37 @@ struct TaskSender {
         let backend = try gateway.tasks.backend(named: gateway.environments.route(submission, of: request).name)
         if let outage = backend.outage { throw outage }
         let delay = submission.delay(from: now)
-        let isGuarded = request.idempotencyKey != nil || delay > .zero || gateway.environments.hasFailover
         var entry = TaskLedger.Entry(
-            id: isGuarded ? SendAttempt.makeTaskID() : TaskID.make(),
+            id: SendAttempt.makeTaskID(),
             task: submission.call.name,
             environment: backend.name,
             lifetime: ledger.retention + delay,
-            due: now.advanced(by: delay)
+            due: now.advanced(by: delay),
+            hasAttempts: request.idempotencyKey != nil || gateway.environments.hasFailover
         )
-        let message = try encode(submission, entry, attempt: 1)
-        entry.queue = message.queue
-        if let names = backend.registered, await !names.accepts(entry.task, in: message.queue) {
-            throw unknownTask(submission, among: names.all)
-        }
-        return Prepared(submission: submission, entry: entry, message: message)
+        let encoder = TaskEncoder(request: request, backend: backend, now: now)
+        let messages = encoder.needsApp(entry.task) ? nil : try await encode(submission, entry, attempt: 1)
+        entry.queue = try messages?.queue ?? encoder.queue(of: submission.call)
+        return Prepared(submission: submission, entry: entry, messages: messages)
     }
 
-    private func encode(_ submission: TaskSubmission, _ entry: TaskLedger.Entry, attempt: Int) throws -> EncodedTask {
-        var call = submission.call
-        call.options.id = entry.id
-        // Waiting, webhooks and the limit on tasks in flight all need a stored end.
-        call.options.ignoreResult = false
-        if let expires = call.options.expires {
-            // Without a TTL in the broker, which would drop the message unseen. A worker stores REVOKED instead.
-            call.options.headers["expires"] = .string(now.advanced(by: expires).iso)
-            call.options.expires = nil
+    private func encode(
+        _ submission: TaskSubmission,
+        _ entry: TaskLedger.Entry,
+        attempt: Int
+    ) async throws -> TaskMessages {
+        let backend = try gateway.tasks.backend(named: entry.environment)
+        let messages = try await TaskEncoder(request: request, backend: backend, now: now).encode(
+            submission,
+            entry,
+            attempt: attempt
+        )
+        if backend.app?.description?.tasks.contains(entry.task) != true, let names = backend.registered,
+            await !names.accepts(entry.task, in: messages.queue)
+        {
+            throw unknownTask(submission, among: names.all)
         }
-        var headers = request.taskHeaders
-        if SendAttempt.guards(entry.id) {
-            headers.append((SendAttempt.header, SendAttempt(number: attempt, lifetime: entry.lifetime).text))
-        }
-        let celery = try gateway.tasks.backend(named: entry.environment).celery
-        let task: EncodedTask
-        do { task = try celery.outgoing(call, textHeaders: headers) } catch { throw Problem(.invalid, "\(error)") }
-        guard task.message.properties.count <= Self.maxHeaderBytes else {
-            throw Problem(.tooLarge, "the task's headers are larger than \(Self.maxHeaderBytes) bytes")
-        }
-        guard task.queue.utf8.count <= 255 else { throw Problem(.invalid, "the queue's name is longer than 255 bytes") }
-        return task
+        return messages
     }
 
     /// Suggests only a task that the client may send.
@@ -173,34 +180,66 @@ struct TaskSender {
         }
     }
 
+    /// Gives the tasks their recorded IDs and their messages, and leaves out those that have reached a worker.
+    private func complete(
+        _ tasks: [Prepared],
+        as records: [TaskRecord],
+        attempt: Int,
+        key: IdempotencyKey?,
+        isBatch: Bool
+    ) async throws -> [Prepared] {
+        let received = attempt > 1 ? try await self.received(records) : []
+        var (unsent, hasMoved): ([Prepared], Bool) = ([], false)
+        for (index, record) in records.enumerated() where !received.contains(record.id) {
+            var task = tasks[index]
+            (task.entry.id, task.entry.environment) = (record.id, record.environment)
+            if attempt > 1 || task.messages == nil {
+                do { task.messages = try await encode(task.submission, task.entry, attempt: attempt) } catch {
+                    throw Self.located(error, at: isBatch ? index : nil)
+                }
+            }
+            if let queue = task.messages?.queue, queue != task.entry.queue {
+                (task.entry.queue, hasMoved) = (queue, true)
+            }
+            unsent.append(task)
+        }
+        // A purge of the queue releases the tasks in flight.
+        if hasMoved, request.client.limits.maxInFlight != nil {
+            try await move(unsent, token: tasks[0].entry.id, key: key)
+        }
+        return unsent
+    }
+
+    private func register(_ tasks: [Prepared], as records: [TaskRecord]) async throws {
+        let hooks = zip(tasks, records).compactMap { task, record in
+            task.submission.webhook.map { (url: $0, task: record) }
+        }
+        if !hooks.isEmpty { try await gateway.webhooks.register(hooks, of: request.client) }
+        try await gateway.tasks.expiry.add(
+            zip(records, tasks).map { ($0.id, $1.entry.lifetime) },
+            of: request.client.name
+        )
+    }
+
     private func publish(
         _ tasks: [Prepared],
         as records: inout [TaskRecord],
         attempt: Int,
+        token: String,
         key: IdempotencyKey?
     ) async throws {
-        var groups: OrderedDictionary<String, [Prepared]> = [:]
-        var hooks: [(url: String, task: TaskRecord)] = []
-        for (var task, record) in zip(tasks, records) {
-            if attempt > 1 {
-                (task.entry.id, task.entry.environment) = (record.id, record.environment)
-                task.message = try encode(task.submission, task.entry, attempt: attempt)
-            }
-            groups[record.environment, default: []].append(task)
-            if let url = task.submission.webhook { hooks.append((url, record)) }
-        }
-        if !hooks.isEmpty { try await gateway.webhooks.register(hooks, of: request.client) }
-        for (environment, group) in groups {
+        for (environment, unsent) in OrderedDictionary(grouping: tasks, by: \.entry.environment) {
             let backend = try gateway.tasks.backend(named: environment)
-            let unsent = attempt > 1 ? try await withoutState(group, in: backend) : group
-            guard !unsent.isEmpty else { continue }
             do throws(AMQPError) {
                 if attempt > 1, let outage = backend.outage { throw outage }
-                try await backend.publish(unsent.map(\.message))
+                try await backend.publish(unsent.compactMap(\.messages))
             } catch {
                 guard backend.outage != nil, let moved = try await reroute(unsent, from: backend, attempt: attempt)
                 else { throw error }
-                try await publish(moved: moved, token: tasks[0].entry.id, key: key)
+                try await move(moved, token: token, key: key)
+                for (environment, group) in Dictionary(grouping: moved, by: \.entry.environment) {
+                    try await gateway.tasks.backend(named: environment).publish(group.compactMap(\.messages))
+                }
                 let places = Dictionary(uniqueKeysWithValues: moved.map { ($0.entry.id, $0.entry.environment) })
                 for index in records.indices {
                     records[index].environment = places[records[index].id] ?? records[index].environment
@@ -209,9 +248,19 @@ struct TaskSender {
         }
     }
 
-    /// A task with a state has reached a worker, although its publish was not confirmed.
-    private func withoutState(_ tasks: [Prepared], in backend: TaskBackend) async throws -> [Prepared] {
-        zip(tasks, try await backend.states(of: tasks.map(\.entry.id))).filter { $1 == nil }.map(\.0)
+    /// The tasks that have reached a worker, although their publish was not confirmed. A custom state does not show that,
+    /// because an app may store one while it sends.
+    private func received(_ records: [TaskRecord]) async throws -> Set<String> {
+        var ids: Set<String> = []
+        for (environment, group) in Dictionary(grouping: records, by: \.environment) {
+            let backend = try gateway.tasks.backend(named: environment)
+            for (record, meta) in zip(group, try await backend.states.current(group)) {
+                guard let state = meta?.status, state != .pending else { continue }
+                if case .custom = state, backend.app != nil { continue }
+                ids.insert(record.id)
+            }
+        }
+        return ids
     }
 
     /// Withdraws tasks from an environment whose broker is unavailable, and encodes them for the next route. Those that a
@@ -224,24 +273,25 @@ struct TaskSender {
             guard let next = gateway.environments.fallback(for: task.submission, of: request, from: backend.name)
             else { return nil }
             task.entry.environment = next
-            task.message = try encode(task.submission, task.entry, attempt: attempt)
-            task.entry.queue = task.message.queue
+            let messages = try await encode(task.submission, task.entry, attempt: attempt)
+            (task.messages, task.entry.queue) = (messages, messages.queue)
             rerouted.append(task)
         }
         var withdrawn: [Prepared] = []
-        for task in try await withoutState(rerouted, in: backend) {
+        let records = tasks.map {
+            TaskRecord(id: $0.entry.id, task: $0.entry.task, environment: backend.name, created: 0)
+        }
+        let received = try await received(records)
+        for task in rerouted where !received.contains(task.entry.id) {
             let last = SendAttempt(number: attempt, lifetime: task.entry.lifetime)
             if try await backend.withdraw(task.entry.id, upTo: last) { withdrawn.append(task) }
         }
         return withdrawn
     }
 
-    private func publish(moved tasks: [Prepared], token: String, key: IdempotencyKey?) async throws {
+    private func move(_ tasks: [Prepared], token: String, key: IdempotencyKey?) async throws {
         guard try await ledger.move(tasks.map(\.entry), token: token, key: key, client: request.client.name) else {
             throw Self.overtaken
-        }
-        for (environment, group) in Dictionary(grouping: tasks, by: \.entry.environment) {
-            try await gateway.tasks.backend(named: environment).publish(group.map(\.message))
         }
     }
 

@@ -4,25 +4,32 @@ import Synchronization
 /// Joins the gateway's records of tasks with their states in each environment.
 final class TaskService: GatewayPart {
     let ledger: TaskLedger
+    let expiry: ExpiryWatch
     private let backends: [TaskBackend]
+    private let timeout: Duration
     private let sent = Mutex<[String: Int]>([:])
 
     init(_ site: GatewaySite, environments: [GatewayEnvironment]) throws {
-        backends = try environments.enumerated().map { try TaskBackend($1, isOwn: $0 == 0, site: site) }
-        ledger = TaskLedger(site, retention: try Self.retention(site.settings, backends.compactMap(\.resultLifetime)))
-    }
-
-    /// A task whose result has expired would look as if it had never run, so its record must expire first.
-    static func retention(_ settings: GatewaySettings, _ resultLifetimes: [Duration]) throws(GatewayError) -> Duration {
-        guard let shortest = resultLifetimes.min(), shortest < settings.retention else { return settings.retention }
-        guard !settings.isRetentionSet else {
+        let backends = try environments.enumerated().map { try TaskBackend($1, isOwn: $0 == 0, site: site) }
+        let settings = site.settings
+        if settings.isRetentionSet, let shortest = backends.compactMap(\.resultLifetime).min(),
+            shortest < settings.retention
+        {
             throw GatewayError(
                 "cannot start the gateway: gateway.retention is longer than the \(shortest.components.seconds) s for which "
                     + "results are kept; shorten it or raise result_backend.expires"
             )
         }
-        return shortest
+        (self.backends, timeout) = (backends, settings.timeout)
+        ledger = TaskLedger(site, retention: settings.retention)
+        expiry = ExpiryWatch(site: site) { backends.compactMap(\.resultLifetime).min() }
     }
+
+    /// Imports the app, if the gateway has one.
+    func start() async throws { for backend in backends { try await backend.start() } }
+
+    /// Why the results of some tasks never arrive, with the fix.
+    var warning: String? { backends.lazy.compactMap(\.warning).first }
 
     func backend(named name: String) throws(Problem) -> TaskBackend {
         guard let backend = backends.first(where: { $0.name == name }) ?? (name.isEmpty ? backends.first : nil) else {
@@ -44,30 +51,45 @@ final class TaskService: GatewayPart {
         return ids.map { byID[$0] }
     }
 
-    /// Leaves out the tasks of environments that are no longer configured.
+    /// Leaves out forgotten tasks, and those of environments that are no longer configured.
     func views(of records: [TaskRecord]) async throws -> [TaskView] {
         var views = records.filter { (try? backend(of: $0)) != nil }.map { TaskView(record: $0) }
         for (name, places) in Dictionary(grouping: views.indices, by: { views[$0].record.environment }) {
-            let states = try await backend(named: name).states(of: places.map { views[$0].record.id })
-            for (place, meta) in zip(places, states) {
-                views[place] = TaskView(record: views[place].record, meta: meta)
+            let backend = try backend(named: name)
+            for (place, meta) in zip(places, try await backend.states.current(places.map { views[$0].record })) {
+                let record = views[place].record
+                views[place] = meta.map { TaskView(record: record, meta: $0) } ?? pending(record)
             }
+        }
+        return try await settled(views).filter { !$0.isForgotten }
+    }
+
+    /// A task without a stored state.
+    func pending(_ record: TaskRecord) -> TaskView {
+        let backend = try? backend(of: record)
+        backend?.survey?.refresh()
+        return TaskView(record: record, isHidden: backend?.hidesResult(of: record.task) == true)
+    }
+
+    /// Call it before a client sees the views.
+    func settled(_ views: [TaskView]) async throws -> [TaskView] {
+        for view in views where view.meta?.status == .success {
+            try? backend(of: view.record).survey?.noteResult(of: view.record.task)
         }
         return try await ledger.settled(views)
     }
 
-    /// Also works while no worker is running.
-    func cancel(_ record: TaskRecord, of client: String) async throws {
-        let isGuarded = SendAttempt.guards(record.id)
-        let lifetime = isGuarded ? try await ledger.remainingLifetime(of: record.id, client: client) : nil
-        try await backend(of: record).revoke(record.id, attemptsFor: lifetime)
+    func cancel(_ view: TaskView) async throws {
+        let remaining = try await ledger.remainingLifetime(of: view.record.id, client: view.record.client)
+        try await TaskCanceller(backend: backend(of: view.record), timeout: timeout).cancel(view, remaining: remaining)
     }
 
     func countSent(_ count: Int, by client: String) { sent.withLock { $0[client, default: 0] += count } }
 
     func run(in gateway: Gateway) async {
         // They are not awaited: a probe of a hanging broker cannot be interrupted, and must not delay the exit.
-        let watches = backends.map { backend in Task { await backend.watch() } }
+        let watches =
+            backends.map { backend in Task { await backend.run() } } + [Task { await expiry.run(in: gateway) }]
         while !Task.isCancelled {
             await ledger.repairs.attempt()
             try? await Task.sleep(for: .milliseconds(250))

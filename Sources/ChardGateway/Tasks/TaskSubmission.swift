@@ -10,6 +10,8 @@ struct TaskSubmission: Sendable {
     var webhook: String?
     /// The environment that the client has named.
     var environment: String?
+    /// Otherwise the app's priority applies.
+    var hasPriority = false
 }
 
 /// What the gateway stores about a task that it has accepted. The task's state is in its environment's result backend.
@@ -22,6 +24,8 @@ struct TaskRecord: Sendable, Hashable {
     var client = ""
     /// The FAILURE or REVOKED that the gateway has reported, as a stored result. It outranks the result backend.
     var end: [UInt8]?
+    /// Whether the gateway has reported SUCCESS. The result itself stays in the result backend.
+    var hasSucceeded = false
 }
 
 /// A task with its state.
@@ -31,13 +35,19 @@ final class TaskView: Sendable {
     let meta: ResultMeta?
     /// Another state that a worker stored after the task's end was reported.
     let laterState: TaskState?
+    /// Whether the workers store this task's states where the gateway cannot see them.
+    let isHidden: Bool
 
     /// - Parameter meta: What the result backend holds.
-    init(record: TaskRecord, meta: ResultMeta? = nil) {
+    init(record: TaskRecord, meta: ResultMeta? = nil, isHidden: Bool = false) {
         self.record = record
-        self.meta = record.end.map { TaskBackend.meta($0, of: record.id) } ?? meta
+        self.isHidden = isHidden
+        self.meta = record.end.map { TaskStates.meta($0, of: record.id) } ?? meta
         laterState = meta?.status == self.meta?.status ? nil : meta?.status
     }
 
     var hasEnded: Bool { meta?.status.isReady == true }
+
+    /// Whether the result that the gateway has reported has expired, or was deleted or replaced.
+    var isForgotten: Bool { record.hasSucceeded && meta?.status != .success }
 }

@@ -1,0 +1,75 @@
+import CeleryWorker
+import ChardRedis
+
+/// Reads unfinished tasks before their results can expire. A result that expired unseen would look like a queued task.
+///
+/// It does nothing unless results expire before `gateway.retention`. Each client has a sorted set `unfinished` of task
+/// IDs, whose scores are the times of their next checks.
+struct ExpiryWatch: Sendable {
+    private static let batch = 200
+
+    /// Arguments: the milliseconds until the next check, and for each task its ID, its delay and its lifetime.
+    private static let register = RedisScript(
+        """
+        local now = redis.call('TIME')[1] * 1000
+        for at = 2, #ARGV, 3 do
+          redis.call('ZADD', KEYS[1], 'NX', string.format('%d', now + ARGV[1] + ARGV[at + 1]), ARGV[at])
+          if redis.call('PTTL', KEYS[1]) < tonumber(ARGV[at + 2]) then redis.call('PEXPIRE', KEYS[1], ARGV[at + 2]) end
+        end
+        """
+    )
+
+    /// Returns the tasks that are due, and schedules their next checks. Arguments: the milliseconds until then, a limit.
+    private static let claim = RedisScript(
+        """
+        local time = redis.call('TIME')
+        local now = time[1] * 1000 + math.floor(time[2] / 1000)
+        local ids = redis.call('ZRANGEBYSCORE', KEYS[1], '-inf', string.format('%d', now), 'LIMIT', 0, ARGV[2])
+        for _, id in ipairs(ids) do redis.call('ZADD', KEYS[1], string.format('%d', now + ARGV[1]), id) end
+        return ids
+        """
+    )
+
+    let site: GatewaySite
+    /// The shortest time for which a result is kept, if it is known.
+    let resultLifetime: @Sendable () -> Duration?
+
+    private var interval: Duration? {
+        resultLifetime().flatMap { $0 < site.settings.retention ? max($0 / 4, .milliseconds(100)) : nil }
+    }
+
+    func add(_ entries: [(id: String, lifetime: Duration)], of client: String) async throws {
+        guard let interval else { return }
+        var arguments: [any RedisArgument] = [interval.milliseconds]
+        for entry in entries {
+            let delay = entry.lifetime - site.settings.retention
+            arguments += [entry.id, delay.milliseconds, entry.lifetime.milliseconds] as [any RedisArgument]
+        }
+        _ = try await site.redis.evaluate(Self.register, keys: [key(client)], arguments: arguments)
+    }
+
+    func run(in gateway: Gateway) async {
+        await BackgroundLoop("reading results before they expire", every: .seconds(1), for: site.celery) { _ in
+            guard let interval else { return nil }
+            var hasMore = false
+            for client in site.settings.clientNames where try await check(client, every: interval, in: gateway) {
+                hasMore = true
+            }
+            return hasMore ? .zero : min(interval, .seconds(5))
+        }.run()
+    }
+
+    /// - Returns: Whether more tasks may be due.
+    private func check(_ client: String, every interval: Duration, in gateway: Gateway) async throws -> Bool {
+        let arguments = [interval.milliseconds, Self.batch]
+        let reply = try await site.redis.evaluate(Self.claim, keys: [key(client)], arguments: arguments)
+        let ids = (reply.array ?? []).compactMap(\.text)
+        // Reading a task records its end.
+        let views = try await gateway.tasks.views(of: ids, client: client, in: gateway)
+        let over = zip(ids, views).filter { $1?.hasEnded != false }.map(\.0)
+        if !over.isEmpty { _ = try await site.redis.send(RedisCommand("ZREM", key: key(client), arguments: over)) }
+        return ids.count == Self.batch
+    }
+
+    private func key(_ client: String) -> String { site.prefix(of: client) + "unfinished" }
+}

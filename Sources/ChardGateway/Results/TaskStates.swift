@@ -1,0 +1,145 @@
+import CeleryWorker
+import ChardCrypto
+import ChardIO
+import ChardRedis
+import Synchronization
+
+/// The states of one environment's tasks. They come from Redis, or from the app if only it can read them.
+final class TaskStates: Sendable {
+    private let results: RedisResults
+    private let app: AppProcess?
+    private let sharesBackend: Bool
+    private let subscriber: RedisSubscriber
+    private let site: GatewaySite
+    private let pollers = Atomic(0)
+    private var timeout: Duration { site.settings.timeout }
+
+    init(_ results: RedisResults, app: AppProcess?, site: GatewaySite) {
+        (self.results, self.app, self.site) = (results, app, site)
+        sharesBackend = site.celery.configuration.python?.sharesBackend == true
+        subscriber = RedisSubscriber(url: results.client.url)
+    }
+
+    func close() { subscriber.close() }
+
+    /// Whether the app reads the states of some tasks.
+    var needsApp: Bool { reader(of: "") != nil || app?.description?.ownBackends.isEmpty == false }
+
+    /// The app, if it reads this task's state.
+    func reader(of task: String) -> AppProcess? {
+        guard let description = app?.description else { return nil }
+        return description.results == .backend && !sharesBackend || description.ownBackends.contains(task) ? app : nil
+    }
+
+    /// The app's backend comes first. Command tasks and Swift tasks store their states in Redis also beside it.
+    func current(_ tasks: [TaskRecord]) async throws -> [ResultMeta?] {
+        var states = try await inApp(tasks)
+        let places = states.indices.filter { states[$0] == nil }
+        guard !places.isEmpty else { return states }
+        let commands = places.map { RedisCommand("GET", key: results.commands.key(of: tasks[$0].id)) }
+        let replies = try await results.client.pipeline(commands, timeout: timeout)
+        if let error = replies.lazy.compactMap(\.firstError).first { throw RedisError.server(error) }
+        for (place, reply) in zip(places, replies) {
+            states[place] = try reply.bytes.map { try Self.state($0, of: tasks[place].id) }
+        }
+        return states
+    }
+
+    private func inApp(_ tasks: [TaskRecord]) async throws -> [ResultMeta?] {
+        var states = [ResultMeta?](repeating: nil, count: tasks.count)
+        guard let app else { return states }
+        let places = tasks.indices.filter { reader(of: tasks[$0].task) != nil }
+        // A database answers for one task at a time, and each part gets the whole timeout.
+        for start in stride(from: 0, to: places.count, by: 25) {
+            let part = places[start...].prefix(25)
+            let names = part.map { CeleryValue.array([.string(tasks[$0].task), .string(tasks[$0].id)]) }
+            for (place, text) in zip(part, try await app.ask("states", ["tasks": .array(names)]).arrayValue ?? []) {
+                states[place] = text.stringValue.map { Self.meta(Array($0.utf8), of: tasks[place].id) }
+            }
+        }
+        return states
+    }
+
+    /// Passes on the current state and later ones, up to a final one. A slow caller skips to the latest.
+    ///
+    /// - Parameter everyState: False if only the final state matters.
+    func follow(_ record: TaskRecord, everyState: Bool, _ receive: (TaskView) async throws -> Void) async throws {
+        guard reader(of: record.task) == nil else { return try await poll(record, receive) }
+        let key = results.commands.key(of: record.id)
+        let subscription = try await subscriber.subscribe(key, buffering: everyState ? 4 : 1, timeout: timeout)
+        defer { subscription.cancel() }
+        // The nodes of a cluster silently drop what is published while they cannot reach each other.
+        let doubt = results.client.url.isCluster ? Task { await subscription.suspectGaps(every: .seconds(5)) } : nil
+        defer { doubt?.cancel() }
+        var events = subscription.events.makeAsyncIterator()
+        var view = try await read(record, at: key)
+        try await receive(view)
+        // The end replaces the last progress report in Redis, so that report may exist only as a message.
+        var lastReport: TaskView?
+        while !view.hasEnded {
+            guard let event = await events.next() else { throw CancellationError() }
+            let published: TaskView? =
+                if case .message(let bytes) = event { try Self.view(of: record, bytes) } else { nil }
+            if let published, published.hasEnded || !everyState {
+                if let lastReport { try await receive(lastReport) }
+                view = published
+            } else {
+                // A message may be older than the state that was read before it.
+                let stored = try await read(record, at: key)
+                lastReport = stored.hasEnded ? published : nil
+                if lastReport != nil { continue }
+                view = stored
+            }
+            try await receive(view)
+        }
+    }
+
+    /// Most backends announce nothing. The pause grows with the wait, and with the number of those who wait.
+    private func poll(_ record: TaskRecord, _ receive: (TaskView) async throws -> Void) async throws {
+        pollers.add(1, ordering: .relaxed)
+        defer { pollers.subtract(1, ordering: .relaxed) }
+        var pause = Duration.milliseconds(20)
+        while true {
+            let view = TaskView(record: record, meta: try await current([record])[0])
+            try await receive(view)
+            if view.hasEnded { return }
+            try await site.clock.sleep(for: max(pause, .milliseconds(2) * pollers.load(ordering: .relaxed)))
+            pause = min(pause * 1.25, .milliseconds(500))
+        }
+    }
+
+    private func read(_ record: TaskRecord, at key: String) async throws -> TaskView {
+        try Self.view(of: record, await results.client.send(RedisCommand("GET", key: key), timeout: timeout).bytes)
+    }
+
+    /// Not inlined, which keeps the large `ResultMeta` out of the frame of a waiting request.
+    @inline(never)
+    private static func view(of record: TaskRecord, _ bytes: [UInt8]?) throws -> TaskView {
+        TaskView(record: record, meta: try bytes.map { try state($0, of: record.id) })
+    }
+
+    /// - Throws: For a missing key. A failure would be made final, although the result can be read later.
+    private static func state(_ bytes: [UInt8], of id: String) throws(Problem) -> ResultMeta {
+        do {
+            return try VerbatimResult.meta(json: ResultMeta.text(stored: bytes))
+        } catch DecryptionError.missingKey(let key) {
+            throw Problem(
+                .unavailable,
+                "the gateway lacks the encryption key \(key) of a result",
+                retryAfter: .seconds(5)
+            )
+        } catch {
+            return meta(bytes, of: id)
+        }
+    }
+
+    static func meta(_ bytes: [UInt8], of id: String) -> ResultMeta {
+        do {
+            return try VerbatimResult.meta(json: ResultMeta.text(stored: bytes))
+        } catch {
+            let reason = "the gateway cannot read the task's state: \(error); start the gateway as chard -A APP gateway"
+            let exception = ExceptionRecord(module: "chard", type: "UnreadableResult", message: [.string(reason)])
+            return ResultMeta(taskID: id, status: .unreadable, result: exception.value)
+        }
+    }
+}

@@ -1,0 +1,129 @@
+import CeleryWorker
+import ChardAMQP
+
+/// The messages of one task.
+struct TaskMessages: Sendable {
+    var queue: String
+    /// The task's own comes first. The app's `apply_async` may send further tasks with it.
+    var messages: [AMQPMessage]
+    /// What the app would declare before it publishes.
+    var topologies: [MessageTopology] = []
+    /// The app's `task-sent` events.
+    var events: [AMQPMessage] = []
+    /// For Chard's own `task-sent` event.
+    var encoded: EncodedTask?
+}
+
+/// Builds a task's messages, with the app's own code if the gateway has `-A` and the app knows the task.
+struct TaskEncoder {
+    /// Far below AMQP's frame size. A larger header frame would make the broker close the connection.
+    private static let maxHeaderBytes = 32 << 10
+
+    let request: GatewayRequest
+    let backend: TaskBackend
+    let now: Timestamp
+
+    /// The app's code may have effects, such as taking a lock, so it must run only for a task that is then published.
+    func needsApp(_ task: String) -> Bool {
+        backend.app?.description.map { $0.hasRoutes || $0.tasks.contains(task) } == true
+    }
+
+    /// The queue by Chard's settings. A router function of the app may choose another.
+    func queue(of call: TaskCall) throws(Problem) -> String {
+        do {
+            return try backend.celery.configuration.catalogue.destination(
+                ofTask: call.name,
+                queue: call.options.queue,
+                agent: call.options.agentID,
+                session: call.options.sessionID,
+                headers: call.options.headers,
+                kwargs: call.kwargs
+            )
+        } catch {
+            throw Problem(.invalid, "\(error)")
+        }
+    }
+
+    func encode(_ submission: TaskSubmission, _ entry: TaskLedger.Entry, attempt: Int) async throws -> TaskMessages {
+        var headers = request.taskHeaders
+        if entry.hasAttempts {
+            headers.append((SendAttempt.header, SendAttempt(number: attempt, lifetime: entry.lifetime).text))
+        }
+        let built = needsApp(entry.task) ? try await byApp(submission, id: entry.id, headers) : nil
+        let task = try built ?? byChard(submission.call, id: entry.id, headers)
+        guard task.messages.allSatisfy({ $0.properties.count <= Self.maxHeaderBytes }) else {
+            throw Problem(.tooLarge, "the task's headers are larger than \(Self.maxHeaderBytes) bytes")
+        }
+        guard task.queue.utf8.count <= 255 else { throw Problem(.invalid, "the queue's name is longer than 255 bytes") }
+        return task
+    }
+
+    private func byChard(
+        _ call: TaskCall,
+        id: String,
+        _ headers: [(name: String, value: String)]
+    ) throws -> TaskMessages {
+        var call = call
+        call.options.id = id
+        // Waiting, webhooks and the limit on tasks in flight all need a stored end.
+        call.options.ignoreResult = false
+        if let expires = call.options.expires {
+            // Without a TTL in the broker, which would drop the message unseen. A worker stores REVOKED instead.
+            call.options.headers["expires"] = .string(now.advanced(by: expires).iso)
+            call.options.expires = nil
+        }
+        let task: EncodedTask
+        do { task = try backend.celery.outgoing(call, textHeaders: headers) } catch {
+            throw Problem(.invalid, "\(error)")
+        }
+        return TaskMessages(queue: task.queue, messages: [task.message], encoded: task)
+    }
+
+    /// - Returns: Nil if the app has neither the task nor a route for it.
+    private func byApp(
+        _ submission: TaskSubmission,
+        id: String,
+        _ textHeaders: [(name: String, value: String)]
+    ) async throws -> TaskMessages? {
+        let (call, celery) = (submission.call, backend.celery)
+        var headers = call.options.headers
+        if let session = call.options.sessionID { headers[ClientPolicy.sessionKey] = .string(session) }
+        for (name, value) in textHeaders { headers[name] = .string(value) }
+        var options: CeleryMap = ["task_id": .string(id)]
+        options["countdown"] = call.options.countdown.map { .double($0.secondsValue) }
+        options["eta"] = call.options.eta.map { .string($0.iso) }
+        options["expires"] = call.options.expires.map { .double($0.secondsValue) }
+        if submission.hasPriority { options["priority"] = .int(Int(call.options.priority)) }
+        let (chosen, routes) = (try queue(of: call), backend.appRoutes)
+        var ownQueue = CeleryValue.null
+        if call.options.queue == chosen, routes?[chosen] != nil {
+            options["queue"] = .string(chosen)
+        } else if call.options.queue != nil || chosen != routes?.queue(forTask: call.name).name {
+            // The client, a partition or a route in queues.yaml has chosen it.
+            ownQueue = .string(chosen)
+        }
+        let text = JSONWriter.bytes([.array(call.args), .map(call.kwargs), .map(headers)])
+        let arguments: CeleryMap = [
+            "task": .string(call.name), "call": .string(String(decoding: text, as: UTF8.self)),
+            "options": .map(options), "own_queue": ownQueue,
+        ]
+        guard let rows = try await backend.app?.ask("build", arguments).arrayValue else { return nil }
+        var task = TaskMessages(
+            queue: ownQueue.stringValue ?? rows.first?["queue"]?.stringValue ?? chosen,
+            messages: []
+        )
+        for row in rows {
+            // Without its TTL, as above.
+            guard let recorded = try RecordedMessage(row["envelope"] ?? .null, ttl: nil, for: celery) else {
+                throw GatewayError("the chard_worker Python package does not match this program")
+            }
+            task.topologies.append(recorded.topology)
+            if recorded.message.mandatory {
+                task.messages.append(recorded.message)
+            } else {
+                task.events.append(recorded.message)
+            }
+        }
+        return task
+    }
+}

@@ -1,0 +1,106 @@
+"""The app's part of the gateway. `Tests/Interop/test_gateway_python.py` tests it with real servers."""
+
+import json
+import uuid
+from base64 import b64decode
+
+import pytest
+from celery.backends.cache import CacheBackend
+from chard_worker.gateway.results import Results
+from chard_worker.gateway.sending import Builder, Refused
+
+ID = str(uuid.uuid4())
+
+
+def nothing():
+    pass
+
+
+def build(app, task, *args, own_queue=None, **options):
+    return Builder(app, None).build(task, json.dumps([args, {}, {}]), {"task_id": ID, **options}, own_queue)
+
+
+def state(app, task="add"):
+    text = Results(app).states([(task, ID)])[0]
+    return text and json.loads(text)
+
+
+def test_typed_values_reach_the_router_as_objects(app):
+    seen = []
+    app.conf.task_routes = [lambda name, args, *_, **__: seen.append(args[0]) or "typed"]
+    [row] = build(app, "other.task", {"__type__": "uuid", "__value__": {"hex": uuid.UUID(ID).hex}})
+    assert (row["queue"], seen[0]) == ("typed", uuid.UUID(ID))
+    assert b"__type__" in b64decode(row["envelope"]["body"])
+
+
+def test_a_task_without_a_route_is_left_to_the_gateway(app):
+    app.conf.task_routes = {"mail.*": "mail"}
+    assert build(app, "system.health.ping") is None
+
+
+def test_a_queue_of_the_gateway_outranks_the_route_and_is_not_declared(app):
+    app.conf.task_routes = {"mail.*": {"exchange": "shop", "exchange_type": "topic", "routing_key": "mail.eu"}}
+    app.conf.task_create_missing_queues = False
+    envelope = build(app, "mail.send", own_queue="orders.3")[0]["envelope"]
+    assert [envelope[name] for name in ("exchange", "routing_key", "queues")] == ["", "orders.3", []]
+
+
+def test_an_event_follows_its_task(app):
+    app.conf.task_send_sent_event = True
+    app.task(name="add")(nothing)
+    assert [row["envelope"]["mandatory"] for row in build(app, "add", eta="2030-01-01T00:00:00+00:00")] == [True, False]
+
+
+@pytest.mark.parametrize(("error", "raised"), [(ConnectionError, ConnectionError), (KeyError, Refused)])
+def test_only_an_outage_is_worth_another_attempt(app, error, raised):
+    def route(*_, **__):
+        raise error("router")
+
+    app.conf.task_routes = [route]
+    with pytest.raises(raised):
+        build(app, "add")
+
+
+def test_a_result_that_is_not_json_stays_a_success(app):
+    app.conf.update(result_serializer="pickle", accept_content=["pickle"])
+    assert state(app) is None
+    app.backend.store_result(ID, {1, 2}, "SUCCESS")
+    assert (state(app)["status"], "set" in state(app)["chard_not_json"]) == ("SUCCESS", True)
+
+
+def test_an_exception_keeps_its_type_if_its_arguments_are_not_json(app):
+    app.conf.update(result_serializer="pickle", accept_content=["pickle"])
+    app.backend.mark_as_failure(ID, KeyError({1}))
+    assert {name: state(app)["result"][name] for name in ("exc_type", "exc_message")} == {
+        "exc_type": "KeyError",
+        "exc_message": ["{1}"],
+    }
+
+
+def test_a_state_that_the_app_cannot_read_is_not_a_failure(app):
+    app.backend.set(app.backend.get_key_for_task(ID), b"{broken")
+    assert state(app)["status"] == "UNREADABLE"
+
+
+def test_a_task_may_have_its_own_backend(app):
+    own = CacheBackend(app, url="memory://")
+    own.task_keyprefix = b"own-"
+    app.task(name="own", backend=own)(nothing)
+    own.store_result(ID, 7, "SUCCESS")
+    assert Results(app).describe()["own_backends"] == ["own"]
+    assert (state(app, "own")["result"], state(app)) == (7, None)
+
+
+@pytest.mark.parametrize(
+    ("stored", "even_if_started", "expected"),
+    [
+        ("RETRY", False, "REVOKED"),
+        ("STARTED", False, "STARTED"),
+        ("STARTED", True, "REVOKED"),
+        ("SUCCESS", True, "SUCCESS"),
+    ],
+)
+def test_a_cancel_never_replaces_an_end(app, stored, even_if_started, expected):
+    app.backend.store_result(ID, ValueError() if stored == "RETRY" else None, stored)
+    Results(app).mark_revoked("add", ID, even_if_started)
+    assert state(app)["status"] == expected
