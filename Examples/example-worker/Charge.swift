@@ -11,7 +11,7 @@ struct Charge: RunnableTask {
     var delay: Double
 
     func run(_ context: TaskContext) async throws -> String {
-        try await context.once("\(path)-\(order)") {
+        try await context.once("\(path)-\(order)", scope: .client) {
             try LineFiles().append("\(order) \(context.id)", to: path)
             try await Task.sleep(for: .seconds(delay))
             return context.id

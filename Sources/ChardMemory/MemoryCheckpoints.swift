@@ -1,6 +1,8 @@
 import ChardClient
 
 struct MemoryCheckpoints: CheckpointLedger {
+    typealias Stored = (bytes: [UInt8]?, after: String)
+
     let results: MemoryResults
     let limit: Int
 
@@ -9,7 +11,7 @@ struct MemoryCheckpoints: CheckpointLedger {
         _ = try await fenced(id, writer, bytes)
     }
 
-    func read(of id: String, by writer: CheckpointWriter) async throws -> [UInt8]? { try await fenced(id, writer, nil) }
+    func read(of id: String, by writer: CheckpointWriter) async throws -> Stored { try await fenced(id, writer, nil) }
 
     func drop(_ id: String) async throws { try await results.perform { state, _ in state.dropCheckpoint(of: id) } }
 
@@ -17,12 +19,13 @@ struct MemoryCheckpoints: CheckpointLedger {
         try await results.perform { state, _ in state.checkpoints[id]?.fence = 0 }
     }
 
-    private func fenced(_ id: String, _ writer: CheckpointWriter, _ new: [UInt8]?) async throws -> [UInt8]? {
-        let reply: [UInt8]?? = try await results.perform { state, _ in
+    private func fenced(_ id: String, _ writer: CheckpointWriter, _ new: [UInt8]?) async throws -> Stored {
+        let reply: Stored? = try await results.perform { state, _ in
             let stored = state.checkpoints[id]
             guard stored?.fence ?? .min <= writer.fence else { return .none }
-            state.checkpoints[id] = (writer.fence, new ?? stored?.bytes)
-            return .some(stored?.bytes)
+            let after = new == nil ? stored?.after ?? writer.after : writer.after
+            state.checkpoints[id] = (writer.fence, new ?? stored?.bytes, after)
+            return (stored?.bytes, after)
         }
         guard let reply else { throw CheckpointError.superseded }
         return reply

@@ -24,10 +24,10 @@ package struct MemoryResults: ResultStore {
         var retried: Set<String> = []
         var groups: [String: [UInt8]] = [:]
         var chords: [String: Chord] = [:]
-        package var checkpoints: [String: (fence: Int, bytes: [UInt8]?)] = [:]
+        package var checkpoints: [String: (fence: Int, bytes: [UInt8]?, after: String)] = [:]
         package var droppedCheckpoints: [String: [UInt8]] = [:]
-        /// The answers of `once` steps; nil while a step has none.
-        var steps: [String: [UInt8]?] = [:]
+        /// The steps of `once`, by owner and name.
+        var steps: [[UInt8]: MemoryOnce.Entry] = [:]
 
         package mutating func store(_ document: ResultDocument) {
             let id = document.taskID

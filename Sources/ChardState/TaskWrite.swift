@@ -24,19 +24,16 @@ package struct TaskWrite: Sendable {
     package struct Identity: Sendable {
         package let id: String
         /// Its ID in format 3; empty if no earlier release can have made the write.
-        package let formerID: String
+        package var formerID = ""
         package var delivery: Delivery
 
         /// - Parameters:
         ///   - writer: Identifies the message.
-        ///   - step: A name that the task chose.
-        ///   - number: How many writes with that name the run has made to the document.
+        ///   - step: Identifies a series of the message's writes.
+        ///   - number: How many writes of that series the run has made to the document.
         ///   - isRepeat: Whether the message may have run before.
-        package init(writer: String, step: String, number: Int, isRepeat: Bool, formerWriter: String? = nil) {
-            func name(_ writer: String) -> String {
-                Digest.hex(Array(Digest.md5(Array("\(writer)\n\(step)\n\(number)".utf8)).prefix(8)))
-            }
-            (id, formerID) = (name(writer), formerWriter.map(name) ?? "")
+        package init(writer: String, step: String, number: Int, isRepeat: Bool) {
+            id = Digest.hex(Digest.md5(Array("\(writer)\n\(step)\n\(number)".utf8)).prefix(8))
             delivery = isRepeat ? .repeat : .first
         }
     }

@@ -85,4 +85,67 @@ struct OnceTests {
         }
         #expect(bank.charged.withLock { $0 } == 1)
     }
+
+    private func makeWorker(_ body: @escaping @Sendable (TaskContext) async throws -> Int) throws -> TestWorker {
+        try TestWorker { celery in celery.register(Pay.self) { _, context in try await body(context) } }
+    }
+
+    @Test(arguments: [
+        (OnceScope.client, [1, 2, 3, 4, 5, 2]), (.tenant, [1, 2, 3, 2, 1, 2]), (.global, [1, 1, 1, 1, 1, 1]),
+    ])
+    func aNameBelongsToItsTenantAndClient(scope: OnceScope, receipts: [Int]) async throws {
+        let worker = try makeWorker { [bank] context in
+            try await context.once("pay", scope: scope) { try bank.charge() }
+        }
+        let senders: [CeleryMap] = [
+            [:], ["tenant_id": 7], ["tenant_id": 8], ["tenant_id": 7, "chard_client": "shop"], ["chard_client": "7"],
+            ["tenant_id": "7"],
+        ]
+        for (headers, receipt) in zip(senders, receipts) {
+            var options = SendOptions()
+            options.headers = headers
+            #expect(try await worker.run(Pay(order: 1), options) == receipt)
+        }
+    }
+
+    @Test func aDeclaredErrorLeavesTheStepInDoubt() async throws {
+        let worker = try makeWorker { [bank] context in
+            try await context.once("pay") { () async throws -> Int in
+                _ = try bank.charge()
+                throw Bank.Away()
+            } inDoubt: {
+                bank.charged.withLock { $0 }
+            } doubtOn: { error in
+                error is Bank.Away
+            }
+        }
+        #expect(try await worker.run(Pay(order: 1)) == 1)
+        #expect(bank.charged.withLock { $0 } == 1)
+    }
+
+    @Test func aStepWhoseAnswerCannotBeStoredIsDone() async throws {
+        struct Unstorable: Codable {
+            struct Failure: Error {}
+            func encode(to encoder: any Encoder) throws { throw Failure() }
+        }
+        let worker = try makeWorker { [bank] context in
+            _ = try await context.once("pay") { () async throws -> Unstorable in
+                _ = try bank.charge()
+                return Unstorable()
+            } inDoubt: {
+                nil
+            }
+            return 0
+        }
+        for _ in 0..<2 { await #expect(throws: TaskFailure.self) { try await worker.run(Pay(order: 1)) } }
+        #expect(bank.charged.withLock { $0 } == 1)
+    }
+
+    @Test func aStepDoesNotWaitForItself() async throws {
+        let worker = try makeWorker { context in
+            try await context.once("pay") { try await context.once("pay") { 1 } }
+        }
+        let failure = await #expect(throws: TaskFailure.self) { try await worker.run(Pay(order: 1)) }
+        #expect(failure?.exception?.pythonString.contains("wait for itself") == true)
+    }
 }

@@ -8,7 +8,7 @@ from decimal import Decimal
 from uuid import UUID
 
 import pytest
-from celery.app.trace import build_tracer
+from celery.app.trace import Context, build_tracer
 from chard_worker import channel, encryption
 from chard_worker.state import (
     NEVER,
@@ -25,6 +25,7 @@ from chard_worker.state import (
     values,
 )
 from chard_worker.state.encoding import encode
+from chard_worker.state.write_names import Series, TaskWrites
 from kombu.utils import json
 from redis.exceptions import ConnectionError
 from support import ROOT
@@ -207,6 +208,33 @@ def test_redeliveries_apply_each_write_once_wherever_a_run_dies(app, state):
         for attempt, stop in enumerate([*chance.choices([0, 1, 2, None], k=2), None]):  # noqa: B007
             run_under_celery(app, delivery.again() if attempt else delivery)
     assert state.session("s").read().value == [[item, number] for item in range(6) for number in range(3)]
+
+
+def test_writes_have_the_names_that_swift_gives_them():
+    cases = json.loads((ROOT / "Tests/CeleryWorkerTests/Fixtures/sessions/write-names.json").read_text())
+    assert len(cases) == 7
+    for case in cases:
+        writes = TaskWrites(Context(case["headers"]))
+        assert (writes.delivery == "repeat") == case["is_repeat"]
+        for write in case["writes"]:
+            series = Series("key", write["operation"], write["step"], write["within"])
+            id, other_run = writes.next_ids(series)[0], TaskWrites(Context(case["headers"]))
+            assert id == write["id"] if write["id"] else id != other_run.next_ids(series)[0], case["name"]
+            writes.count(series)
+
+
+def test_an_update_is_not_taken_for_a_creation_that_the_redelivery_leaves_out(app, state):
+    @app.task(bind=True)
+    def add(self, session_id):
+        if current_session().read() is None:
+            current_session().create(["gift"])
+        if self.request.delivery_info["redelivered"]:
+            current_session().update(lambda items: [*items, "tea"])
+
+    delivery = deliver(add.s("s"))
+    for one in delivery, delivery.again(), delivery.again():
+        run_under_celery(app, one)
+    assert state.session("s").read().value == ["gift", "tea"]
 
 
 def test_a_second_message_with_the_same_id_is_not_a_redelivery(app, state):

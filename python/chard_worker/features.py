@@ -1,132 +1,112 @@
 """Checkpoints and steps that take effect once. The worker keeps both in Redis."""
 
 import asyncio
-import itertools
-from collections.abc import Awaitable, Callable
+import inspect
+import time
+from collections.abc import Callable
 from datetime import timedelta
-from typing import Any, TypeVar, cast
+from typing import Any
+from uuid import UUID
 
-from celery.exceptions import SoftTimeLimitExceeded
 from kombu.utils import json
 
-from .job import Stopped, current_job
+from .calls import ChardError, call, running_job
+from .steps import Exceptions, InDoubt, NotStarted, Scope, Step, in_own_thread
 
-T = TypeVar("T")
+__all__ = ["ChardError", "InDoubt", "checkpoint", "last_checkpoint", "once", "once_async"]
 
 _MONTH = timedelta(days=30)
-call_ids = itertools.count(1)
-
-
-class ChardError(Exception):
-    """The worker could not do what the task asked for."""
-
-
-class InDoubt(ChardError):
-    """An earlier run died in the middle of a step, so the step may or may not have taken effect."""
+#: The steps of `once_async` that need an event loop of this process to finish.
+_on_loops: list[tuple[asyncio.AbstractEventLoop, str]] = []
 
 
 def checkpoint(value: Any) -> None:
     """Stores the task's progress, which must be serializable as JSON. It is deleted when the task succeeds."""
-    _call(next(call_ids), name="checkpoint", json=json.dumps(value))
+    call(running_job(), "checkpoint", json=json.dumps(value))
 
 
 def last_checkpoint(default: Any = None) -> Any:
     """The task's last checkpoint, from this run or an earlier one."""
-    text = _call(next(call_ids), name="last_checkpoint")["value"]
-    return default if text is None else json.loads(text)
+    job = running_job()
+    text = call(job, "last_checkpoint")
+    if text is None:
+        return default
+    job.has_resumed = True
+    return json.loads(text)
 
 
 def once(
-    name: str,
-    work: Callable[[], T],
+    name: str | int | UUID,
+    work: Callable[[], Any],
     *,
-    in_doubt: Callable[[], T | None] | None = None,
-    lifetime: timedelta = _MONTH,
-) -> T:
+    in_doubt: Callable[[], Any] | None = None,
+    lifetime: timedelta | float = _MONTH,
+    doubt_on: Exceptions = (),
+    scope: Scope = "client",
+) -> Any:
     """Runs `work` once for this name, and returns its first result to every later caller.
 
-    If `work` raises an exception, it may run again. If a run died during `work`, `in_doubt` is called to find out what
-    happened: it returns the result, or None if the step did not take effect. Without it, `InDoubt` is raised.
+    Every caller gets the result as it was stored in JSON: a tuple becomes a list, and keys become strings.
+
+    If `work` raises an exception, it may run again. It is in doubt instead if the exception is one of `doubt_on`, or if
+    its run died. The next caller then calls `in_doubt`, which returns the result, or None if the step had no effect.
+    Without `in_doubt`, it raises `InDoubt`.
+
+    Tasks with the same tenant and gateway client share the name. `scope` can widen that to "tenant" or "global".
     """
-    step = _Step(name, in_doubt is not None, lifetime)
-    step.begin()
-    while step.function:
-        try:
-            result = json.dumps(in_doubt() if in_doubt and step.function == "in_doubt" else step.took_effect(work()))
-        except BaseException as error:
-            step.fail(error)
-            raise
-        step.report(result)
-    return cast(T, step.result)
+    step = Step(name, work, in_doubt, lifetime, doubt_on, scope)
+    if inspect.iscoroutinefunction(work) or inspect.iscoroutinefunction(in_doubt):
+        raise TypeError("once cannot run an async function; use `await once_async(…)`")
+    try:
+        while step.state != "done":
+            step.begin()
+            if step.state == "wait":
+                if (asyncio._get_running_loop(), step.name) in _on_loops:
+                    raise ChardError(f"once would block the event loop that runs {step.name!r}; use once_async")
+                time.sleep(step.pause())
+            elif step.state != "done":
+                with step.running():
+                    result = in_doubt() if in_doubt and step.state == "doubt" else work()
+                    if inspect.iscoroutine(result):
+                        result.close()
+                        raise NotStarted("once cannot run a coroutine; use `await once_async(…)`")
+                step.report(result)
+    except BaseException as error:
+        step.give_up(error)
+        raise
+    return step.result
 
 
 async def once_async(
-    name: str,
-    work: Callable[[], Awaitable[T]],
+    name: str | int | UUID,
+    work: Callable[[], Any],
     *,
-    in_doubt: Callable[[], Awaitable[T | None]] | None = None,
-    lifetime: timedelta = _MONTH,
-) -> T:
-    """`once` for `async def` tasks."""
-    step = _Step(name, in_doubt is not None, lifetime)
-    await asyncio.to_thread(step.begin)
-    while step.function:
-        try:
-            is_check = step.function == "in_doubt"
-            result = json.dumps(await in_doubt() if in_doubt and is_check else step.took_effect(await work()))
-        except BaseException as error:
-            step.fail(error)
-            raise
-        await asyncio.to_thread(step.report, result)
-    return cast(T, step.result)
-
-
-class _Step:
-    """The exchange with the worker, which says which of the caller's functions to run next."""
-
-    def __init__(self, name: str, can_check: bool, lifetime: timedelta) -> None:
-        self._id = next(call_ids)
-        self._fields = {"step": name, "in_doubt": can_check, "lifetime": lifetime.total_seconds()}
-        self._has_worked = False
-        self.function: str | None = None
-        self.result: Any = None
-
-    def begin(self) -> None:
-        self._follow(_call(self._id, name="once", **self._fields))
-
-    def took_effect(self, result: T) -> T:
-        self._has_worked = True
-        return result
-
-    def report(self, result: str) -> None:
-        self._follow(_call(self._id, name="step", json=result))
-
-    def fail(self, error: BaseException) -> None:
-        """A step that was interrupted, or whose result cannot be stored, is in doubt. Any other may run again."""
-        in_doubt = self._has_worked or isinstance(error, SoftTimeLimitExceeded) or not isinstance(error, Exception)
-        try:
-            _call(self._id, name="step", **({"interrupted": True} if in_doubt else {}))
-        except ChardError:
-            pass  # The worker's echo of the failure. The caller raises the original.
-
-    def _follow(self, reply: dict[str, Any]) -> None:
-        self.function = reply.get("do")
-        if not self.function:
-            self.result = json.loads(reply["value"])
-
-
-def _call(number: int, **fields: Any) -> dict[str, Any]:
-    job = current_job.get()
-    if job is None:
-        raise ChardError("checkpoints and once work only inside a task that runs under `chard -A APP worker`")
-    reply = job.pool.call(job, {"id": number, **fields})
-    error = reply.get("error")
-    if error == "superseded":
-        raise Stopped(1)
-    if error == "in_doubt":
-        raise InDoubt(
-            f"a run died during the step {fields.get('step')!r}; pass in_doubt= to check whether it took effect"
-        )
-    if error:
-        raise ChardError(reply["text"])
-    return reply
+    in_doubt: Callable[[], Any] | None = None,
+    lifetime: timedelta | float = _MONTH,
+    doubt_on: Exceptions = (),
+    scope: Scope = "client",
+) -> Any:
+    """`once` for `async def` tasks. `work` and `in_doubt` are called on the event loop, and may return an awaitable."""
+    step = Step(name, work, in_doubt, lifetime, doubt_on, scope)
+    entry = asyncio.get_running_loop(), step.name
+    _on_loops.append(entry)
+    try:
+        while step.state != "done":
+            await in_own_thread(step.begin)
+            if step.state == "wait":
+                await asyncio.sleep(step.pause())
+            elif step.state != "done":
+                with step.running():
+                    result = in_doubt() if in_doubt and step.state == "doubt" else work()
+                    if inspect.isawaitable(result):
+                        result = await result
+                await in_own_thread(step.report, result)
+    except GeneratorExit:
+        # The coroutine cannot wait any more. The worker ends the step with its task.
+        raise
+    except BaseException as error:
+        await in_own_thread(step.give_up, error)
+        raise
+    finally:
+        _on_loops.remove(entry)
+    return step.result

@@ -40,10 +40,15 @@ class Job:
     interruption = 0
     #: What the pool needs to interrupt the job: a thread's id, a greenlet or an asyncio task.
     handle: Any = None
+    #: Whether the task has found a checkpoint.
+    has_resumed = False
+    has_ended = False
 
     def __init__(self, order: Order, pool: Pool) -> None:
         self.order = order
         self.pool = pool
+        #: The `once` steps that are running.
+        self.open_steps: list[str] = []
 
 
 current_job: ContextVar[Job | None] = ContextVar("chard_job", default=None)

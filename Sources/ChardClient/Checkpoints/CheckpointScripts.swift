@@ -1,6 +1,7 @@
 import ChardRedis
 
-/// A task's last checkpoint, a hash: `fence`, `data`, `format` (of the compression, or empty), `size` (bytes without it).
+/// A task's last checkpoint, a hash: `fence`, `data`, `format` (of the compression, or empty), `size` (bytes without it)
+/// and `after` (see ``CheckpointWriter/after``).
 ///
 /// Whoever was started before the last one that has read or written it is refused. A run with a lease is refused when the
 /// lease is not its own any more.
@@ -18,22 +19,23 @@ enum CheckpointScripts {
 
         """
 
-    /// Keys: checkpoint, lease if there is one. Arguments: fence, seconds that it is kept, data, format, size.
+    /// Keys: checkpoint, lease if there is one. Arguments: fence, seconds that it is kept, data, format, size, after.
     static let write = RedisScript(
         check + """
-            redis.call('HSET', KEYS[1], 'fence', ARGV[1], 'data', ARGV[3], 'format', ARGV[4], 'size', ARGV[5])
+            redis.call('HSET', KEYS[1], 'fence', ARGV[1], 'data', ARGV[3], 'format', ARGV[4], 'size', ARGV[5], 'after', ARGV[6])
             redis.call('EXPIRE', KEYS[1], ARGV[2])
             return 1
             """
     )
 
-    /// Keys: as above. Arguments: fence, seconds that it is kept. Answers the fields data, format, size; from here on
+    /// Keys: as above. Arguments: fence, seconds that it is kept, after. Answers the fields data, format, after; from here on
     /// earlier runs are refused.
     static let read = RedisScript(
         check + """
             redis.call('HSET', KEYS[1], 'fence', ARGV[1])
+            redis.call('HSETNX', KEYS[1], 'after', ARGV[3])
             redis.call('EXPIRE', KEYS[1], ARGV[2])
-            return redis.call('HMGET', KEYS[1], 'data', 'format', 'size')
+            return redis.call('HMGET', KEYS[1], 'data', 'format', 'after')
             """
     )
 }

@@ -37,7 +37,7 @@ package struct CheckpointStore: CheckpointLedger {
         let reply = try await client.evaluate(
             CheckpointScripts.write,
             keys: keys(id, writer),
-            arguments: [writer.fence, seconds, data, format, bytes.count]
+            arguments: [writer.fence, seconds, data, format, bytes.count, writer.after]
         )
         if reply.integer == -1 { throw CheckpointError.superseded }
     }
@@ -45,24 +45,25 @@ package struct CheckpointStore: CheckpointLedger {
     /// The last checkpoint, or nil. From here on what earlier runs write is refused.
     ///
     /// - Throws: `CheckpointError`, or what Redis says.
-    package func read(of id: String, by writer: Writer) async throws -> [UInt8]? {
+    package func read(of id: String, by writer: Writer) async throws -> (bytes: [UInt8]?, after: String) {
         let reply = try await client.evaluate(
             CheckpointScripts.read,
             keys: keys(id, writer),
-            arguments: [writer.fence, seconds]
+            arguments: [writer.fence, seconds, writer.after]
         )
         guard let fields = reply.array, fields.count == 3 else { throw CheckpointError.superseded }
-        guard var data = fields[0].bytes else { return nil }
+        let after = fields[2].text ?? writer.after
+        guard var data = fields[0].bytes else { return (nil, after) }
         var name = fields[1].text ?? ""
         if name.hasPrefix(Self.encrypted) {
             (data, name) = (try Ciphertext.decrypt(data[...]), String(name.dropFirst(Self.encrypted.count)))
         }
-        guard !name.isEmpty else { return data }
+        guard !name.isEmpty else { return (data, after) }
         guard let format = Compression.Format(rawValue: name) else {
             throw CheckpointError.unreadable("its compression \(name) is not supported")
         }
         do {
-            return try Compression.decompress(format, data[...], maxBytes: limit)
+            return (try Compression.decompress(format, data[...], maxBytes: limit), after)
         } catch {
             throw CheckpointError.unreadable("\(error)")
         }

@@ -11,11 +11,12 @@ public enum OnceError: Error, Sendable, Hashable, CustomStringConvertible {
         switch self {
         case .inDoubt(let step):
             """
-            the step \(step) was interrupted and may or may not have taken effect; check it by hand, or pass an \
-            inDoubt handler
+            the step \(step) was interrupted and may or may not have taken effect; pass an inDoubt handler, or \
+            check it and run `chard once resolve`
             """
         case .notAvailable(let reason): "idempotent steps are unavailable: \(reason)"
-        case .unreadable(let step): "the stored result of the step \(step) cannot be decoded as the expected type"
+        case .unreadable(let step):
+            "the step \(step) is done, but its result could not be stored or cannot be decoded as the expected type"
         }
     }
 }

@@ -1,9 +1,11 @@
 import ChardRedis
 
-/// A step that is to take effect once, a hash: `token` of the run that does it, `until` when that run counts as dead unless
-/// it says otherwise (milliseconds since 1970), and `answer` when it is done.
+/// A step is a hash. `token` identifies the run that does it, `until` is when that run counts as dead (milliseconds since
+/// 1970), and `answer` is set when the step is done. The other fields describe it to operators.
+///
+/// Keys: the step, and for a step with an owner the key that it had in format 3, which knew no owners.
 enum OnceScripts {
-    static let all = [begin, renew, finish, leave]
+    static let all = [begin, renew, doubt, finish, leave, track, tracked, resolve]
 
     private static let clock = """
         local t = redis.call('TIME')
@@ -11,44 +13,95 @@ enum OnceScripts {
 
         """
 
-    /// Keys: the step. Arguments: token, milliseconds that the run counts as alive, milliseconds that all is kept, 1 if it may
-    /// take over from a dead one. Answers `done` with the answer, `run`, `wait`, or `doubt`.
+    /// A step without `format` is from an earlier release. It may belong to any owner, so it counts for all of them.
+    private static let place = """
+        local key = KEYS[1]
+        if KEYS[2] and redis.call('EXISTS', key) == 0 and redis.call('EXISTS', KEYS[2]) == 1
+          and redis.call('HEXISTS', KEYS[2], 'format') == 0 then key = KEYS[2] end
+        local step = redis.call('HMGET', key, 'token', 'answer', 'until', 'reason', 'lifetime')
+        local isOpen = step[1] == ARGV[1] and not step[2]
+
+        """
+
+    /// Arguments: token, milliseconds that the run counts as alive, the lifetime, the token that it may take over from, the
+    /// step's name, then more fields and their values. Returns `done` and the answer, `wait`, or `run` or `doubt` with the
+    /// key and the token.
     static let begin = RedisScript(
-        clock + """
-            local step = redis.call('HMGET', KEYS[1], 'answer', 'until')
-            if step[1] then return {'done', step[1]} end
-            if step[2] and tonumber(step[2]) > now then return {'wait'} end
-            if step[2] and ARGV[4] ~= '1' then return {'doubt'} end
-            redis.call('HSET', KEYS[1], 'token', ARGV[1], 'until', now + ARGV[2])
-            redis.call('PEXPIRE', KEYS[1], ARGV[3])
-            return {'run'}
+        clock + place + """
+            if step[2] then return {'done', step[2]} end
+            if step[3] and tonumber(step[3]) > now then return {'wait'} end
+            if step[3] and step[1] ~= ARGV[4] then
+              if not step[5] then redis.call('HSET', key, 'name', ARGV[5], 'lifetime', ARGV[3]) end
+              return {'doubt', key, step[1]}
+            end
+            if not step[3] then redis.call('HSET', key, 'format', 4) end
+            redis.call('HDEL', key, 'reason')
+            redis.call('HSET', key, 'token', ARGV[1], 'until', now + ARGV[2], 'since', now, 'lifetime', ARGV[3],
+              'name', unpack(ARGV, 5))
+            redis.call('PEXPIRE', key, string.format('%.0f', ARGV[2] + ARGV[3]))
+            return {'run', key, ARGV[1]}
             """
     )
 
-    /// Keys: the step. Arguments: token, milliseconds that the run counts as alive from now on; 0: its end is unknown.
+    /// Arguments: token, milliseconds that the run counts as alive from now, the lifetime.
     static let renew = RedisScript(
-        clock + """
-            local step = redis.call('HMGET', KEYS[1], 'token', 'answer')
-            if step[1] == ARGV[1] and not step[2] then redis.call('HSET', KEYS[1], 'until', now + ARGV[2]) end
+        clock + place + """
+            if isOpen and not step[4] then
+              redis.call('HSET', key, 'until', now + ARGV[2])
+              redis.call('PEXPIRE', key, string.format('%.0f', ARGV[2] + ARGV[3]))
+            end
             return 1
             """
     )
 
-    /// Keys: the step. Arguments: the answer, milliseconds that it is kept. Answers the first one.
-    static let finish = RedisScript(
-        """
-        redis.call('HSETNX', KEYS[1], 'answer', ARGV[1])
-        redis.call('PEXPIRE', KEYS[1], ARGV[2])
-        return redis.call('HGET', KEYS[1], 'answer')
-        """
+    /// Arguments: token, reason.
+    static let doubt = RedisScript(
+        place + """
+            if isOpen and not step[4] then redis.call('HSET', key, 'until', 0, 'reason', ARGV[2]) end
+            return 1
+            """
     )
 
-    /// Keys: the step. Arguments: token. As if it had never begun.
-    static let leave = RedisScript(
-        """
-        local step = redis.call('HMGET', KEYS[1], 'token', 'answer')
-        if step[1] == ARGV[1] and not step[2] then redis.call('DEL', KEYS[1]) end
-        return 1
-        """
+    /// Arguments: token, the answer, the lifetime. Returns the first answer.
+    static let finish = RedisScript(
+        place + """
+            if step[2] then return step[2] end
+            if not step[1] then redis.call('HSET', key, 'format', 4) end
+            redis.call('HSET', key, 'answer', ARGV[2])
+            redis.call('PEXPIRE', key, ARGV[3])
+            return ARGV[2]
+            """
     )
+
+    /// Arguments: token.
+    static let leave = RedisScript(
+        place + """
+            if isOpen then redis.call('DEL', key) end
+            return 1
+            """
+    )
+
+    /// Arguments: token, and the answer if the step took effect. Returns 0 unless that run is still in doubt.
+    static let resolve = RedisScript(
+        clock + place + """
+            if not isOpen or tonumber(step[3]) > now then return 0 end
+            if not ARGV[2] then return redis.call('DEL', key) end
+            redis.call('HSET', key, 'answer', ARGV[2])
+            if step[5] then redis.call('PEXPIRE', key, step[5]) end
+            return 1
+            """
+    )
+
+    /// Keys: the sorted set of unfinished steps, scored by expiry. Arguments: a member, milliseconds that it is kept.
+    static let track = RedisScript(
+        clock + """
+            redis.call('ZREMRANGEBYSCORE', KEYS[1], 0, now)
+            redis.call('ZADD', KEYS[1], now + ARGV[2], ARGV[1])
+            if redis.call('PTTL', KEYS[1]) < tonumber(ARGV[2]) then redis.call('PEXPIRE', KEYS[1], ARGV[2]) end
+            return 1
+            """
+    )
+
+    /// Keys: as for `track`. Arguments: the last index. Returns the time and the members.
+    static let tracked = RedisScript(clock + "return {now, redis.call('ZRANGE', KEYS[1], 0, ARGV[1])}")
 }

@@ -1,92 +1,102 @@
+import CeleryProtocol
 import ChardCrypto
+import ChardIO
 import ChardRedis
+import OrderedCollections
 
-/// Which steps were done, and what they answered.
-package protocol OnceLedger: Sendable {
-    /// - Parameter takesOver: Whether the step may begin although a dead run has begun it.
-    func begin(_ step: OnceStep, takesOver: Bool) async throws -> OnceState
-    /// The run still works on it.
-    func renew(_ step: OnceStep) async throws
-    /// - Returns: The first answer that was ever given.
-    func finish(_ step: OnceStep, answer: [UInt8]) async throws -> [UInt8]
-    /// It did not take place.
-    func leave(_ step: OnceStep) async throws
-    /// Nobody knows whether it took place.
-    func doubt(_ step: OnceStep) async throws
-}
-
-/// A step as one run of a task sees it.
-package struct OnceStep: Sendable {
-    package var name: String
-    /// Of the run.
-    package var token: String
-    /// How long the answer is kept.
-    package var lifetime: Duration
-
-    package init(name: String, token: String, lifetime: Duration) {
-        self.name = name
-        self.token = token
-        self.lifetime = lifetime
-    }
-}
-
-package enum OnceState: Sendable, Hashable {
-    case mayRun
-    case done([UInt8])
-    /// Another run works on it.
-    case isRunning
-    /// The run that had begun it died.
-    case inDoubt
-}
-
-/// In Redis, beside the results.
-struct OnceStore: OnceLedger {
+/// Steps in Redis, beside the results.
+package struct OnceStore: OnceLedger {
     let client: RedisClient
     let results: RedisResultCommands
-    /// A run that has not been heard of for so long is dead.
+    /// A run that has not renewed its step for this long is dead.
     var patience = Duration.seconds(15)
 
     func key(_ name: String) -> String { "\(results.prefix)chard-once-\(name)" }
 
-    func begin(_ step: OnceStep, takesOver: Bool) async throws -> OnceState {
+    /// Its members are `TOKEN KEY`, so that removing one run's entry never removes a later run's.
+    var unfinishedKey: String { "\(results.prefix)chard-once.unfinished" }
+
+    private func ownerKey(_ id: String) -> String { "\(results.prefix)chard-once.owner.\(id)" }
+
+    /// See ``OnceScripts``.
+    func keys(_ step: OnceStep) -> [String] {
+        let shared = key(step.name)
+        guard let owner = step.owner.identity else { return [shared] }
+        let own =
+            "\(results.prefix)chard-once.\(Digest.hex(Digest.sha256(owner).prefix(16))).\(RedisSlot.tagged(shared))"
+        // A brace in the name can end the hash tag early.
+        return results.isCluster && RedisSlot.of(own) != RedisSlot.of(shared) ? [own] : [own, shared]
+    }
+
+    package func begin(_ step: OnceStep, takingOver token: String?) async throws -> OnceState {
         let reply = try await client.evaluate(
             OnceScripts.begin,
-            keys: [key(step.name)],
+            keys: keys(step),
             arguments: [
-                step.token, patience.milliseconds, step.lifetime.milliseconds, takesOver ? 1 : 0,
+                step.token, patience.milliseconds, step.lifetime.milliseconds, token ?? "", step.name,
+                "task", step.task.name, "id", step.task.id, "tenant", step.owner.tenant ?? "",
+                "client", step.owner.client ?? "",
             ]
         )
-        guard let fields = reply.array, let word = fields.first?.text else { throw OnceError.unreadable(step.name) }
-        switch word {
-        case "done": return .done(try Ciphertext.decryptIfNeeded(fields.dropFirst().first?.bytes ?? []))
-        case "wait": return .isRunning
-        case "doubt": return .inDoubt
-        default: return .mayRun
+        let fields = reply.array ?? []
+        if fields.first?.text == "wait" { return .isRunning }
+        if fields.first?.text == "done", let answer = fields.last?.bytes {
+            return .done(try Ciphertext.decryptIfNeeded(answer))
         }
+        guard fields.count == 3, let key = fields[1].text, let holder = fields[2].text else {
+            throw OnceError.unreadable(step.name)
+        }
+        // Before the step starts, so that it is listed if the worker dies. A running step outlives its lifetime.
+        _ = try await client.evaluate(
+            OnceScripts.track,
+            keys: [unfinishedKey],
+            arguments: ["\(holder) \(key)", (step.lifetime + OnceStep.defaultLifetime).milliseconds]
+        )
+        return fields[0].text == "run" ? .mayRun : .inDoubt(token: holder)
     }
 
-    func renew(_ step: OnceStep) async throws { try await renew(step, patience) }
-
-    func doubt(_ step: OnceStep) async throws { try await renew(step, .zero) }
-
-    private func renew(_ step: OnceStep, _ time: Duration) async throws {
+    package func renew(_ step: OnceStep) async throws {
         _ = try await client.evaluate(
             OnceScripts.renew,
-            keys: [key(step.name)],
-            arguments: [step.token, time.milliseconds]
+            keys: keys(step),
+            arguments: [step.token, patience.milliseconds, step.lifetime.milliseconds]
         )
     }
 
-    func finish(_ step: OnceStep, answer: [UInt8]) async throws -> [UInt8] {
+    package func doubt(_ step: OnceStep, reason: String) async throws {
+        _ = try await client.evaluate(OnceScripts.doubt, keys: keys(step), arguments: [step.token, reason])
+    }
+
+    package func finish(_ step: OnceStep, answer: [UInt8]) async throws -> [UInt8] {
         let reply = try await client.evaluate(
             OnceScripts.finish,
-            keys: [key(step.name)],
-            arguments: [results.keys?.encrypt(answer) ?? answer, step.lifetime.milliseconds]
+            keys: keys(step),
+            arguments: [step.token, results.keys?.encrypt(answer) ?? answer, step.lifetime.milliseconds]
         )
+        await untrack(keys(step).map { "\(step.token) \($0)" })
         return try Ciphertext.decryptIfNeeded(reply.bytes ?? answer)
     }
 
-    func leave(_ step: OnceStep) async throws {
-        _ = try await client.evaluate(OnceScripts.leave, keys: [key(step.name)], arguments: [step.token])
+    package func leave(_ step: OnceStep) async throws {
+        _ = try await client.evaluate(OnceScripts.leave, keys: keys(step), arguments: [step.token])
+        await untrack(keys(step).map { "\(step.token) \($0)" })
+    }
+
+    /// A member that remains does no harm, and the next listing removes it.
+    func untrack(_ members: [String]) async {
+        guard !members.isEmpty else { return }
+        _ = try? await client.send(RedisCommand("ZREM", key: unfinishedKey, arguments: members))
+    }
+
+    package func remember(_ owner: StepOwner, ofTask id: String, for lifetime: Duration) async throws {
+        let json = JSONWriter.bytes(CeleryValue.map(owner.headers))
+        _ = try await client.send(RedisCommand("SET", key: ownerKey(id), json, "PX", lifetime.milliseconds))
+    }
+
+    /// Known for tasks that have failed or have used a step.
+    package func owner(ofTask id: String) async throws -> StepOwner {
+        guard let json = try await client.send(RedisCommand("GET", key: ownerKey(id))).bytes else { return StepOwner() }
+        let headers = try JSONParser.parse(json)
+        return StepOwner { headers[$0] }
     }
 }

@@ -3,7 +3,7 @@ package protocol CheckpointLedger: Sendable {
     /// - Throws: `CheckpointError`, or the store's error.
     func write(_ bytes: [UInt8], of id: String, by writer: CheckpointWriter) async throws
     /// From now on, writes of earlier starts are rejected.
-    func read(of id: String, by writer: CheckpointWriter) async throws -> [UInt8]?
+    func read(of id: String, by writer: CheckpointWriter) async throws -> (bytes: [UInt8]?, after: String)
     func drop(_ id: String) async throws
     /// Keeps the checkpoint, and lets any later message with this ID use it.
     func unfence(_ id: String) async throws
@@ -14,6 +14,9 @@ package struct CheckpointWriter: Sendable, Hashable {
     package var fence: Int
     /// Nil for a run without a lease.
     var leaseKey: String?
+    /// Tells checkpoints with equal values apart, for the names of session writes. A write stores it with the checkpoint. A read
+    /// stores it only if there is none yet.
+    package var after = ""
 
     package init(fence: Int, leaseKey: String? = nil) {
         self.fence = fence

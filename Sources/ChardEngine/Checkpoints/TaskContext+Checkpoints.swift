@@ -31,8 +31,12 @@ extension TaskContext {
     /// As `checkpoint(_:)`, for bytes of any kind.
     public func checkpoint(bytes: [UInt8]) async throws {
         run.hasCheckpoint.store(true, ordering: .relaxed)
+        var writer = checkpointWriter
+        let numbers = run.state.withLock { $0.writes }
+        writer.after = numbers.mark(before: bytes)
         do {
-            try await checkpoints().write(bytes, of: id, by: checkpointWriter)
+            try await checkpoints().write(bytes, of: id, by: writer)
+            run.state.withLock { [after = writer.after] in $0.writes.advance(to: bytes, after: after) }
         } catch CheckpointError.superseded {
             services.isSuperseded(run)
             throw CheckpointError.superseded
@@ -41,15 +45,19 @@ extension TaskContext {
 
     /// As `lastCheckpoint(as:)`, for bytes of any kind.
     public func lastCheckpointBytes() async throws -> [UInt8]? {
-        let bytes: [UInt8]?
+        let stored: (bytes: [UInt8]?, after: String)
+        var writer = checkpointWriter
+        // An identical message that starts from the beginning later must not match this one's session writes.
+        writer.after = TaskID.make()
         do {
-            bytes = try await checkpoints().read(of: id, by: checkpointWriter)
+            stored = try await checkpoints().read(of: id, by: writer)
         } catch CheckpointError.superseded {
             services.isSuperseded(run)
             throw CheckpointError.superseded
         }
         run.hasCheckpoint.store(true, ordering: .relaxed)
-        return bytes
+        run.state.withLock { $0.writes.resume(from: stored.bytes, after: stored.after) }
+        return stored.bytes
     }
 
     /// Bytes of the largest checkpoint.

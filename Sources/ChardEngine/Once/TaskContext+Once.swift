@@ -1,6 +1,9 @@
 import CeleryProtocol
 
 extension TaskContext {
+    /// The steps that the calling code is inside of, outermost first.
+    @TaskLocal static var enclosingSteps: [String] = []
+
     /// Runs a step that must take effect once, such as a payment, and returns its first answer ever after: in retries, in
     /// starts after a crash, and in other tasks that name the same step.
     ///
@@ -9,39 +12,61 @@ extension TaskContext {
     ///     try await bank.charge(order)
     /// } inDoubt: {
     ///     try await bank.receipt(of: order)          // nil: it was not charged
+    /// } doubtOn: { error in
+    ///     error is Bank.Timeout
     /// }
     /// ```
     ///
-    /// A step that throws did not take place and may run again. One whose run died in its middle, or was cancelled there,
-    /// is in doubt. Whoever comes while another run is at it waits for that one's answer.
+    /// A step that throws had no effect and may run again. A step is in doubt if its run died or was cancelled, or if it
+    /// threw an error that `doubtOn` accepts. A call waits while another run is working on the step.
     ///
     /// - Parameters:
-    ///   - name: Of the step, the same for all tasks that use the same Redis.
+    ///   - name: Identifies the step.
     ///   - lifetime: How long the answer is remembered.
+    ///   - scope: Which tasks share the name.
     ///   - work: The step.
-    ///   - inDoubt: Looks whether the step took place, and returns its answer, or nil if it did not.
-    /// - Throws: What the step throws; `OnceError`, also for a step in doubt without `inDoubt`; what Redis says when it
-    ///   does not answer, before the step has begun.
+    ///   - inDoubt: Checks whether the step took effect, and returns its answer, or nil if it did not.
+    ///   - doubtOn: Whether the step may have taken effect although it threw this error, such as a timeout.
+    /// - Throws: The step's error. `OnceError`, also for a step in doubt without `inDoubt`. Redis's error if it is
+    ///   unavailable before the step has begun.
     public func once<Answer: Codable & Sendable>(
         _ name: String,
         for lifetime: Duration = .seconds(30 * 86_400),
+        scope: OnceScope = .client,
         _ work: () async throws -> Answer,
-        inDoubt: (() async throws -> Answer?)? = nil
+        inDoubt: (() async throws -> Answer?)? = nil,
+        doubtOn: (any Error) -> Bool = { _ in false }
     ) async throws -> Answer {
-        let ledger = try onceLedger()
-        let step = OnceStep(name: name, token: TaskID.make(), lifetime: lifetime)
-        var takesOver = false
+        let enclosing = Self.enclosingSteps
+        guard !enclosing.contains("work \(name)") else {
+            throw OnceError.notAvailable("the step \(name) would wait for itself; give the inner step another name")
+        }
+        let attempt = try StepAttempt(name, lifetime: lifetime, scope: scope, in: self)
+        var hadNoEffect = false
         while true {
-            switch try await ledger.begin(step, takesOver: takesOver) {
+            switch try await attempt.begin(hadNoEffect: exchange(&hadNoEffect, with: false)) {
             case .done(let bytes): return try Self.answer(bytes, of: name)
-            case .isRunning:
-                takesOver = false
-                try await Task.sleep(for: .milliseconds(200))
+            case .isRunning: try await Task.sleep(for: .milliseconds(200))
             case .inDoubt:
                 guard let inDoubt else { throw OnceError.inDoubt(name) }
-                if let answer = try await inDoubt() { return try await remember(answer, step, ledger) }
-                takesOver = true
-            case .mayRun: return try await remember(try await run(work, step, ledger), step, ledger)
+                let found = try await Self.$enclosingSteps.withValue(enclosing + ["check \(name)"]) {
+                    try await inDoubt()
+                }
+                if let found { return try await Self.finish(attempt, name, found) }
+                hadNoEffect = true
+            case .mayRun:
+                let answer: Answer
+                do {
+                    answer = try await Self.$enclosingSteps.withValue(enclosing + ["work \(name)"]) { try await work() }
+                } catch {
+                    if isCancelled || error is CancellationError || doubtOn(error) {
+                        await attempt.doubt(cause: "\(type(of: error))")
+                    } else {
+                        await attempt.leave()
+                    }
+                    throw error
+                }
+                return try await Self.finish(attempt, name, answer)
             }
         }
     }
@@ -49,64 +74,52 @@ extension TaskContext {
     /// As above, for a step without an answer.
     ///
     /// - Parameters:
-    ///   - name: Of the step.
-    ///   - lifetime: How long it is remembered that it took place.
+    ///   - name: Identifies the step.
+    ///   - lifetime: How long it is remembered that the step took effect.
+    ///   - scope: Which tasks share the name.
     ///   - work: The step.
-    ///   - inDoubt: Whether the step took place.
+    ///   - inDoubt: Whether the step took effect.
+    ///   - doubtOn: Whether the step may have taken effect although it threw this error.
     public func once(
         _ name: String,
         for lifetime: Duration = .seconds(30 * 86_400),
+        scope: OnceScope = .client,
         _ work: () async throws -> Void,
-        inDoubt: (() async throws -> Bool)? = nil
+        inDoubt: (() async throws -> Bool)? = nil,
+        doubtOn: (any Error) -> Bool = { _ in false }
     ) async throws {
-        let look = inDoubt.map { inDoubt in { () async throws -> Bool? in try await inDoubt() ? true : nil } }
+        // An operator may have resolved the step with any result.
+        let done = CeleryValue.bool(true)
+        let check = inDoubt.map { inDoubt in { () async throws -> CeleryValue? in try await inDoubt() ? done : .none } }
         _ = try await once(
             name,
             for: lifetime,
-            { () async throws -> Bool in
+            scope: scope,
+            { () async throws -> CeleryValue in
                 try await work()
-                return true
+                return done
             },
-            inDoubt: look
+            inDoubt: check,
+            doubtOn: doubtOn
         )
     }
 
-    /// The run is heard of until the step has ended.
-    private func run<Answer>(
-        _ work: () async throws -> Answer,
-        _ step: OnceStep,
-        _ ledger: any OnceLedger
-    ) async throws -> Answer {
-        let signs = Task {
-            while (try? await Task.sleep(for: .seconds(3))) != nil { try? await ledger.renew(step) }
-        }
-        defer { signs.cancel() }
+    private static func finish<Answer: Codable>(
+        _ attempt: StepAttempt,
+        _ name: String,
+        _ value: Answer
+    ) async throws
+        -> Answer
+    {
+        let bytes: [UInt8]
         do {
-            return try await work()
+            bytes = try CeleryEncoder().json(value)
         } catch {
-            // In a task of its own, for this one may be cancelled.
-            let isUnknown = isCancelled || error is CancellationError
-            await Task { try? await (isUnknown ? ledger.doubt(step) : ledger.leave(step)) }.value
+            _ = try await attempt.finish([])
             throw error
         }
-    }
-
-    /// What took place is not forgotten for a Redis that is away for a moment.
-    private func remember<Answer: Codable>(
-        _ answer: Answer,
-        _ step: OnceStep,
-        _ ledger: any OnceLedger
-    ) async throws -> Answer {
-        let bytes = try CeleryEncoder().json(answer)
-        let first = try await Task {
-            for pause in [0.1, 0.5, 1, 2, 4, 8] {
-                do { return try await ledger.finish(step, answer: bytes) } catch {
-                    try? await Task.sleep(for: .seconds(pause))
-                }
-            }
-            return try await ledger.finish(step, answer: bytes)
-        }.value
-        return first == bytes ? answer : try Self.answer(first, of: step.name)
+        let first = try await attempt.finish(bytes)
+        return first == bytes ? value : try answer(first, of: name)
     }
 
     private static func answer<Answer: Decodable>(_ bytes: [UInt8], of name: String) throws -> Answer {
@@ -115,15 +128,5 @@ extension TaskContext {
         } catch {
             throw OnceError.unreadable(name)
         }
-    }
-
-    private func onceLedger() throws(OnceError) -> any OnceLedger {
-        guard let results = services.results else {
-            throw .notAvailable("they need Redis as the result backend; set result_backend.url")
-        }
-        guard PoolMembership.current == nil else {
-            throw .notAvailable("they are not supported with pool: processes; run the task on the worker's threads")
-        }
-        return results.onceLedger
     }
 }

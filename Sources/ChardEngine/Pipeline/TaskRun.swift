@@ -1,6 +1,5 @@
 import CeleryProtocol
 import ChardIO
-import ChardState
 import Synchronization
 
 /// One start of a task: from its admission until it is settled.
@@ -50,12 +49,12 @@ package final class TaskRun: Sendable {
         var process: (any RunProcess)?
         /// What its program said last, for the traceback.
         var lastErrors: [String] = []
-        /// How many writes the run has made to each session, by key and step.
-        var stateWrites: [String: Int] = [:]
+        /// Counts the run's writes to sessions.
+        var writes = WriteNumbers()
         /// Identifies these writes; nil before the first.
         var stateWriter: String?
         /// The documents whose write logs have them, by key.
-        var writtenDocuments: [String: (name: String, storage: any DocumentStorage)] = [:]
+        var writtenDocuments: [String: WrittenDocument] = [:]
         /// Nil when nothing is traced.
         var span: RunSpan?
     }

@@ -6,14 +6,12 @@ import Synchronization
 
 /// Serves what one running Python task asks of Chard: checkpoints, `once`, sessions, and log lines for the monitor.
 ///
-/// A call is `{"name", "id", …}`. Its reply is `{"id"}` with `value`, with `error` and `text`, or with `do`.
+/// A call is `{"name", "id", …}`. Its reply is `{"id"}` with `value`, or with `error` and `text`.
 final class PythonCalls: Sendable {
     typealias Reply = @Sendable (CeleryValue) -> Void
 
     private struct State {
         var tasks: [Int: Task<Void, Never>] = [:]
-        /// For each open `once`, where the results of its steps arrive.
-        var steps: [Int: AsyncStream<CeleryValue>.Continuation] = [:]
         var takeover: SharedStateError?
         /// How long the task had run when its backend became unavailable.
         var elapsed: Int64?
@@ -23,13 +21,11 @@ final class PythonCalls: Sendable {
         let description: String
     }
 
-    /// The step raised an exception, which Python raises again.
-    private struct StepFailed: Error {}
-
     private let context: TaskContext
+    private let steps: PythonStepCalls
     private let state = Mutex(State())
 
-    init(_ context: TaskContext) { self.context = context }
+    init(_ context: TaskContext) { (self.context, steps) = (context, PythonStepCalls(context)) }
 
     /// Why the task was stopped, if another worker has taken over its session.
     var takeover: SharedStateError? { state.withLock { $0.takeover } }
@@ -43,13 +39,17 @@ final class PythonCalls: Sendable {
         case "alive": break
         case "backend_unavailable": pauseForBackend(call["text"]?.stringValue ?? "")
         case "backend_available": resumeAfterBackend()
-        case "step": state.withLock { $0.steps[id] }?.yield(call)
         case let name:
+            let step = name == "once" ? Result { try steps.start(CallFields(call)) } : nil
             state.withLock { state in
                 state.tasks[id] = Task { [self] in
                     var fields: CeleryMap = ["id": .int(id)]
                     do {
-                        fields["value"] = try await perform(name, call, id: id, reply: reply)
+                        if let step {
+                            fields["value"] = try await step.get().value
+                        } else {
+                            fields["value"] = try await perform(name, CallFields(call))
+                        }
                     } catch let error as SharedStateError {
                         let calls = PythonStateCalls(context: context)
                         if calls.requeues(after: error) { self.state.withLock { $0.takeover = error } }
@@ -60,7 +60,7 @@ final class PythonCalls: Sendable {
                         fields["error"] = .string(Self.kind(of: error))
                         fields["text"] = .string("\(error)")
                     }
-                    self.state.withLock { ($0.tasks[id], $0.steps[id]) = (nil, nil) }
+                    self.state.withLock { $0.tasks[id] = nil }
                     reply(.map(fields))
                 }
             }
@@ -70,6 +70,7 @@ final class PythonCalls: Sendable {
     /// The task has ended. A step that is still open is in doubt.
     func end() {
         for task in state.withLock({ $0.tasks.values }) { task.cancel() }
+        steps.end()
     }
 
     /// The child keeps the task's outcome until the app's backend is back. That time does not count against time limits.
@@ -85,52 +86,29 @@ final class PythonCalls: Sendable {
     }
 
     /// Values travel as JSON text, so that Python's encoding is stored unchanged.
-    private func perform(
-        _ name: String?,
-        _ call: CeleryValue,
-        id: Int,
-        reply: @escaping Reply
-    ) async throws -> CeleryValue {
+    private func perform(_ name: String?, _ call: CallFields) async throws -> CeleryValue {
         switch name {
         case "checkpoint":
-            try await context.checkpoint(bytes: Array((call["json"]?.stringValue ?? "null").utf8))
+            try await context.checkpoint(bytes: Array(call.text("json").utf8))
             return .null
         case "last_checkpoint":
-            return try await context.lastCheckpointBytes().map { .string(String(decoding: $0, as: UTF8.self)) } ?? .null
+            guard let bytes = try await context.lastCheckpointBytes() else { return .null }
+            return .string(try Self.json(bytes, of: "the last checkpoint"))
         case "state": return try await PythonStateCalls(context: context).perform(call)
-        case "once": return try await once(call, id: id, reply: reply)
         default: throw CeleryError.notRunning("unknown call \(name ?? "")")
         }
     }
 
-    private func once(_ call: CeleryValue, id: Int, reply: @escaping Reply) async throws -> CeleryValue {
-        let (results, continuation) = AsyncStream<CeleryValue>.makeStream()
-        state.withLock { $0.steps[id] = continuation }
-        /// Has Python run one of the caller's two functions.
-        func ask(_ function: CeleryValue) async throws -> CeleryValue {
-            reply(["id": .int(id), "do": function])
-            guard let result = await results.first(where: { _ in true }), result["interrupted"] == nil else {
-                throw CancellationError()
-            }
-            guard let json = result["json"]?.stringValue else { throw StepFailed() }
-            return try JSONParser.parse(Array(json.utf8))
+    static func json(_ bytes: [UInt8], of subject: String) throws -> String {
+        guard let text = String(validating: bytes, as: UTF8.self) else {
+            throw CeleryError.notRunning("\(subject) is not JSON, so Python cannot read it")
         }
-        func look() async throws -> CeleryValue? {
-            let answer = try await ask("in_doubt")
-            return answer.isNull ? nil : answer
-        }
-        let answer = try await context.once(
-            call["step"]?.stringValue ?? "",
-            for: .seconds(min(max(call["lifetime"]?.doubleValue ?? 0, 1), 1e9)),
-            { try await ask("work") },
-            inDoubt: call["in_doubt"]?.boolValue == true ? look : nil
-        )
-        return .string(String(decoding: JSONWriter.bytes(answer), as: UTF8.self))
+        return text
     }
 
     private static func kind(of error: any Error) -> String {
         switch error {
-        case OnceError.inDoubt: "in_doubt"
+        case is CallFields.Invalid: "invalid"
         case CheckpointError.superseded: "superseded"
         default: "failed"
         }

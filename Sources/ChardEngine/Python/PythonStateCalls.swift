@@ -10,28 +10,52 @@ import OrderedCollections
 struct PythonStateCalls {
     let context: TaskContext
 
-    func perform(_ call: CeleryValue) async throws -> CeleryValue {
-        let id = call["document"]?.stringValue ?? ""
-        let document = call["kind"] == "agent" ? context.agentState(id) : context.session(id)
-        let (step, version) = (call["step"]?.stringValue ?? "", call["expected"]?.intValue)
-        let ttl: Expiry = call["ttl"]?.intValue.map { $0 == 0 ? .never : .after(.milliseconds($0)) } ?? .default
-        switch call["action"]?.stringValue {
-        case "settings": return try settings()
-        case "read":
-            guard let stored = try await document.read(as: StoredJSON.self, fresh: call["fresh"] == true) else {
+    private enum Action: String {
+        case settings, read, write, delete, expire
+        case isApplied = "is_applied"
+    }
+
+    private enum Kind: String { case session, agent }
+
+    func perform(_ call: CallFields) async throws -> CeleryValue {
+        let action: Action = try call.choice("action")
+        if action == .settings { return try settings() }
+        let (id, kind): (String, Kind) = (try call.text("document"), try call.choice("kind"))
+        var document = kind == .agent ? context.agentState(id) : context.session(id)
+        if action == .read {
+            guard let stored = try await document.read(as: StoredJSON.self, fresh: call.flag("fresh")) else {
                 return .null
             }
-            let json = String(decoding: stored.value.bytes, as: UTF8.self)
+            let json = try PythonCalls.json(stored.value.bytes, of: "the value of \(id)")
             return ["value": .string(json), "version": .int(stored.version)]
-        case "is_applied": return .bool(try await document.isApplied(step: step))
-        case "write":
-            // Python has checked it.
-            let value = StoredJSON(Array((call["json"]?.stringValue ?? "null").utf8))
-            if call["expected"] == "none" { return .int(try await document.create(value, ttl: ttl, step: step)) }
-            return .int(try await document.write(value, ifVersion: version, ttl: ttl, step: step))
-        case "delete": return try await document.delete(ifVersion: version, step: step) ? 1 : 0
-        case "expire": return try await document.expire(ttl, step: step) ? 1 : 0
-        case let action: throw CeleryError.notRunning("unknown state call \(action ?? "")")
+        }
+        let step = try call.text("step")
+        let operation = try call.optional("operation") { $0.stringValue.flatMap(WriteNumbers.Operation.init) }
+        document.origin = (operation, try call.text("within"))
+        if action == .isApplied { return .bool(try await document.isApplied(step: step)) }
+        let (ttl, condition) = (
+            try call.optional("ttl", Self.expiry) ?? .default, try call.required("expected", Self.condition)
+        )
+        var version: Int?
+        if case .version(let expected) = condition { version = expected }
+        if action == .delete { return try await document.delete(ifVersion: version, step: step) ? 1 : 0 }
+        if action == .expire { return try await document.expire(ttl, step: step) ? 1 : 0 }
+        // Python has checked it.
+        let value = StoredJSON(Array(try call.text("json").utf8))
+        if condition == .absent { return .int(try await document.create(value, ttl: ttl, step: step)) }
+        return .int(try await document.write(value, ifVersion: version, ttl: ttl, step: step))
+    }
+
+    private static func expiry(_ value: CeleryValue) -> Expiry? {
+        value.intValue.map { $0 == 0 ? .never : .after(.milliseconds($0)) }
+    }
+
+    private static func condition(_ value: CeleryValue) -> TaskWrite.Condition? {
+        switch value {
+        case .string("any"): TaskWrite.Condition.any
+        case .string("none"): TaskWrite.Condition.absent
+        case .int(let version): TaskWrite.Condition.version(version)
+        default: nil
         }
     }
 

@@ -1,6 +1,7 @@
 import ChardIO
 import ChardRedis
 import ChardState
+import Logging
 import Synchronization
 
 /// One run's requests for one document: the cache, the fence, and waiting for Redis.
@@ -54,7 +55,7 @@ struct SessionAccess {
 
     /// Counts a write that `load` has found to be applied, and passes the document on.
     func skipped(_ document: StateDocument?) -> StateDocument? {
-        host.count(\.duplicates)
+        noteSkipped()
         return document
     }
 
@@ -82,10 +83,15 @@ struct SessionAccess {
             if case .write(let data) = write.action {
                 written = (StateDocument(name: id, version: version, data: data), timeToLive)
             }
-        case .duplicate: host.count(\.duplicates)
+        case .duplicate: noteSkipped()
         case .refused, .missing, .stale: break
         }
         return outcome
+    }
+
+    private func noteSkipped() {
+        host.count(\.duplicates)
+        context.logger.info("skipped a write to \(key), because this task has already made it")
     }
 
     /// The true owner's fence can be behind for one heartbeat, or after Redis's clock was set back. So a worker that still

@@ -1,14 +1,30 @@
 import ChardState
 import Synchronization
 
+/// A document whose write log has writes of a run.
+struct WrittenDocument {
+    /// A write log has no more entries than this.
+    private static let mostWrites = 1_000
+
+    let name: String
+    let storage: any DocumentStorage
+    private(set) var writes: [TaskWrite.Identity] = []
+
+    mutating func add(_ write: TaskWrite.Identity) {
+        if writes.count >= 2 * Self.mostWrites { writes.removeFirst(Self.mostWrites) }
+        writes.append(write)
+    }
+}
+
 /// Removes a finished message's writes from the write logs, so that an identical message can make its own.
 extension TaskRun {
     /// Call it before each write. It waits briefly for the cleanup of an identical message that has just ended here.
     func prepareWrite(to access: SessionAccess, _ services: TaskServices) async {
         guard isWriterNamed else { return }
         let isFirst = state.withLock { state in
-            defer { state.writtenDocuments[access.key] = (access.id, access.storage) }
-            return state.writtenDocuments.isEmpty
+            guard state.writtenDocuments[access.key] == nil else { return false }
+            state.writtenDocuments[access.key] = WrittenDocument(name: access.id, storage: access.storage)
+            return state.writtenDocuments.count == 1
         }
         guard isFirst else { return }
         let (host, writer) = (services.celery.sessionHost, stateWriter)
@@ -23,10 +39,9 @@ extension TaskRun {
     }
 
     private func retireWrites(_ repeater: Repeater) async {
-        for (key, document) in state.withLock({ $0.writtenDocuments }) {
-            let writes = writes(to: key)
+        for (_, document) in state.withLock({ $0.writtenDocuments }) {
             await repeater.briefly("updating the write log of a session") {
-                try await document.storage.retire(writes, of: document.name)
+                try await document.storage.retire(document.writes, of: document.name)
             }
         }
     }

@@ -2,37 +2,25 @@ import CeleryProtocol
 import ChardState
 import Synchronization
 
-/// Numbers a run's writes to shared state, so that another delivery of its message gives them the same identities.
+/// Names a run's writes to shared state, so that another delivery of its message gives them the same identities.
 extension TaskRun {
-    func nextWrite(to key: String, step: String) -> TaskWrite.Identity {
-        identity(step, state.withLock { $0.stateWrites[Self.counter(key, step)] ?? 0 })
+    func nextWrite(in series: WriteNumbers.Series) -> TaskWrite.Identity {
+        identity(state.withLock { $0.writes.next(in: series) }, step: series.step)
     }
 
-    /// A write that fails returns its number, because another delivery may not run into the same conflict.
     func numberingWrite<Result>(
-        to key: String,
-        step: String,
+        in series: WriteNumbers.Series,
         _ body: (TaskWrite.Identity) async throws -> Result
     ) async throws -> Result {
-        let counter = Self.counter(key, step)
-        let number = state.withLock { state in
-            defer { state.stateWrites[counter, default: 0] += 1 }
-            return state.stateWrites[counter] ?? 0
-        }
+        let place = state.withLock { $0.writes.take(in: series) }
+        let identity = identity(place, step: series.step)
         do {
-            return try await body(identity(step, number))
+            let result = try await body(identity)
+            state.withLock { $0.writtenDocuments[series.key]?.add(identity) }
+            return result
         } catch {
-            state.withLock { if $0.stateWrites[counter] == number + 1 { $0.stateWrites[counter] = number } }
+            state.withLock { $0.writes.giveBack(place, in: series) }
             throw error
-        }
-    }
-
-    /// The writes that the run has made to a document.
-    func writes(to key: String) -> [TaskWrite.Identity] {
-        let prefix = Self.counter(key, "").utf8
-        return state.withLock(\.stateWrites).filter { $0.key.utf8.starts(with: prefix) }.flatMap { counter, count in
-            let step = String(decoding: counter.utf8.dropFirst(prefix.count), as: UTF8.self)
-            return (0..<count).map { identity(step, $0) }
         }
     }
 
@@ -49,17 +37,18 @@ extension TaskRun {
     }
 
     /// A task with a lease is taken over without the broker's redelivery flag.
-    private func identity(_ step: String, _ number: Int) -> TaskWrite.Identity {
+    private func identity(_ place: WriteNumbers.Place, step: String) -> TaskWrite.Identity {
         var identity = TaskWrite.Identity(
             writer: stateWriter,
-            step: step,
-            number: number,
-            isRepeat: isRepeat || delivery.hold != nil,
-            formerWriter: isRepeat && isWriterNamed ? "\(message.id) \(message.retries) \(message.name)" : nil
+            step: place.series,
+            number: place.number,
+            isRepeat: isRepeat || delivery.hold != nil
         )
+        if isRepeat, isWriterNamed, let number = place.formerNumber {
+            let writer = "\(message.id) \(message.retries) \(message.name)"
+            identity.formerID = TaskWrite.Identity(writer: writer, step: step, number: number, isRepeat: true).id
+        }
         if !delivery.isCurrent { identity.delivery = .stale }
         return identity
     }
-
-    private static func counter(_ key: String, _ step: String) -> String { "\(key)\n\(step)" }
 }

@@ -6,9 +6,10 @@ import ChardState
 /// let visits = try await context.session.update(default: 0) { $0 += 1 }.value
 /// ```
 ///
-/// Each write is applied once per message. If the message is redelivered, the task's first write is skipped if its first
-/// write was applied before, and so on. A task that chooses between writes must therefore give each one a `step` name:
-/// writes are counted separately for each step. A retry is a new message, and writes again.
+/// Each write is applied once per message. If the message is redelivered, the task's first update is skipped if its first
+/// update was applied before, and so on. Writes are counted separately for each method, after each checkpoint and inside each
+/// `once` step. A task that chooses between writes must give each one a `step` name, which is then counted instead of the
+/// method. A retry is a new message, and writes again.
 ///
 /// Writes go to Redis before they return, and wait while Redis is unavailable. Reads come from the worker's cache if the
 /// task came through the session's partition. All methods throw ``SharedStateError``.
@@ -17,6 +18,8 @@ public struct TaskSession: Sendable {
     public let id: String?
     let kind: StateKind
     let context: TaskContext
+    /// Set for Python, whose `update` is made of other calls, and whose `once` steps are not this task's.
+    var origin: (operation: WriteNumbers.Operation?, within: String)?
 
     /// - Parameters:
     ///   - type: The type of the value.
@@ -50,7 +53,7 @@ public struct TaskSession: Sendable {
         _ change: (inout Value) throws -> Void
     ) async throws -> Versioned<Value> {
         // A skipped write counts as made even if its value cannot be returned, so that error is thrown afterwards.
-        let result: Result<Versioned<Value>, any Error> = try await writing(step) { access, identity in
+        let result: Result<Versioned<Value>, any Error> = try await writing(.update, step) { access, identity in
             func decoded(_ document: StateDocument?) throws -> Versioned<Value> {
                 try document.map { try Versioned(decoding: $0, in: access.storage) }
                     ?? Versioned(value: initial, version: 0)
@@ -101,7 +104,7 @@ public struct TaskSession: Sendable {
     /// - Throws: `exists` if the session exists.
     @discardableResult
     public func create(_ value: some Encodable, ttl: Expiry = .default, step: String = "") async throws -> Int {
-        try await store(value, if: .absent, ttl, step)
+        try await store(.create, value, if: .absent, ttl, step)
     }
 
     /// Stores a value.
@@ -120,14 +123,14 @@ public struct TaskSession: Sendable {
         ttl: Expiry = .default,
         step: String = ""
     ) async throws -> Int {
-        try await store(value, if: version.map { .version($0) } ?? .any, ttl, step)
+        try await store(.write, value, if: version.map { .version($0) } ?? .any, ttl, step)
     }
 
     /// - Returns: Whether the session existed.
     /// - Throws: `conflict` if `version` is given and another one is stored.
     @discardableResult
     public func delete(ifVersion version: Int? = nil, step: String = "") async throws -> Bool {
-        try await writing(step) { access, identity in
+        try await writing(.delete, step) { access, identity in
             let write = TaskWrite(.delete, if: version.map { .version($0) } ?? .any, ttl: .standard, identity: identity)
             return try await access.apply(write) != nil
         }
@@ -138,18 +141,23 @@ public struct TaskSession: Sendable {
     /// - Returns: Whether the session exists.
     @discardableResult
     public func expire(_ ttl: Expiry, step: String = "") async throws -> Bool {
-        try await writing(step) { access, identity in
+        try await writing(.expire, step) { access, identity in
             try await access.apply(TaskWrite(.expire, if: .any, ttl: try ttl.lifetime, identity: identity)) != nil
         }
     }
 
     /// Whether an earlier delivery of this message has applied the step's next write. Use it to skip expensive work.
+    /// Without a `step`, it refers to the next `update` or `write`.
     public func isApplied(step: String = "") async throws -> Bool {
         try await using { access in
             await context.run.prepareWrite(to: access, context.services)
-            let identity = context.run.nextWrite(to: access.key, step: step)
-            guard identity.delivery != .first else { return false }
-            return try await access.load(checking: identity).isApplied
+            let isOneSeries = !step.isEmpty || origin?.operation != nil
+            let operations: [WriteNumbers.Operation] = isOneSeries ? [.update] : [.update, .write]
+            for operation in operations {
+                let identity = context.run.nextWrite(in: series(operation, step, of: access.key))
+                if identity.delivery != .first, try await access.load(checking: identity).isApplied { return true }
+            }
+            return false
         }
     }
 
@@ -162,12 +170,13 @@ public struct TaskSession: Sendable {
     }
 
     private func store(
+        _ operation: WriteNumbers.Operation,
         _ value: some Encodable,
         if condition: TaskWrite.Condition,
         _ ttl: Expiry,
         _ step: String
     ) async throws -> Int {
-        try await writing(step) { access, identity in
+        try await writing(operation, step) { access, identity in
             let data = try access.storage.json(value, of: access.id)
             let write = TaskWrite(.write(data), if: condition, ttl: try ttl.lifetime, identity: identity)
             guard let version = try await access.apply(write) else { throw StateError.missing(key: access.key) }
@@ -175,13 +184,20 @@ public struct TaskSession: Sendable {
         }
     }
 
+    private func series(_ operation: WriteNumbers.Operation, _ step: String, of key: String) -> WriteNumbers.Series {
+        let within = origin?.within ?? TaskContext.enclosingSteps.last ?? ""
+        return WriteNumbers.Series(key: key, operation: origin?.operation ?? operation, step: step, within: within)
+    }
+
     private func writing<Result>(
+        _ operation: WriteNumbers.Operation,
         _ step: String,
         _ body: (SessionAccess, TaskWrite.Identity) async throws -> Result
     ) async throws -> Result {
         try await using { access in
             await context.run.prepareWrite(to: access, context.services)
-            return try await context.run.numberingWrite(to: access.key, step: step) { try await body(access, $0) }
+            let series = series(operation, step, of: access.key)
+            return try await context.run.numberingWrite(in: series) { try await body(access, $0) }
         }
     }
 

@@ -33,7 +33,7 @@ struct CheckpointStoreTests {
             let writer = Writer(fence: 1)
             let bytes = (0..<size).map { UInt8(truncatingIfNeeded: $0 / 100) }
             try await checkpoints.write(bytes, of: id, by: writer)
-            #expect(try await checkpoints.read(of: id, by: writer) == bytes)
+            #expect(try await checkpoints.read(of: id, by: writer).bytes == bytes)
             let stored = try await checkpoints.client.send(RedisCommand("HSTRLEN", key: checkpoints.key(id), "data"))
             #expect(size < 1024 ? stored.integer == size : (stored.integer ?? .max) < size / 4, "compressed when large")
             let lifetime = try await checkpoints.client.send(RedisCommand("TTL", key: checkpoints.key(id)))
@@ -47,7 +47,7 @@ struct CheckpointStoreTests {
             await #expect(throws: CheckpointError.tooLarge(size, limit: 1 << 20)) {
                 try await checkpoints.write([UInt8](repeating: 0, count: size), of: id, by: Writer(fence: 1))
             }
-            let stored = try await checkpoints.read(of: id, by: Writer(fence: 1))
+            let stored = try await checkpoints.read(of: id, by: Writer(fence: 1)).bytes
             #expect(stored == nil)
         }
     }
@@ -56,13 +56,13 @@ struct CheckpointStoreTests {
         try await withCheckpoints { checkpoints, _ in
             let (first, second) = (Writer(fence: 1), Writer(fence: 2))
             try await checkpoints.write([1], of: id, by: first)
-            #expect(try await checkpoints.read(of: id, by: second) == [1])
+            #expect(try await checkpoints.read(of: id, by: second).bytes == [1])
             await #expect(throws: CheckpointError.superseded) {
                 try await checkpoints.write([9], of: id, by: first)
             }
             await #expect(throws: CheckpointError.superseded) { _ = try await checkpoints.read(of: id, by: first) }
             try await checkpoints.write([2], of: id, by: second)
-            #expect(try await checkpoints.read(of: id, by: second) == [2])
+            #expect(try await checkpoints.read(of: id, by: second).bytes == [2])
         }
     }
 
@@ -86,7 +86,7 @@ struct CheckpointStoreTests {
                 try await checkpoints.write([2], of: id, by: writer)
             }
             let next = Writer(fence: 1_000_001)
-            #expect(try await checkpoints.read(of: id, by: next) == [1])
+            #expect(try await checkpoints.read(of: id, by: next).bytes == [1])
             for key in [leases.key(id, 0), leases.index("q-\(id)")] {
                 _ = try await results.client.send(RedisCommand("DEL", key: key))
             }

@@ -11,7 +11,15 @@ import Testing
 struct OnceStoreTests {
     private let name = ServersUnderTest.name()
 
-    private func step(_ token: String) -> OnceStep { OnceStep(name: name, token: token, lifetime: .seconds(60)) }
+    private func step(_ token: String, tenant: Int? = nil) -> OnceStep {
+        var step = OnceStep(name: name, token: token, lifetime: .seconds(60))
+        if let tenant { step.owner = StepOwner { $0 == "tenant_id" ? .some(.int(tenant)) : .none } }
+        return step
+    }
+
+    private func doubts(_ store: OnceStore) async throws -> [DoubtfulStep] {
+        try await store.stepsInDoubt().filter { $0.name == name }
+    }
 
     private func withStore(
         patience: Duration = .seconds(15),
@@ -27,13 +35,13 @@ struct OnceStoreTests {
     @Test func oneOfManyMayRunAndItsAnswerIsKept() async throws {
         try await withStore { store in
             let states = try await withThrowingTaskGroup(of: OnceState.self) { group in
-                for number in 0..<20 { group.addTask { try await store.begin(step("\(number)"), takesOver: false) } }
+                for number in 0..<20 { group.addTask { try await store.begin(step("\(number)"), takingOver: nil) } }
                 return try await group.reduce(into: []) { $0.append($1) }
             }
             #expect(states.filter { $0 == .mayRun }.count == 1 && states.filter { $0 == .isRunning }.count == 19)
             #expect(try await store.finish(step("a"), answer: [1]) == [1])
             #expect(try await store.finish(step("b"), answer: [2]) == [1], "the first answer counts")
-            #expect(try await store.begin(step("c"), takesOver: true) == .done([1]))
+            #expect(try await store.begin(step("c"), takingOver: "a") == .done([1]))
             let lifetime = try await store.client.send(RedisCommand("TTL", key: store.key(name)))
             #expect((55...60).contains(lifetime.integer ?? 0))
         }
@@ -41,23 +49,69 @@ struct OnceStoreTests {
 
     @Test func whoseRunIsNotHeardOfIsInDoubt() async throws {
         try await withStore(patience: .milliseconds(1)) { store in
-            #expect(try await store.begin(step("dead"), takesOver: false) == .mayRun)
-            while try await store.begin(step("next"), takesOver: false) == .isRunning {}
-            #expect(try await store.begin(step("next"), takesOver: false) == .inDoubt)
-            #expect(try await store.begin(step("next"), takesOver: true) == .mayRun)
+            #expect(try await store.begin(step("dead"), takingOver: nil) == .mayRun)
+            while try await store.begin(step("next"), takingOver: nil) == .isRunning {}
+            #expect(try await store.begin(step("next"), takingOver: nil) == .inDoubt(token: "dead"))
+            #expect(try await store.begin(step("next"), takingOver: "dead") == .mayRun)
             // The dead one was only slow: it changes nothing any more.
             try await store.leave(step("dead"))
-            #expect(try await store.begin(step("last"), takesOver: false) != .mayRun)
+            #expect(try await store.begin(step("last"), takingOver: nil) != .mayRun)
         }
     }
 
     @Test func whatDidNotTakePlaceRunsAgain() async throws {
         try await withStore { store in
-            #expect(try await store.begin(step("a"), takesOver: false) == .mayRun)
+            #expect(try await store.begin(step("a"), takingOver: nil) == .mayRun)
             try await store.leave(step("a"))
-            #expect(try await store.begin(step("b"), takesOver: false) == .mayRun)
-            try await store.doubt(step("b"))
-            #expect(try await store.begin(step("c"), takesOver: false) == .inDoubt)
+            #expect(try await store.begin(step("b"), takingOver: nil) == .mayRun)
+            try await store.doubt(step("b"), reason: "a test")
+            #expect(try await store.begin(step("c"), takingOver: nil) == .inDoubt(token: "b"))
+            #expect(try await store.begin(step("c"), takingOver: "a") == .inDoubt(token: "b"), "it checked another run")
+        }
+    }
+
+    @Test func tenantsShareOnlyTheStepsOfFormat3() async throws {
+        try await withStore { store in
+            #expect(try await store.begin(step("a"), takingOver: nil) == .mayRun)
+            _ = try await store.finish(step("a"), answer: [1])
+            #expect(try await store.begin(step("b", tenant: 7), takingOver: nil) == .mayRun)
+            _ = try await store.finish(step("b", tenant: 7), answer: [7])
+            _ = try await store.client.send(RedisCommand("HDEL", key: store.key(name), "format"))
+            #expect(try await store.begin(step("c", tenant: 8), takingOver: nil) == .done([1]))
+            #expect(try await store.begin(step("d", tenant: 7), takingOver: nil) == .done([7]))
+        }
+    }
+
+    @Test func aDoubtOfFormat3IsListedOnceATaskHasFoundIt() async throws {
+        try await withStore { store in
+            _ = try await store.client.send(RedisCommand("HSET", key: store.key(name), "token", "old", "until", 1))
+            #expect(try await store.begin(step("a", tenant: 7), takingOver: nil) == .inDoubt(token: "old"))
+            #expect(try await doubts(store).map(\.id) == ["old"])
+            #expect(try await store.begin(step("a", tenant: 7), takingOver: "old") == .mayRun)
+            _ = try await store.finish(step("a", tenant: 7), answer: [1])
+            #expect(try await store.begin(step("b", tenant: 7), takingOver: nil) == .done([1]))
+            #expect(try await doubts(store).isEmpty)
+        }
+    }
+
+    @Test func onlyTheRunThatWasListedIsResolved() async throws {
+        try await withStore(patience: .seconds(600)) { store in
+            #expect(try await store.begin(step("a", tenant: 7), takingOver: nil) == .mayRun)
+            #expect(try await doubts(store).isEmpty, "it is running")
+            try await store.doubt(step("a", tenant: 7), reason: "a timeout")
+            try await store.renew(step("a", tenant: 7))
+            let first = try #require(await doubts(store).first)
+            #expect(first.tenant == "7" && first.reason == "a timeout" && first.since != nil)
+            #expect(try await store.resolve(first, answer: nil))
+
+            #expect(try await store.begin(step("b", tenant: 7), takingOver: nil) == .mayRun)
+            try await store.doubt(step("b", tenant: 7), reason: "a timeout")
+            #expect(try await !store.resolve(first, answer: nil))
+            let second = try #require(await doubts(store).first)
+            #expect(try await store.resolve(second, answer: [49]))
+            #expect(try await !store.resolve(second, answer: nil))
+            #expect(try await store.begin(step("c", tenant: 7), takingOver: nil) == .done([49]))
+            #expect(try await doubts(store).isEmpty)
         }
     }
 }

@@ -98,12 +98,12 @@ struct ResultStoreTests {
         try await kind.use { (_, store, id) async throws in
             let checkpoints = store.checkpoints(WorkerSettings())
             try await checkpoints.write([1], of: id, by: CheckpointWriter(fence: 1))
-            #expect(try await checkpoints.read(of: id, by: CheckpointWriter(fence: 2)) == [1])
+            #expect(try await checkpoints.read(of: id, by: CheckpointWriter(fence: 2)).bytes == [1])
             await #expect(throws: CheckpointError.superseded) {
                 try await checkpoints.write([2], of: id, by: CheckpointWriter(fence: 1))
             }
             try await checkpoints.drop(id)
-            #expect(try await checkpoints.read(of: id, by: CheckpointWriter(fence: 1)) == nil)
+            #expect(try await checkpoints.read(of: id, by: CheckpointWriter(fence: 1)).bytes == nil)
         }
     }
 }

@@ -7,24 +7,30 @@ from .values import Versioned
 
 #: What must be stored for a write to apply: anything or nothing, nothing, or this version.
 Expected = Literal["any", "none"] | int
+#: The method that the task has called.
+Operation = Literal["create", "update", "write", "delete", "expire"]
 
 
 @dataclass(frozen=True)
 class Write:
-    action: Literal["write", "delete", "expire"]
+    operation: Operation
     expected: Expected = "any"
     json: str = ""
     #: In milliseconds. 0 stands for no limit, and None for the default.
     ttl: int | None = None
     step: str = ""
 
+    @property
+    def action(self) -> str:
+        return self.operation if self.operation in ("delete", "expire") else "write"
+
 
 class Access(Protocol):
     def read(self, fresh: bool) -> Versioned[str] | None:
         """The stored JSON."""
 
-    def is_applied(self, step: str) -> bool:
-        """Whether an earlier delivery of the running task has made the next write of this step."""
+    def is_applied(self, step: str, operation: Operation | None) -> bool:
+        """Whether an earlier delivery of the running task has made this next write. None is an update or a write."""
 
     def commit(self, write: Write) -> int:
         """A write returns the version. Other actions return 1 if the document existed, and otherwise 0."""

@@ -6,10 +6,11 @@ from uuid import UUID
 from celery import Celery
 
 from ..job import current_job
+from ..steps import enclosing_step
 from . import settings
 from .access import Access
 from .connection import Connection
-from .direct import DirectAccess, TaskWrites
+from .direct import DirectAccess
 from .document import Document
 from .metric import Metric
 from .running import delivered_request, running_id
@@ -17,6 +18,7 @@ from .through_worker import WorkerAccess, settings_of_worker
 from .values import FRAMES, checked_id
 from .watch import Watch
 from .weights import Weights
+from .write_names import TaskWrites
 
 
 class State:
@@ -58,15 +60,18 @@ class State:
 
     def _document(self, kind: str, id: str) -> Document:
         # For threads that the task passes the document to: Celery does not tell them about the task.
-        creator = delivered_request()
+        creator, creating_job = delivered_request(), current_job.get()
 
         # Looked up for each call, because a document may outlive the task that made it.
         def access() -> Access:
-            job = current_job.get()
+            job = current_job.get() or (creating_job if creating_job and not creating_job.has_ended else None)
             if job and self._url is None:
                 return WorkerAccess(job, kind, id)
             request = delivered_request() or creator
-            return DirectAccess(self._connection(), kind, id, TaskWrites.of(request) if request else None)
+            writes = TaskWrites.of(request) if request else None
+            if writes and job and job.has_resumed:
+                writes.stop_matching()
+            return DirectAccess(self._connection(), kind, id, writes, enclosing_step(job) if job else "")
 
         return Document(kind, id, access, self._connection)
 

@@ -1,55 +1,28 @@
 """Reads and writes a document in Redis, for clients and for tasks under `celery worker`."""
 
 import contextlib
-import hashlib
-import threading
-from collections import Counter
+import logging
 from typing import Any
 
-from .access import Write
+from .access import Operation, Write
 from .commit_script import COMMIT
 from .connection import Connection
 from .errors import AlreadyExists, NotFound, Unavailable, VersionConflict
 from .values import Versioned, pack, unpack, wrong_data
+from .write_names import Series, TaskWrites
+
+logger = logging.getLogger(__name__)
 
 _ATTEMPTS = 3
 #: Only Chard workers own sessions.
 _NO_FENCE = 0
 
 
-class TaskWrites:
-    """Names the writes of one run, so that a redelivery of the same message gives them the same names."""
-
-    def __init__(self, request: Any) -> None:
-        # As `MessageIdentity.portableText` in Swift.
-        nesting = request.get("replaced_task_nesting") or 0
-        arguments = f"{request.get('argsrepr') or ''} {request.get('kwargsrepr') or ''}"
-        self._writer = f"{request.id} {request.retries} {request.get('task')} {nesting} {arguments}"
-        self._former_writer = f"{request.id} {request.retries}"
-        self.delivery = "repeat" if (request.delivery_info or {}).get("redelivered") else "first"
-        self.completed: Counter[tuple[str, str]] = Counter()
-        #: Threads of one task must not take the same name.
-        self.lock = threading.Lock()
-
-    @classmethod
-    def of(cls, request: Any) -> "TaskWrites":
-        writes: TaskWrites = vars(request).setdefault("_chard_writes", cls(request))
-        return writes
-
-    def next_ids(self, key: str, step: str) -> tuple[str, str]:
-        """The write's ID, and the one that format 3 gave it."""
-
-        def name(writer: str) -> str:
-            text = f"{writer}\n{step}\n{self.completed[key, step]}"
-            return hashlib.md5(text.encode(errors="replace"), usedforsecurity=False).hexdigest()[:16]
-
-        return name(self._writer), name(self._former_writer) if self.delivery == "repeat" else ""
-
-
 class DirectAccess:
-    def __init__(self, connection: Connection, kind: str, id: str, task: TaskWrites | None) -> None:
+    def __init__(self, connection: Connection, kind: str, id: str, task: TaskWrites | None, within: str = "") -> None:
         self._connection = connection
         self._task = task
+        self._within = within
         self._default_ttl = connection.settings.session_ttl if kind == "session" else 0
         self._key = connection.key(kind, id)
         self._log = connection.sibling(kind, self._key, "writes")
@@ -62,10 +35,11 @@ class DirectAccess:
         document = unpack(stored, self._key)
         return Versioned(document.value.decode(errors="replace"), document.version)
 
-    def is_applied(self, step: str) -> bool:
+    def is_applied(self, step: str, operation: Operation | None) -> bool:
         if self._task is None or self._task.delivery == "first":
             return False
-        ids = self._task.next_ids(self._key, step)
+        operations: list[Operation] = [operation] if operation else ["update", "write"]
+        ids = {id for one in operations for id in self._task.next_ids(Series(self._key, one, step, self._within)) if id}
         with self._connection.use(self._key) as redis:
             return any(redis.lpos(self._log, id + mark) is not None for id in ids for mark in "fr")
 
@@ -74,7 +48,9 @@ class DirectAccess:
             status, version = self._send(write)
             if status in (1, 2) or (status == -1 and write.action != "write"):
                 if self._task:
-                    self._task.completed[self._key, write.step] += 1
+                    self._task.count(self._series(write))
+                if status == 2:
+                    logger.info("skipped a write to %s, because this task has already made it", self._key)
                 return version if write.action == "write" else int(status != -1)
         if status == -1:
             raise NotFound(f"{self._key} does not exist: it was never created, was deleted or has expired")
@@ -86,6 +62,9 @@ class DirectAccess:
             f"cannot change {self._key}: it has version {version}, not {write.expected}; read it again", version
         )
 
+    def _series(self, write: Write) -> Series:
+        return Series(self._key, write.operation, write.step, self._within)
+
     def _send(self, write: Write) -> list[int]:
         tail = pack(write.json.encode(), self._connection.settings.compress_above)
         arguments = [write.action, tail, self._default_ttl if write.ttl is None else write.ttl, write.expected]
@@ -93,7 +72,7 @@ class DirectAccess:
             return self._evaluate([self._key], [*arguments, "", "first"])
         # The log makes it safe to send a write again after a lost reply.
         keys, delivery = [self._key, self._log], self._task.delivery
-        id, former_id = self._task.next_ids(self._key, write.step)
+        id, former_id = self._task.next_ids(self._series(write))
         for _ in range(_ATTEMPTS - 1):
             with contextlib.suppress(Unavailable):
                 return self._evaluate(keys, [*arguments, id, delivery], former_id)

@@ -5,10 +5,12 @@ import time
 from collections.abc import Callable
 from datetime import timedelta
 from typing import Any
+from uuid import UUID
 
 from kombu.utils import json
 
-from .access import Access, Expected, Write
+from ..calls import step_name
+from .access import Access, Expected, Operation, Write
 from .connection import Connection
 from .encoding import encode
 from .errors import AlreadyExists, NotFound, StateError, VersionConflict
@@ -16,13 +18,15 @@ from .values import Lifetime, TimeToLive, Versioned, milliseconds
 from .watch import Watch
 
 _ATTEMPTS = 100
+StepName = str | int | UUID
 
 
 class Document:
     """A JSON value with a version.
 
     Every write restarts the time to live. Inside a task, a write is applied once even if the message is redelivered.
-    Writes are recognized by their order, so name them with `step` if a second run could make them in another order.
+    Writes are recognized by their method and order, after the last checkpoint and within the current `once` step. Name
+    them with `step` if a second run could choose other writes.
     """
 
     def __init__(self, kind: str, id: str, access: Callable[[], Access], connection: Callable[[], Connection]) -> None:
@@ -33,7 +37,7 @@ class Document:
 
     def read(self, *, fresh: bool = False) -> Versioned[Any] | None:
         """None if it does not exist. `fresh` bypasses the worker's cache."""
-        stored = self._access().read(fresh)
+        stored = self._access().read(bool(fresh))
         if stored is None:
             return None
         try:
@@ -41,16 +45,16 @@ class Document:
         except (ValueError, TypeError, AttributeError, ArithmeticError, RecursionError) as error:
             raise StateError(f"the {self._kind} {self.id} is not valid JSON; replace or delete it") from error
 
-    def create(self, value: Any, *, ttl: TimeToLive = None, step: str = "") -> int:
+    def create(self, value: Any, *, ttl: TimeToLive = None, step: StepName = "") -> int:
         """Returns the version, or raises `AlreadyExists`."""
-        return self._write(value, "none", ttl, step)
+        return self._write("create", value, "none", ttl, step)
 
-    def write(self, value: Any, *, if_version: int | None = None, ttl: TimeToLive = None, step: str = "") -> int:
+    def write(self, value: Any, *, if_version: int | None = None, ttl: TimeToLive = None, step: StepName = "") -> int:
         """Creates or replaces it, and returns the version. `if_version` may raise `VersionConflict` or `NotFound`."""
-        return self._write(value, _expected(if_version), ttl, step)
+        return self._write("write", value, _expected(if_version), ttl, step)
 
     def update(
-        self, change: Callable[[Any], Any], *, default: Any = None, ttl: TimeToLive = None, step: str = ""
+        self, change: Callable[[Any], Any], *, default: Any = None, ttl: TimeToLive = None, step: StepName = ""
     ) -> Versioned[Any]:
         """Reads, changes and writes it, and starts again after a conflict, so `change` may be called several times.
 
@@ -62,9 +66,9 @@ class Document:
         """
         for attempt in range(_ATTEMPTS):
             stored = self.read(fresh=attempt > 0)
-            if self._access().is_applied(step):
+            if self._access().is_applied(_name(step), "update"):
                 # Only moves on to the task's next write: Redis skips this one, and no document has version 1.
-                self._write(None, 1, ttl, step)
+                self._write("update", None, 1, ttl, step)
                 if current := self.read(fresh=True):
                     return current
                 raise NotFound(
@@ -83,22 +87,22 @@ class Document:
                 continue
             value = value if returned is None else returned
             try:
-                return Versioned(value, self._write(value, stored.version if stored else "none", ttl, step))
+                return Versioned(value, self._write("update", value, stored.version if stored else "none", ttl, step))
             except (VersionConflict, AlreadyExists, NotFound):
                 time.sleep(random.uniform(0, 0.0005 * 2 ** min(attempt, 7)))
         raise VersionConflict(f"cannot update the {self._kind} {self.id}: all {_ATTEMPTS} attempts had conflicts")
 
-    def delete(self, *, if_version: int | None = None, step: str = "") -> bool:
+    def delete(self, *, if_version: int | None = None, step: StepName = "") -> bool:
         """Returns whether it existed."""
-        return self._access().commit(Write("delete", _expected(if_version), step=step)) > 0
+        return self._access().commit(Write("delete", _expected(if_version), step=_name(step))) > 0
 
-    def expire(self, ttl: Lifetime, *, step: str = "") -> bool:
+    def expire(self, ttl: Lifetime, *, step: StepName = "") -> bool:
         """Sets the time to live until the next write. Returns whether the document exists."""
-        return self._access().commit(Write("expire", ttl=milliseconds(ttl), step=step)) > 0
+        return self._access().commit(Write("expire", ttl=milliseconds(ttl), step=_name(step))) > 0
 
-    def is_applied(self, *, step: str = "") -> bool:
-        """Whether an earlier delivery of the running task has made the next write of this step."""
-        return self._access().is_applied(step)
+    def is_applied(self, *, step: StepName = "") -> bool:
+        """Whether an earlier delivery has made this step's next write. Without a step, the next update or write."""
+        return self._access().is_applied(_name(step), None)
 
     def time_to_live(self) -> timedelta | None:
         """None if it does not exist or never expires."""
@@ -111,9 +115,14 @@ class Document:
     def watch(self) -> Watch:
         return Watch(self._connection(), self._kind, self.id)
 
-    def _write(self, value: Any, expected: Expected, ttl: TimeToLive, step: str) -> int:
+    def _write(self, operation: Operation, value: Any, expected: Expected, ttl: TimeToLive, step: StepName) -> int:
         text = encode(value, self.id)
-        return self._access().commit(Write("write", expected, text, None if ttl is None else milliseconds(ttl), step))
+        lifetime = None if ttl is None else milliseconds(ttl)
+        return self._access().commit(Write(operation, expected, text, lifetime, _name(step)))
+
+
+def _name(step: StepName | None) -> str:
+    return "" if step is None else step_name(step)
 
 
 def _expected(version: int | None) -> Expected:

@@ -6,9 +6,10 @@
 from dataclasses import asdict
 from typing import Any
 
-from ..features import call_ids
+from ..calls import call_ids
 from ..job import Job, Stopped
-from .access import Write
+from ..steps import enclosing_step
+from .access import Operation, Write
 from .errors import AlreadyExists, NotFound, StateError, Unavailable, VersionConflict
 from .settings import Settings
 from .values import Versioned
@@ -24,17 +25,17 @@ _ERRORS: dict[str, type[Exception]] = {
 class WorkerAccess:
     def __init__(self, job: Job, kind: str, id: str) -> None:
         self._job = job
-        self._document = {"kind": kind, "document": id}
+        self._document = {"kind": kind, "document": id, "within": enclosing_step(job)}
 
     def read(self, fresh: bool) -> Versioned[str] | None:
         stored = _call(self._job, action="read", fresh=fresh, **self._document)
         return None if stored is None else Versioned(**stored)
 
-    def is_applied(self, step: str) -> bool:
-        return bool(_call(self._job, action="is_applied", step=step, **self._document))
+    def is_applied(self, step: str, operation: Operation | None) -> bool:
+        return bool(_call(self._job, action="is_applied", step=step, operation=operation, **self._document))
 
     def commit(self, write: Write) -> int:
-        return int(_call(self._job, **asdict(write), **self._document))
+        return int(_call(self._job, action=write.action, **asdict(write), **self._document))
 
 
 def settings_of_worker(job: Job) -> Settings:

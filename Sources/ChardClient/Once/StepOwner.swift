@@ -1,0 +1,43 @@
+import CeleryProtocol
+import OrderedCollections
+
+/// Which tasks share the name of a step in `TaskContext.once`.
+public enum OnceScope: String, Sendable {
+    /// Tasks of the same tenant and the same gateway client.
+    case client
+    /// Tasks of the same tenant, whoever sent them.
+    case tenant
+    /// All tasks. Use it for names that are unique across tenants.
+    case global
+}
+
+/// The tenant and the gateway client that a step belongs to.
+package struct StepOwner: Sendable, Hashable {
+    private static let (tenantHeader, clientHeader) = ("tenant_id", "chard_client")
+
+    /// As the message has them.
+    package private(set) var headers: CeleryMap = [:]
+
+    package init(header: (String) -> CeleryValue? = { _ in .none }) {
+        for name in [Self.tenantHeader, Self.clientHeader] {
+            if let value = header(name), !value.isNull { headers[name] = value }
+        }
+    }
+
+    package var tenant: String? { text(Self.tenantHeader) }
+    package var client: String? { text(Self.clientHeader) }
+
+    /// Equal for the tenants 7 and "7". Nil if there is no owner.
+    package var identity: [UInt8]? {
+        guard !headers.isEmpty else { return nil }
+        return JSONWriter.bytes(CeleryValue.array([tenant, client].map { $0.map(CeleryValue.string) ?? .null }))
+    }
+
+    package func within(_ scope: OnceScope) -> StepOwner {
+        StepOwner { scope == .client || scope == .tenant && $0 == Self.tenantHeader ? headers[$0] : .none }
+    }
+
+    private func text(_ name: String) -> String? {
+        headers[name].map { AgentID.text($0) ?? String(decoding: JSONWriter.bytes($0), as: UTF8.self) }
+    }
+}

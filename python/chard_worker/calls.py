@@ -1,0 +1,48 @@
+"""Calls from a task to the worker. `Sources/ChardEngine/Python/PythonCalls.swift` answers them."""
+
+import itertools
+from typing import Any
+from uuid import UUID
+
+from .job import Job, Stopped, current_job
+
+call_ids = itertools.count(1)
+
+
+class ChardError(Exception):
+    """The worker could not do what the task asked for."""
+
+    # Stored failures name the module.
+    __module__ = "chard_worker.features"
+
+
+def running_job() -> Job:
+    job = current_job.get()
+    if job is None:
+        raise ChardError(
+            "checkpoints and once need a task that runs under `chard -A APP worker`, and this thread knows of none. "
+            "If the task has started this thread, run its function with `contextvars.copy_context().run`"
+        )
+    return job
+
+
+def call(job: Job, name: str, **fields: Any) -> Any:
+    reply = job.pool.call(job, {"id": next(call_ids), "name": name, **fields})
+    if reply.get("error") == "superseded":
+        raise Stopped(1)
+    if reply.get("error"):
+        raise ChardError(reply["text"])
+    return reply["value"]
+
+
+def step_name(name: object) -> str:
+    """The name of a `once` step or of a session write, as the worker gets it."""
+    if isinstance(name, bool) or not isinstance(name, str | int | UUID):
+        raise TypeError(f"the name of a step must be a string, an integer or a UUID, not {type(name).__name__}")
+    # An enum prints differently in each version of Python.
+    text = str.__str__(name) if isinstance(name, str) else str(int(name) if isinstance(name, int) else name)
+    try:
+        text.encode()
+    except UnicodeEncodeError:
+        raise ValueError(f"the name of a step must be valid Unicode, but {text!r} has a lone surrogate") from None
+    return text

@@ -1,0 +1,79 @@
+"""Names a task's writes as Chard's worker does, so that either worker recognizes the writes of the other.
+
+`WriteNumbers.swift` and `TaskRun+Writes.swift` in `Sources/ChardEngine/Sessions` are the counterpart.
+"""
+
+import hashlib
+import re
+import threading
+from collections import Counter
+from typing import Any, NamedTuple
+from uuid import uuid4
+
+from .access import Operation
+
+_UUID = re.compile(r"[0-9a-f]{32}|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)
+
+
+class Series(NamedTuple):
+    """What a write is counted with."""
+
+    key: str
+    operation: Operation
+    step: str
+    #: The `once` step that makes the write.
+    within: str = ""
+
+
+class TaskWrites:
+    """The writes of one run."""
+
+    def __init__(self, request: Any) -> None:
+        nesting = request.get("replaced_task_nesting") or 0
+        arguments = f"{request.get('argsrepr') or ''} {request.get('kwargsrepr') or ''}"
+        self._writer = f"{request.id} {request.retries} {request.get('task')} {nesting} {arguments}"
+        # A Chard worker marks its copy of a message that may have been started.
+        is_repeat = (request.delivery_info or {}).get("redelivered") or request.get("x-chard-again")
+        self.delivery = "repeat" if is_repeat else "first"
+        self._former_writer = f"{request.id} {request.retries}" if is_repeat else None
+        self._counts: Counter[tuple[str, str]] = Counter()
+        #: Format 3 counted only by key and name.
+        self._former_counts: Counter[tuple[str, str]] = Counter()
+        self._is_named = True
+        #: Threads of one task must not take the same name.
+        self.lock = threading.Lock()
+        if not _UUID.fullmatch(str(request.id)):
+            # A custom ID is often reused.
+            self.stop_matching()
+
+    @classmethod
+    def of(cls, request: Any) -> "TaskWrites":
+        writes: TaskWrites = vars(request).setdefault("_chard_writes", cls(request))
+        return writes
+
+    def stop_matching(self) -> None:
+        """The run cannot tell which writes an earlier delivery has made. Repeating one is better than dropping one."""
+        if self._is_named:
+            self._writer, self._former_writer, self._is_named = str(uuid4()), None, False
+
+    def next_ids(self, series: Series) -> tuple[str, str]:
+        """The write's ID, and the one that format 3 gave it."""
+        name = _name(series)
+        id = _id(self._writer, name, self._counts[series.key, name])
+        if self._former_writer is None or series.within:
+            return id, ""
+        return id, _id(self._former_writer, series.step, self._former_counts[series.key, series.step])
+
+    def count(self, series: Series) -> None:
+        self._counts[series.key, _name(series)] += 1
+        self._former_counts[series.key, series.step] += 1
+
+
+def _name(series: Series) -> str:
+    """The first line is for the last checkpoint, which only Chard's worker knows."""
+    return f"\n{series.within}\n" + (f"step {series.step}" if series.step else series.operation)
+
+
+def _id(writer: str, name: str, number: int) -> str:
+    text = f"{writer}\n{name}\n{number}"
+    return hashlib.md5(text.encode(errors="replace"), usedforsecurity=False).hexdigest()[:16]
