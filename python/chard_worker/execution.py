@@ -19,7 +19,19 @@ from kombu.exceptions import ContentDisallowed
 from kombu.serialization import prepare_accept_content
 from kombu.utils.encoding import safe_repr
 
-from . import channel, chords, confirms, handover, monitor_log, outages, retry_state, shortcuts, signing, worker_state
+from . import (
+    channel,
+    chords,
+    confirms,
+    handover,
+    ignored_steps,
+    monitor_log,
+    outages,
+    retry_state,
+    shortcuts,
+    signing,
+    worker_state,
+)
 from .celery_request import RecordedRequest, has_own_request
 from .channel import End
 from .job import Job, current_job
@@ -90,6 +102,7 @@ class Executor:
             _notify(recorded.request.on_failure, _storable_info(error))
             return End(channel.FAILED, recorded.answer, safe_repr(error), traceback.format_exc())
         finally:
+            job.has_ended = True
             current_job.reset(token)
 
     def _trace(self, job: Job, message: Message) -> End:
@@ -114,6 +127,8 @@ class Executor:
         recorded = recorded or RecordedRequest(task, message, self._hostname, bool(flags & channel.LATE))
         _notify(recorded.request.on_success, (1, value, runtime))
         kind, cause = _KINDS.get(info.state, channel.FAILED), info.retval
+        if kind == channel.IGNORED:
+            ignored_steps.report(task, request, cause)
         if kind == channel.RETRIED:
             return End(kind, recorded.answer, safe_repr(cause.exc), value.traceback, delay=_seconds_until(cause.when))
         # Without late acknowledgement Celery drops a rejected message. Chard keeps it as a dead letter.

@@ -31,6 +31,7 @@ package enum Execution {
         case let rejected as TaskRejected: return .rejected(rejected)
         case let error as SharedStateError where error.kind == .staleOwner && run.known.rules.delivery != .atMostOnce:
             return .rejected(TaskRejected(error.description, requeue: true))
+        case is TaskIgnored where isProcessStep(run.message): return failed(ignoredStep, run)
         case is TaskIgnored: return .ignored
         case let replaced as TaskReplaced: return .replaced(replaced.signature)
         case let retry as TaskRetry: return outcome(of: retry, run)
@@ -41,6 +42,17 @@ package enum Execution {
             guard policy.retries(error) else { return failed(ExceptionRecord(error, run), run) }
             return outcome(of: TaskRetry(delay: nil, cause: error, maxRetries: nil), run)
         }
+    }
+
+    /// An ignored task runs no callback, so its durable process would wait for ever. As `ignored_steps.py` for Python.
+    private static func isProcessStep(_ message: TaskMessage) -> Bool {
+        // The task that starts a process passes its callbacks on.
+        guard !message.name.hasPrefix("chard.process.") else { return false }
+        return (try? message.body.embed)?.errbacks.contains { $0.task == "chard.process.failed" } == true
+    }
+
+    private static var ignoredStep: ExceptionRecord {
+        ExceptionRecord(module: "celery.exceptions", type: "Ignore", message: ["the step was ignored, so it has no result"])
     }
 
     private static func outcome(of retry: TaskRetry, _ run: TaskRun) -> Outcome {

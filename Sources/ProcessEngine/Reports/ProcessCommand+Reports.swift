@@ -6,7 +6,7 @@ extension ProcessCommand {
     /// The task was interrupted, or its result was lost after it had returned.
     private static let doubtfulClasses: Set = [
         "WorkerLostError", "Terminated", "TimeLimitExceeded", "SoftTimeLimitExceeded", "TaskRevokedError",
-        "EncodeError", "EncodingError", "QueueNotFound", "BackendStoreError",
+        "EncodeError", "EncodingError", "QueueNotFound", "BackendStoreError", "Ignore", "InDoubt", "OnceError",
     ]
     /// Their errors usually mean that the callback could not be published.
     private static let brokerPackages: Set<Substring> = ["kombu", "amqp"]

@@ -52,6 +52,14 @@ struct ExecutionTests {
         }
     }
 
+    @Test func anIgnoredStepOfADurableProcessFails() async throws {
+        let task = RegisteredTask(name: "examples.add", options: TaskOptions()) { _ in throw TaskIgnored() }
+        let links = DraftLinks.values(Embed(errbacks: [Signature("chard.process.failed")]))
+        let run = TestRun.make(try .sample { $0.links = links }, task: task)
+        let outcome = await Execution.execute(run, TaskContext(run: run, services: try TestRun.core().services))
+        #expect(Self.text(outcome).hasPrefix("failed Ignore("))
+    }
+
     @Test func valuesAndSignals() async throws {
         #expect(try await outcome { _ in Array("[1]".utf8) } == "succeeded [1]")
         #expect(try await outcome { _ in throw TaskIgnored() } == "ignored")
