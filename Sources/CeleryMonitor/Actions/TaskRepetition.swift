@@ -79,6 +79,8 @@ struct TaskRepetition: Sendable {
         var options = SendOptions(queue: queue)
         options.id = claim.newID
         do {
+            // Without its tenant and client, the task would not find the steps that it has done.
+            options.headers = try await monitor.celery.onceStore?.owner(ofTask: id).headers ?? [:]
             let new = try await monitor.celery.send(name, args: args, kwargs: kwargs, options).id
             // A unique task gets the ID of its duplicate.
             if new != claim.newID { try? await monitor.history.amend(claim, of: id, newID: new) }

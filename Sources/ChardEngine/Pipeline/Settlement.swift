@@ -245,6 +245,7 @@ package final class Settlement: WorkerPart {
 
     private func conclude(_ report: RunReport, of run: TaskRun) {
         services.releaseCheckpoint(of: run, after: report.outcome)
+        services.rememberOwner(of: run, after: report.outcome)
         if report.outcome.retryDelay == nil { events.ended(run, report) }
         observer?.ended(run.message.id, report.outcome)
     }
