@@ -16,6 +16,8 @@ package struct Monitor: Sendable {
     let broker: BrokerWatch
     /// The tasks that pauses and concurrency limits hold.
     let holds: HoldWatch
+    /// The `once` steps in doubt.
+    let doubts = DoubtWatch()
     /// Everything that shows user data passes it through this.
     let redaction: Redaction
     /// The values of recent tasks' redacted arguments.

@@ -126,6 +126,7 @@ package struct MonitorServer: Service {
             MonitorPart(name: "alerts") { await monitor.alerts.run(monitor) },
             MonitorPart(name: "broker") { await monitor.broker.run() },
             MonitorPart(name: "holds") { await monitor.holds.run() },
+            MonitorPart(name: "doubts") { await monitor.doubts.run(monitor) },
             MonitorPart(name: "dependencies") { await monitor.dependencies.run() },
             MonitorPart(name: "services") { await monitor.services.run() },
             MonitorPart(name: "deeds") { await DeedFeed(monitor: monitor).run() },

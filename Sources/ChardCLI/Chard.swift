@@ -27,7 +27,8 @@ struct Chard: AsyncParsableCommand {
             RelayCommand.self, ProcessesCommand.self, AutoscaleCommand.self,
             DocumentCommand<SessionKind>.self, DocumentCommand<AgentKind>.self, WeightsCommand.self, MetricCommand.self,
             StatusCommand.self, InspectCommand.self, ControlCommand.self,
-            EventsCommand.self, DeadCommand.self, PartitionsCommand.self, ShardsCommand.self, MonitorCommand.self,
+            EventsCommand.self, DeadCommand.self, OnceCommand.self, PartitionsCommand.self,
+            ShardsCommand.self, MonitorCommand.self,
             GatewayCommand.self, EncryptionCommand.self, ProbeCommand.self,
         ]
     )

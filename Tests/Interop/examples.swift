@@ -60,6 +60,7 @@ let body = Sum.s()
 let error: any Error = StorageTimeout()
 
 struct Bank: Sendable {
+    struct Timeout: Error {}
     func charge(_ order: Int) async throws -> String { "" }
     func receipt(of order: Int) async throws -> String? { nil }
 }

@@ -14,6 +14,7 @@ from urllib.parse import quote
 from zoneinfo import ZoneInfo
 
 import pytest
+import redis
 from conftest import CHARD
 from support import autoscaler_history, catalogue, consul, sites
 from support.dead_letters import dead_letter
@@ -312,7 +313,7 @@ class TestQueuePages:
 class TestDeadLettersAutoscalerFlowAndSessions:
     pages = ["/dead-letters", f"/dead-letters/{DEAD}", f"/dead-letters/{DEAD}/{{unknown}}",
              f"/dead-letters/{DEAD}/{{broken}}", f"/dead-letters/{DEAD}/{{rejected}}", "/autoscaler", "/flow",
-             "/sessions?id=shown"]
+             "/sessions?id=shown", "/doubts"]
 
     @staticmethod
     @contextmanager
@@ -327,6 +328,15 @@ class TestDeadLettersAutoscalerFlowAndSessions:
             with EventSender(house.broker, house.monitor) as sender:
                 autoscaler_history.report_an_hour(sender, house.monitor)
             yield house
+
+    @staticmethod
+    def leave_a_step_in_doubt(house):
+        step = {"token": "t1", "until": 0, "name": "<b>charge</b>-7", "task": "shop.charge", "id": uuid.uuid4().hex,
+                "tenant": 7, "client": "shop", "since": int(time.time() * 1000)}
+        with redis.Redis.from_url(house.backend) as store:
+            store.hset("chard-once-shown", mapping=step)
+            store.zadd("chard-once.unfinished", {"t1 chard-once-shown": 2 * step["since"]})
+        assert "charge&lt;/b&gt;-7" in house.monitor.get("/doubts").text
 
     @staticmethod
     def cache_a_session(house):
@@ -360,6 +370,7 @@ class TestDeadLettersAutoscalerFlowAndSessions:
     def test_they_are_accessible(self, house, browser):
         with self.held_tasks(house):
             self.cache_a_session(house)
+            self.leave_a_step_in_doubt(house)
             with EventSender(house.broker) as sender:
                 sender.send(autoscaler_history.last())
             assert_accessible(browser, house.url, self.pages, **house.letters)
@@ -474,7 +485,8 @@ class TestShardsPage:
 class TestEmptyPages:
     site = sites.empty
     pages = ["/", "/queues", "/workers", "/tasks", "/workflows", "/processes", "/dead-letters", "/schedules", "/flow",
-             "/alerts", "/audit", "/sessions", "/shards", "/services", "/autoscaler", "/broker", "/dependencies"]
+             "/alerts", "/audit", "/sessions", "/shards", "/services", "/autoscaler", "/broker", "/dependencies",
+             "/doubts"]
 
     def test_they_are_accessible(self, house, browser):
         assert_accessible(browser, house.url, self.pages, name="empty")

@@ -16,6 +16,7 @@ from types import SimpleNamespace
 
 import psycopg
 import pytest
+import redis
 import yaml
 from conftest import CHARD, Command, Workers, clean_environment
 from gateway_support import KEY, digest, running_gateway
@@ -52,6 +53,10 @@ APP = """
             raise self.retry(exc=ValueError(value), countdown=0)
         get_task_logger("busy").warning(value)
         return chard_worker.once("step-" + self.request.id, chard_worker.last_checkpoint)
+
+    @app.task(name="unsure")
+    def unsure():
+        return chard_worker.once("unsure", lambda: 1 / 0, doubt_on=ZeroDivisionError)
 
     @app.task(name="fail")
     def fail(value):
@@ -213,6 +218,14 @@ def test_commands_decrypt(site, ids):
     assert "order" in site.chard("process", "list", "keep", "--where", f"card={MARKER}")[0]
     site.chard("beat", "set", "nightly", f"{{task: echo, schedule: {{every: 1d}}, args: [{MARKER}]}}")
     assert MARKER in site.chard("beat", "list", "--json")[0]
+
+
+def test_a_resolved_step_is_encrypted(site):
+    assert client(site, "out = type(unsure.delay().get(60, propagate=False)).__name__") == "ZeroDivisionError"
+    site.chard("once", "resolve", "unsure", "--done", json.dumps(MARKER))
+    assert client(site, "out = unsure.delay().get(60)") == MARKER
+    with redis.Redis.from_url(site.backend) as store:
+        assert store.hget(f"{site.name}_chard-once-unsure", "answer").startswith(b"chard:1:")
 
 
 def test_the_monitor_shows_encrypted_tasks(site, ids):

@@ -13,6 +13,7 @@ pytestmark = pytest.mark.chard
 ADVICE = {
     "/": "chard worker -E", "/queues": "chard topology apply", "/dead-letters": "A message is dead-lettered if",
     "/schedules": "beat.entries", "/flow": "No tasks are paused", "/sessions": "No worker holds sessions",
+    "/doubts": "No step is in doubt",
 }
 
 

@@ -52,6 +52,19 @@ extension HeldCounts {
     }
 }
 
+extension DoubtfulStep {
+    func redacted(_ redaction: Redaction) -> DoubtfulStep {
+        var shown = self
+        (shown.name, shown.tenant) = (redaction.text(name), redaction.text(tenant))
+        return shown
+    }
+
+    /// For commands, which have no monitor.
+    package func redacted(as configuration: WorkerConfiguration) -> DoubtfulStep {
+        redacted(configuration.section(MonitorSettings.self).redaction)
+    }
+}
+
 extension MonitorSettings {
     var redaction: Redaction { Redaction(redactedFields) }
 }

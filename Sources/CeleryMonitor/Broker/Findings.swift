@@ -82,5 +82,5 @@ final class FindingsKeeper: Sendable {
 func findings(_ monitor: Monitor) async -> [Finding] {
     let causes = monitor.dependencies.all.compactMap(\.finding) + monitor.pauseFindings
     let others = monitor.history.findings + (await monitor.broker.findings.findings(monitor))
-    return (causes + others).sorted { $0.severity > $1.severity }
+    return (causes + others + FindingRules.doubts(monitor.doubts.current)).sorted { $0.severity > $1.severity }
 }

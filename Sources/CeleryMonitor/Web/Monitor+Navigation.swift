@@ -13,6 +13,7 @@ extension Monitor {
         case .services: services.agent != nil
         case .autoscaler: history.hasAutoscaler.load(ordering: .relaxed)
         case .sessions: celery.stateStore != nil
+        case .doubts: !doubts.current.isEmpty
         case .shards: shards != nil
         // With Redis, the first schedule can be created on the page.
         case .schedules: celery.results?.client != nil || !celery.configuration.beat.entries.isEmpty

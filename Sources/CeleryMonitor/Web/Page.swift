@@ -34,6 +34,7 @@ enum Section: String, CaseIterable, Sendable {
     case overview
     case queues, tasks, failures, workflows, processes, approvals, schedules, flow, sessions
     case deadLetters = "dead-letters"
+    case doubts
     case workers, broker, services, autoscaler, shards
     case alerts, audit
 
@@ -50,6 +51,7 @@ enum Section: String, CaseIterable, Sendable {
     var title: String {
         switch self {
         case .deadLetters: "Dead letters"
+        case .doubts: "Steps in doubt"
         default: rawValue.prefix(1).uppercased() + rawValue.dropFirst()
         }
     }

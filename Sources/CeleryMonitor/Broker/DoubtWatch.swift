@@ -1,0 +1,53 @@
+import CeleryWorker
+import ChardIO
+import Synchronization
+
+/// Looks for `once` steps in doubt in the background, so that the Overview and the menu do not wait for Redis.
+final class DoubtWatch: Sendable {
+    private static let timeout = Duration.seconds(5)
+
+    private let state = Mutex<(steps: [DoubtfulStep], time: Double)>(([], 0))
+
+    /// Not redacted. While Redis is unavailable, these are the last known steps.
+    var current: [DoubtfulStep] { state.withLock { $0.steps } }
+
+    func run(_ monitor: Monitor) async {
+        while monitor.celery.onceStore != nil, !Task.isCancelled {
+            // The check of Redis reports an outage.
+            _ = try? await withTimeout(Self.timeout, "listing steps in doubt") { try await self.look(monitor.celery) }
+            try? await Task.sleep(for: monitor.settings.brokerInterval)
+        }
+    }
+
+    /// Asks Redis now.
+    func look(_ celery: Celery) async throws -> [DoubtfulStep] {
+        let began = WallClock.seconds
+        let steps = try await celery.onceStore?.stepsInDoubt() ?? []
+        // A slower look that began earlier must not bring back a step that has just been resolved.
+        state.withLock { if began >= $0.time { $0 = (steps, began) } }
+        return steps
+    }
+}
+
+extension FindingRules {
+    static func doubts(_ steps: [DoubtfulStep]) -> [Finding] {
+        guard !steps.isEmpty else { return [] }
+        let isOne = steps.count == 1
+        return [
+            Finding(
+                severity: .warning,
+                text: "\(Format.number(steps.count, "step")) of once \(isOne ? "is" : "are") in doubt.",
+                advice: "Check whether \(isOne ? "it" : "each") took effect, and resolve it as done or as not done.",
+                link: DoubtsPage.path,
+                seen: steps.compactMap(\.since).min()
+            )
+        ]
+    }
+}
+
+extension Monitor {
+    /// A step's name is often made from its task's arguments.
+    func redacted(_ step: DoubtfulStep) -> DoubtfulStep {
+        step.redacted(redaction.hiding(step.taskID.flatMap { secrets[$0] }))
+    }
+}

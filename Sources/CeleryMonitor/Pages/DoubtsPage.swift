@@ -1,0 +1,68 @@
+import CeleryWorker
+
+/// The `once` steps that were interrupted, with forms that resolve them.
+struct DoubtsPage: Page {
+    struct Row: Sendable {
+        var stepID: String
+        var stepName: String
+        var reason: String
+        var tenant: String?
+        var client: String?
+        var taskName: String?
+        var taskPath: String?
+        var began: FormattedTime?
+    }
+
+    struct Model: Sendable {
+        var steps: [Row] = []
+        /// How many more there are, such as "3 newer steps".
+        var more: String?
+        var isConfigured: Bool
+        /// False while it is unknown.
+        var hasNone = false
+        var canOperate: Bool
+        var problem: String?
+    }
+
+    static let path = "/doubts"
+    static let template = "doubts"
+    static let section: Section? = .doubts
+    private static let mostRows = 100
+
+    private let canOperate: Bool
+
+    init(_ request: PageRequest) throws(PageError) { canOperate = !request.isReadOnly }
+
+    var topics: Set<Topic> { [.every(seconds: 5)] }
+
+    func title(_ model: Model) -> String { "Steps in doubt" }
+
+    func model(_ monitor: Monitor) async throws -> Model {
+        var model = Model(isConfigured: monitor.celery.onceStore != nil, canOperate: canOperate)
+        guard model.isConfigured else { return model }
+        do {
+            let steps = try await monitor.ask(.redis) { try await monitor.doubts.look(monitor.celery) }
+            model.steps = steps.prefix(Self.mostRows).map { Self.row(monitor.redacted($0)) }
+            model.hasNone = steps.isEmpty
+            if steps.count > Self.mostRows { model.more = Format.number(steps.count - Self.mostRows, "newer step") }
+        } catch is DependencyUnavailable {
+            // The page gets a note about the dependency.
+        } catch {
+            model.problem = "Cannot list the steps: " + monitor.redaction.text("\(error)")
+        }
+        return model
+    }
+
+    private static func row(_ step: DoubtfulStep) -> Row {
+        Row(
+            stepID: step.id,
+            stepName: Format.short(step.name, 300),
+            reason: step.reason,
+            tenant: step.tenant,
+            client: step.client,
+            taskName: step.task,
+            taskPath: step.taskID.map { "/tasks/\(Format.path($0))" },
+            began: step.since.map { Format.time($0) }
+        )
+    }
+}
