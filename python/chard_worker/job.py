@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, Protocol
 
@@ -49,6 +50,7 @@ class Job:
         self.pool = pool
         #: The `once` steps that are running.
         self.open_steps: list[str] = []
+        self.began = time.time()
 
 
 current_job: ContextVar[Job | None] = ContextVar("chard_job", default=None)

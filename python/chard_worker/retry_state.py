@@ -1,15 +1,24 @@
-"""Keeps a late RETRY from overwriting the SUCCESS of the next attempt in Redis.
+"""Keeps a late RETRY from overwriting the final state of the next attempt in Redis.
 
 Celery sends the retry first, and then reads the state and writes RETRY in two steps. Without a countdown, Chard often
-finishes the next attempt between those steps.
+ends the next attempt before that write.
 """
 
 import sys
+from datetime import datetime, timezone
 from typing import Any
 
+from .job import current_job
+
 _RETRY = '{"status": "RETRY"'
+#: Returns a FAILURE or REVOKED instead of overwriting it, unless it is the third argument.
 _STORE = """
-if redis.call('GETRANGE', KEYS[1], 0, 19) == '{"status": "SUCCESS"' then return end
+local status = string.match(redis.call('GETRANGE', KEYS[1], 0, 19), '^{"status": "(%u+)"')
+if status == 'SUCCESS' then return end
+if status == 'FAILURE' or status == 'REVOKED' then
+  local stored = redis.call('GET', KEYS[1])
+  if stored ~= ARGV[3] then return stored end
+end
 if ARGV[2] == '0' then redis.call('SET', KEYS[1], ARGV[1]) else redis.call('SETEX', KEYS[1], ARGV[2], ARGV[1]) end
 redis.call('PUBLISH', KEYS[1], ARGV[1])
 """
@@ -25,6 +34,18 @@ def install(backend: Any) -> None:
     def store(self: Any, key: Any, value: Any, *args: Any, **kwargs: Any) -> Any:
         if not (isinstance(value, str) and value.startswith(_RETRY)):
             return original(self, key, value, *args, **kwargs)
-        return self.client.eval(_STORE, 1, key, value, int(self.expires or 0))
+        arguments = _STORE, 1, key, value, int(self.expires or 0)
+        final = self.client.eval(*arguments, "")
+        # That of an earlier message with the same ID, such as a failed job that was sent again.
+        if final and not _is_newer_than_job(self.decode(final).get("date_done")):
+            self.client.eval(*arguments, final)
 
     module.RedisBackend._set = store
+
+
+def _is_newer_than_job(date: str | datetime | None) -> bool:
+    job = current_job.get()
+    if job is None or not date:
+        return False
+    done = datetime.fromisoformat(date) if isinstance(date, str) else date
+    return done.replace(tzinfo=done.tzinfo or timezone.utc).timestamp() >= job.began

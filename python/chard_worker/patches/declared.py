@@ -250,7 +250,7 @@ WORKER = (*_COMMAND_LINE, *_SETTINGS, *_CHILDREN, *_MAIN_PROCESS, *_TRACER, *_ME
 REDIS = (
     Entry("celery.backends.redis:RedisBackend.__init__", "connect to the app's Redis", uses="connparams"),
     Entry("celery.backends.redis:SentinelBackend", "connect to the app's Redis"),
-    Entry("celery.backends.redis:RedisBackend._set", "keep RETRY from overwriting SUCCESS", "self key value"),
+    Entry("celery.backends.redis:RedisBackend._set", "keep RETRY from overwriting an end", "self key value"),
     Entry(
         "celery.backends.redis:RedisBackend.on_chord_part_return", "count a chord's part", "self request state result"
     ),
