@@ -167,3 +167,12 @@ def test_the_main_process_completes_the_chord_or_requeues_its_last_part(redis_ap
     assert (end.answer, scene.run()) == (
         (channel.ACKNOWLEDGE, [[5, 10]]) if CELERY >= (5, 7) else (channel.REQUEUE, [])
     )
+
+
+@pytest.mark.parametrize("ending", [("hard_limit", 5), ("revoked", "terminated", 15)], ids=["time limit", "terminate"])
+def test_a_chord_ends_if_its_last_part_is_stopped_while_it_sends_the_callback(redis_app, without_cleanup, ending):
+    scene, (name, *arguments) = Scene(redis_app), ending
+    last = crash_before_the_callback(scene)
+    getattr(Endings(worker_of(redis_app), {"application/json"}), name)(last.message(), *arguments, late=True)
+    # Without claims, the part's second count ends the chord.
+    assert scene.run() == [[5, 10]]

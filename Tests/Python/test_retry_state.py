@@ -40,7 +40,9 @@ def test_otherwise_retry_is_stored_and_published_as_by_celery(redis_app, redis, 
 @pytest.mark.parametrize("is_encrypted", [False, True])
 @pytest.mark.parametrize("state", ["FAILURE", "REVOKED"])
 @pytest.mark.parametrize("is_of_next_attempt", [False, True])
-def test_retry_replaces_only_the_end_of_an_earlier_message(redis_app, key_file, is_encrypted, state, is_of_next_attempt):
+def test_retry_replaces_only_the_end_of_an_earlier_message(
+    redis_app, key_file, is_encrypted, state, is_of_next_attempt
+):
     if is_encrypted:
         encryption.setup(redis_app, key_file)
 

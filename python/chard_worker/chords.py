@@ -32,6 +32,12 @@ def count_again(backend: Any, request: Any) -> None:
         backend.on_chord_part_return(request, states.SUCCESS, backend.get_task_meta(request.id)["result"])
 
 
+def finish_stopped_part(backend: Any, request: Any) -> None:
+    """A time limit or `terminate` can stop a part that has stored its success, while it is sending the callback."""
+    if request.chord and _has_claims(backend) and backend.get_task_meta(request.id)["status"] == states.SUCCESS:
+        count_again(backend, request)
+
+
 def revoke_chain(backend: Any, request: Any, reason: str, stores: bool) -> None:
     """For a revoked task in a chain that is a chord's part. Celery counts such a part only after a failure."""
     if not request.chord and any(step.get("options", {}).get("chord") for step in request.chain or ()):

@@ -50,6 +50,8 @@ class Endings:
             request.on_timeout(False, limit)
             if not _TIMEOUT_RUNS_HANDLERS:
                 _run_handlers(request, error, sends_signal=True)
+            if late:
+                chords.finish_stopped_part(request.task.backend, request._context)
         return End(channel.FAILED, recorded.answer, safe_repr(error))
 
     def lost(self, message: Message, exception: dict[str, Any], late: bool, requeues: bool, began: float) -> End:
@@ -93,6 +95,8 @@ class Endings:
         request = self._request(message).request
         request._announce_revoked(reason, signal is not None, signum, reason == "expired")
         chords.revoke_chain(request.task.backend, request._context, reason, request.store_errors)
+        if late and signal is not None:
+            chords.finish_stopped_part(request.task.backend, request._context)
         return End(channel.REVOKED, text=reason)
 
     def mark_revoked(self, ids: list[str]) -> None:
