@@ -46,6 +46,7 @@ def run(mode: str, arguments: list[str]) -> NoReturn:
         if is_daemon:
             _load_daemon(line, loader, serves=mode == "run")
         elif mode == "gateway":
+            patches.verify(patches.GATEWAY)
             # Not before: importing it patches Celery's producer.
             from . import gateway
 

@@ -9,10 +9,19 @@ from collections.abc import Iterable
 
 from celery.exceptions import ImproperlyConfigured
 
-from .declared import DURABLE_PROCESSES, ENCRYPTION, OUTBOX, REDIS, SIGNING, TESTED, WORKER
+from .declared import DURABLE_PROCESSES, ENCRYPTION, GATEWAY, OUTBOX, REDIS, SIGNING, TESTED, WORKER
 from .entry import Entry
 
-__all__ = ["DURABLE_PROCESSES", "ENCRYPTION", "OUTBOX", "SIGNING", "IncompatibleLibrary", "verify", "verify_loaded_app"]
+__all__ = [
+    "DURABLE_PROCESSES",
+    "ENCRYPTION",
+    "GATEWAY",
+    "OUTBOX",
+    "SIGNING",
+    "IncompatibleLibrary",
+    "verify",
+    "verify_loaded_app",
+]
 
 
 class IncompatibleLibrary(ImproperlyConfigured):  # type: ignore[misc]

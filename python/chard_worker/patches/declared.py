@@ -321,5 +321,13 @@ OUTBOX = (
     Entry("kombu.transport.base:to_rabbitmq_queue_arguments", "record messages for the outbox", "arguments"),
 )
 
+#: For `chard_worker.gateway`, which needs `OUTBOX` too.
+GATEWAY = (
+    Entry("celery.result:denied_join_result", "send tasks without subscribing to their results"),
+    Entry("celery.backends.rpc:RPCBackend.destination_for", "receive results over rpc://", uses="reply_to"),
+    Entry("celery.backends.base:Backend.meta_from_decoded", "read stored exceptions", "self meta", exact=True),
+    Entry("celery.app.routes:Router.lookup_route", "route tasks that the app lacks", "self name args kwargs options"),
+)
+
 #: For `chard_worker.processes`.
 DURABLE_PROCESSES = (Entry("kombu:Connection._reraise_as_library_errors", "report broker errors", "self"),)
