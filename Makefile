@@ -1,9 +1,9 @@
 # Everything here installs what it needs and runs its own RabbitMQ and Redis on loopback; see scripts/.
 .DEFAULT_GOAL := help
-.PHONY: help run demo test lint test-cluster test-versions conformance soak fuzz bench build package wheel format clean install services-up services-down services-status
+.PHONY: help run demo test lint test-cluster test-versions test-combinations conformance soak fuzz bench build package wheel format clean install services-up services-down services-status
 
 help: ## List these targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 run: ## Start RabbitMQ, Redis and a worker, send tasks from Python, and keep running until Ctrl-C (options: MODEL=real)
 	@scripts/run $(if $(MODEL),--model=$(MODEL))
@@ -22,6 +22,9 @@ test-cluster: ## Run the tests that need a cluster, Docker or Kubernetes (option
 
 test-versions: ## Run the compatibility tests against the servers of Debian 12 and 13, Valkey, Ollama and llama.cpp
 	@scripts/test versions
+
+test-combinations: ## Run every pair of features, senders, endings, accidents and pools in a Python app (options: RUNS=solo)
+	@scripts/test combinations $(if $(RUNS),-k '$(RUNS)')
 
 soak: ## Run all task types while workers and servers fail, then verify every outcome (options: MINUTES=30 SOAK='--help')
 	@scripts/soak $(if $(MINUTES),--minutes $(MINUTES)) $(SOAK)

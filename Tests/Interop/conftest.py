@@ -52,7 +52,7 @@ ISOLATION = Isolation()
 # --- which tests run, how long, and what is told at the end -----------------------------------------------------------
 
 #: The files that take longest begin, so that the lanes end at about the same time.
-LONGEST = ("test_monitor_outages", "test_browser_pages", "test_python_lifecycle", "test_differential",
+LONGEST = ("test_combinations", "test_monitor_outages", "test_browser_pages", "test_python_lifecycle", "test_differential",
            "test_browser_incidents", "test_python_real_apps", "test_sessions", "test_monitor_broker", "test_processes",
            "test_delays", "test_python_tasks", "test_monitor_access", "test_python_operations", "test_monitor_alerts",
            "test_stack_files", "test_bad_input", "test_flow", "test_partitions", "test_troubles", "test_guarantees",
@@ -64,14 +64,14 @@ LONGEST = ("test_monitor_outages", "test_browser_pages", "test_python_lifecycle"
 
 def phase(item: pytest.Item) -> str:
     """When and beside what a test runs; see scripts/test."""
-    for mark in ("versions", "heavy", "load"):
+    for mark in ("versions", "combinations", "heavy", "load"):
         if item.get_closest_marker(mark):
             return mark
     return "alone" if "alone" in item.fixturenames else "lanes"
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--phases", help="run only these, separated by commas: lanes, alone, load, heavy, versions")
+    parser.addoption("--phases", help="run only these, separated by commas: lanes, alone, load, heavy, versions, combinations")
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -33,7 +33,7 @@ def python_problem(file, function):
     for owner in (module, getattr(module, function)):
         marks = getattr(owner, "pytestmark", [])
         for mark in marks if isinstance(marks, list) else [marks]:
-            if mark.name in ("versions", "skip", "xfail") or mark.name == "skipif" and mark.args[0]:
+            if mark.name in ("versions", "combinations", "skip", "xfail") or mark.name == "skipif" and mark.args[0]:
                 return f"is marked {mark.name}"
     return None
 
@@ -73,7 +73,8 @@ def test_a_test_outside_the_gate_is_noticed(name, reason):
     assert problem(name) == reason
 
 
-@pytest.mark.parametrize("mark", [pytest.mark.versions, pytest.mark.skip, pytest.mark.skipif(True, reason="")])
+@pytest.mark.parametrize("mark", [pytest.mark.versions, pytest.mark.combinations, pytest.mark.skip,
+                                  pytest.mark.skipif(True, reason="")])
 def test_a_mark_that_takes_a_test_out_of_the_gate_is_noticed(monkeypatch, mark):
     name = "test_docs.py::test_links_lead_somewhere"
     assert problem(name) is None

@@ -1,0 +1,46 @@
+"""Features, senders, endings, accidents, pools and neighbours in combination. See docs/development.md."""
+
+import contextlib
+
+import pytest
+from support.combinations import plan, rules, table
+from support.combinations.site import Site
+
+pytestmark = [pytest.mark.chard, pytest.mark.limit(600)]
+
+
+@pytest.fixture
+def check(proj, services, management):
+    def check(run, repeat, **options):
+        try:
+            with contextlib.closing(Site(run, proj, services, management, **options)) as site:
+                ledger = site.perform()
+            if problems := rules.report(run, ledger):
+                pytest.fail(problems, pytrace=False)
+        except BaseException:
+            print(f"run {run.name}", *run.cases, sep="\n  ")
+            print(f"The ledger and the logs are in {proj.folder}. To repeat this run: {repeat}")
+            raise
+
+    return check
+
+
+@pytest.mark.parametrize("run", plan.fixed_runs(), ids=lambda run: run.name)
+def test_a_fixed_run_keeps_the_promises(run, check):
+    check(run, f"scripts/test interop Tests/Interop/test_combinations.py -k {run.name}")
+
+
+@pytest.mark.combinations
+@pytest.mark.parametrize("run", plan.runs(), ids=lambda run: run.name)
+def test_every_run_keeps_the_promises(run, check, alone):
+    check(run, f"make test-combinations RUNS={run.name}", restarts_broker=True)
+
+
+@pytest.mark.parametrize("pair", table.REJECTED, ids="-".join)
+def test_a_pair_that_cannot_work_is_rejected_at_startup(pair, proj, services, management):
+    site = Site(plan.run_with(pair), proj, services, management)
+    with contextlib.closing(site):
+        site.configure()
+        worker = site.start_worker("first")
+        assert worker.wait(site.WAIT) == 1
+    assert table.REJECTED[pair] in worker.log()
