@@ -57,7 +57,10 @@ extension TaskMessage {
 
     /// The value of one header; nil if there is none of that name.
     public func header(_ name: String) -> CeleryValue? {
-        if let legacyHeaders { return legacyHeaders[name] }
+        if let legacyHeaders {
+            // Protocol 1 keeps the sender's own headers, such as the tenant, apart from the fields of its body.
+            return legacyHeaders[name] ?? (protocolVersion == .one ? legacyHeaders["headers"]?[name] : .none)
+        }
         guard let value = rawHeader(name) else { return nil }
         return try? AMQPTable.celeryValue(value, bytes)
     }
