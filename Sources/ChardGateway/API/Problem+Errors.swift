@@ -18,6 +18,7 @@ extension Problem {
                 switch error.code {
                 case .blocked: "the broker has blocked publishers"
                 case .nacked: "the broker rejected the task, possibly because its queue is full"
+                case .unroutable: "the task's route leads to no queue, which an operator must fix"
                 default: "the broker is unavailable"
                 }
         case is RedisError: reason = "Redis is unavailable"

@@ -116,7 +116,9 @@ final class AppProcess: Sendable {
             throw Problem(kind, "the app has not sent the task: \(reason.prefix(1000))")
         }
         guard let value = answer["value"] else {
-            throw Unavailable(description: answer["failed"]?.stringValue ?? "it has sent no reply")
+            let error = Unavailable(description: answer["failed"]?.stringValue ?? "it has sent no reply")
+            site.celery.troubles.note("gateway: calling the Celery app", error, isBypassed: true)
+            throw error
         }
         return value
     }

@@ -1,5 +1,6 @@
 """Builds a task's messages with the app's own `apply_async`. The gateway publishes them."""
 
+from contextvars import ContextVar
 from datetime import datetime
 from typing import Any
 
@@ -13,6 +14,8 @@ from ..outbox import recording
 from ..outbox.rows import Row
 
 logger = get_logger("chard.gateway")
+#: The name and the options of the task whose message has not been built yet.
+_expected: ContextVar[tuple[str, dict[str, Any]] | None] = ContextVar("chard_gateway_task", default=None)
 
 
 class Refused(Exception):
@@ -27,6 +30,8 @@ class Builder:
     def __init__(self, app: Any, reply_queue: Queue | None) -> None:
         self._app = app
         self._reply_queue = reply_queue
+        self._send_task = app.send_task
+        app.send_task = self._send_expected
 
     def build(self, task: str, call: str, options: dict[str, Any], own_queue: str | None) -> list[Row] | None:
         """The task's message and whatever else the app sends with it. None if the app has neither the task nor a route.
@@ -54,10 +59,20 @@ class Builder:
         return [own[0], *(row for row in rows if row is not own[0])]
 
     def _send(self, task: str, args: list[Any], kwargs: dict[str, Any], options: dict[str, Any]) -> None:
+        _expected.set((task, {**options, "headers": dict(options["headers"])}))
         if task in self._app.tasks:
             self._app.tasks[task].apply_async(args, kwargs, **options)
         else:
             self._app.send_task(task, args, kwargs, **options)
+
+    def _send_expected(self, name: str, *args: Any, **options: Any) -> Any:
+        """An overridden `apply_async` may drop or replace options, but the gateway depends on these."""
+        if (expected := _expected.get()) and expected[0] == name:
+            _expected.set(None)
+            own = expected[1]
+            options |= {key: own[key] for key in ("task_id", "ignore_result", "reply_to") if key in own}
+            options["headers"] = {**(options.get("headers") or {}), **own["headers"]}
+        return self._send_task(name, *args, **options)
 
     def _options(self, given: dict[str, Any], own_queue: str | None) -> dict[str, Any]:
         # Waiting, webhooks and the limit on tasks in flight all need a stored end.
