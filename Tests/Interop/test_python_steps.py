@@ -10,7 +10,7 @@ from conftest import CHARD, clean_environment
 from support.monitor import Monitor
 from support.python_apps import WAIT, ended
 from support.reader import Reader
-from support.waiting import eventually
+from support.waiting import eventually, stays
 
 pytestmark = pytest.mark.chard
 
@@ -23,7 +23,7 @@ def charge(self, order, scope="client"):
         note("charged", order)
         if not is_open():
             raise TimeoutError("hunter2")
-        return f"receipt of {self.request.get('tenant_id')}"
+        return f"receipt of {(self.request.headers or {}).get('tenant_id')}"
     return once(order, pay, doubt_on=TimeoutError, lifetime=600, scope=scope)
 
 @app.task(name="wait")
@@ -42,13 +42,54 @@ def failure(result):
     return type(ended(result).result).__name__
 
 
-def test_a_step_belongs_to_its_name_and_its_tenant(proj):
-    proj.write(CHARGE).open()
+@pytest.mark.parametrize("protocol", [1, 2])
+def test_a_step_belongs_to_its_name_and_its_tenant(proj, protocol):
+    proj.write(CHARGE, task_protocol=protocol).open()
     proj.start("-c", "1")
     for order, tenant in (7, "a"), (8, "a"), (7, "b"), (7, "a"):
         assert proj.call("charge", order, headers={"tenant_id": tenant}) == f"receipt of {tenant}"
     assert [proj.call("charge", 9, "global", headers={"tenant_id": one}) for one in "ab"] == ["receipt of a"] * 2
     assert proj.notes("charged") == [[7], [8], [7], [9]]
+
+
+@pytest.mark.parametrize("kind", ["coroutine", "thread"])
+def test_a_step_that_outlives_its_failed_neighbour_is_not_repeated_by_the_retry(proj, kind):
+    proj.write("""
+        import contextvars, threading
+        from chard_worker import once, once_async
+
+        def pay():
+            note("paying")
+            gate()
+            return "receipt"
+
+        def check():
+            note("checked")
+
+        def mail(task):
+            while not os.path.exists(FOLDER + "/notes"):
+                time.sleep(0.01)
+            if not task.request.retries:
+                note("failing")
+                raise ConnectionError()
+
+        @app.task(name="coroutine", bind=True, autoretry_for=[ConnectionError], default_retry_delay=0)
+        async def in_coroutine(self):
+            paying = once_async("pay", lambda: asyncio.to_thread(pay), in_doubt=check)
+            return (await asyncio.gather(paying, asyncio.to_thread(mail, self)))[0]
+
+        @app.task(name="thread", bind=True, autoretry_for=[ConnectionError], default_retry_delay=0)
+        def in_thread(self):
+            if not self.request.retries:
+                threading.Thread(target=contextvars.copy_context().run, args=(once, "pay", pay)).start()
+            mail(self)
+            return once("pay", pay, in_doubt=check)
+    """).start("-c", "2")
+    result = proj.send(kind)
+    proj.noted("failing")
+    stays(lambda: not proj.notes("checked"), 1, what="a step that is not in doubt")
+    proj.open()
+    assert (result.get(timeout=WAIT), proj.notes("paying"), proj.notes("checked")) == ("receipt", [[]], [])
 
 
 def test_more_async_tasks_wait_for_a_step_than_asyncio_has_threads(proj):

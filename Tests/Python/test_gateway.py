@@ -5,9 +5,11 @@ import uuid
 from base64 import b64decode
 
 import pytest
+from celery import Task, signals
 from celery.backends.cache import CacheBackend
 from chard_worker.gateway.results import Results
 from chard_worker.gateway.sending import Builder, Refused
+from support.tasks import Child, deliver
 
 ID = str(uuid.uuid4())
 
@@ -104,3 +106,35 @@ def test_a_cancel_never_replaces_an_end(app, stored, even_if_started, expected):
     app.backend.store_result(ID, ValueError() if stored == "RETRY" else None, stored)
     Results(app).mark_revoked("add", ID, even_if_started)
     assert state(app)["status"] == expected
+
+
+def test_an_overridden_apply_async_cannot_change_the_id_or_drop_the_tenant(app):
+    class Careless(Task):
+        def apply_async(self, args, kwargs, **_):
+            return super().apply_async(args, kwargs, task_id="mine", headers={"tenant_id": 0, "own": 1})
+
+    seen = []
+    signals.before_task_publish.connect(lambda headers, **_: seen.append(headers), weak=False)
+    app.task(name="add", base=Careless)(nothing)
+    [row] = Builder(app, None).build("add", json.dumps([[], {}, {"tenant_id": 7}]), {"task_id": ID}, None)
+    assert (row["task_id"], seen[0]["tenant_id"], seen[0]["own"]) == (ID, 7, 1)
+
+
+@pytest.mark.parametrize(
+    ("version", "options", "fails", "expected"),
+    [
+        ("8", {"headers": {"chard_client": "shop"}, "ignore_result": False}, False, "SUCCESS"),
+        ("8", {"parent_id": "replaced"}, False, "SUCCESS"),
+        ("8", {"parent_id": "replaced"}, True, "FAILURE"),
+        ("8", {}, False, "PENDING"),
+        ("4", {"parent_id": "replaced"}, False, "PENDING"),
+    ],
+)
+def test_only_the_gateways_tasks_are_stored_despite_ignore_result(app, version, options, fails, expected):
+    @app.task(ignore_result=True)
+    def quiet():
+        return 1 / (not fails)
+
+    task_id = ID[:14] + version + ID[15:]
+    Child(app).run(deliver(quiet.s(), task_id=task_id, root_id=task_id, **options))
+    assert app.backend.get_task_meta(task_id)["status"] == expected

@@ -1,5 +1,6 @@
 """Runs one task with Celery's own tracer, so that handlers, signals and instrumentation work unchanged."""
 
+import contextlib
 import contextvars
 import logging
 import os
@@ -12,7 +13,7 @@ from billiard.einfo import ExceptionInfo
 from celery import signals, states
 from celery.app import trace
 from celery.backends.base import Backend
-from celery.exceptions import InvalidTaskError, Reject, WorkerShutdown, WorkerTerminate
+from celery.exceptions import InvalidTaskError, Reject, SoftTimeLimitExceeded, WorkerShutdown, WorkerTerminate
 from celery.utils.log import get_logger
 from kombu import Exchange, Queue
 from kombu.exceptions import ContentDisallowed
@@ -23,6 +24,7 @@ from . import (
     channel,
     chords,
     confirms,
+    gateway_ends,
     handover,
     ignored_steps,
     monitor_log,
@@ -115,10 +117,14 @@ class Executor:
             try:
                 job.pool.enter(job)
                 value, info, runtime, text = task.__trace__(request["id"], request["args"], request["kwargs"], request)
+                if job.step_calls:
+                    _wait_for_steps(job)
             finally:
                 job.pool.leave(job)
         except Reject as error:
             value, info, runtime = ExceptionInfo(), trace.TraceInfo(states.REJECTED, error), None
+        if gateway_ends.is_unstored(task, request):
+            gateway_ends.store(task, request, value, info)
         if info is None:
             if recorded:
                 _notify(recorded.request.on_success, (0, text, runtime))
@@ -150,6 +156,13 @@ class Executor:
         if isinstance(error, (ContentDisallowed, InvalidTaskError)):
             signals.task_rejected.send(sender=None, message=message, exc=error)
         return End(channel.UNDECODABLE, channel.REJECT, safe_repr(error))
+
+
+def _wait_for_steps(job: Job) -> None:
+    """For steps in threads that the task has left running. The worker would put them in doubt while they still run."""
+    with contextlib.suppress(SoftTimeLimitExceeded):
+        while job.step_calls and not job.interruption:
+            time.sleep(0.01)
 
 
 def _notify(hook: Any, *arguments: Any) -> None:

@@ -57,23 +57,24 @@ def once(
     step = Step(name, work, in_doubt, lifetime, doubt_on, scope)
     if inspect.iscoroutinefunction(work) or inspect.iscoroutinefunction(in_doubt):
         raise TypeError("once cannot run an async function; use `await once_async(…)`")
-    try:
-        while step.state != "done":
-            step.begin()
-            if step.state == "wait":
-                if (asyncio._get_running_loop(), step.name) in _on_loops:
-                    raise ChardError(f"once would block the event loop that runs {step.name!r}; use once_async")
-                time.sleep(step.pause())
-            elif step.state != "done":
-                with step.running():
-                    result = in_doubt() if in_doubt and step.state == "doubt" else work()
-                    if inspect.iscoroutine(result):
-                        result.close()
-                        raise NotStarted("once cannot run a coroutine; use `await once_async(…)`")
-                step.report(result)
-    except BaseException as error:
-        step.give_up(error)
-        raise
+    with step.in_progress():
+        try:
+            while step.state != "done":
+                step.begin()
+                if step.state == "wait":
+                    if (asyncio._get_running_loop(), step.name) in _on_loops:
+                        raise ChardError(f"once would block the event loop that runs {step.name!r}; use once_async")
+                    time.sleep(step.pause())
+                elif step.state != "done":
+                    with step.running():
+                        result = in_doubt() if in_doubt and step.state == "doubt" else work()
+                        if inspect.iscoroutine(result):
+                            result.close()
+                            raise NotStarted("once cannot run a coroutine; use `await once_async(…)`")
+                    step.report(result)
+        except BaseException as error:
+            step.give_up(error)
+            raise
     return step.result
 
 
@@ -90,23 +91,24 @@ async def once_async(
     step = Step(name, work, in_doubt, lifetime, doubt_on, scope)
     entry = asyncio.get_running_loop(), step.name
     _on_loops.append(entry)
-    try:
-        while step.state != "done":
-            await in_own_thread(step.begin)
-            if step.state == "wait":
-                await asyncio.sleep(step.pause())
-            elif step.state != "done":
-                with step.running():
-                    result = in_doubt() if in_doubt and step.state == "doubt" else work()
-                    if inspect.isawaitable(result):
-                        result = await result
-                await in_own_thread(step.report, result)
-    except GeneratorExit:
-        # The coroutine cannot wait any more. The worker ends the step with its task.
-        raise
-    except BaseException as error:
-        await in_own_thread(step.give_up, error)
-        raise
-    finally:
-        _on_loops.remove(entry)
+    with step.in_progress(asyncio.current_task()):
+        try:
+            while step.state != "done":
+                await in_own_thread(step.begin)
+                if step.state == "wait":
+                    await asyncio.sleep(step.pause())
+                elif step.state != "done":
+                    with step.running():
+                        result = in_doubt() if in_doubt and step.state == "doubt" else work()
+                        if inspect.isawaitable(result):
+                            result = await result
+                    await in_own_thread(step.report, result)
+        except GeneratorExit:
+            # The coroutine cannot wait any more. The worker ends the step with its task.
+            raise
+        except BaseException as error:
+            await in_own_thread(step.give_up, error)
+            raise
+        finally:
+            _on_loops.remove(entry)
     return step.result

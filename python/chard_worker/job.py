@@ -50,6 +50,8 @@ class Job:
         self.pool = pool
         #: The `once` steps that are running.
         self.open_steps: list[str] = []
+        #: The calls of `once` that have not returned, each with its asyncio task if it has one.
+        self.step_calls: dict[object, Any] = {}
         self.began = time.time()
 
 

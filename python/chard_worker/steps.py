@@ -67,6 +67,15 @@ class Step:
         self.state = "new"
         self.result: Any = None
 
+    @contextlib.contextmanager
+    def in_progress(self, caller: "asyncio.Task[Any] | None" = None) -> Iterator[None]:
+        """Around the whole call. The task does not end before it."""
+        self._job.step_calls[self] = caller
+        try:
+            yield
+        finally:
+            del self._job.step_calls[self]
+
     def begin(self) -> None:
         """Sets `state` to run, wait, doubt or done."""
         had_no_effect, self._had_no_effect = self._had_no_effect, False

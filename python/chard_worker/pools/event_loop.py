@@ -103,7 +103,7 @@ class EventLoopPool(SharedPool):
 
         def begin() -> None:
             self._orm.task_started()
-            job.handle = self._loop.create_task(_outcome(body))
+            job.handle = self._loop.create_task(_outcome(job, body))
             job.handle.add_done_callback(self._orm.task_ended)
             job.handle.add_done_callback(lambda _: resume())
             if job.interruption:
@@ -120,9 +120,22 @@ class EventLoopPool(SharedPool):
         return value
 
 
-async def _outcome(body: Coroutine[Any, Any, Any]) -> tuple[Any, BaseException | None]:
+async def _outcome(job: Job, body: Coroutine[Any, Any, Any]) -> tuple[Any, BaseException | None]:
     """Catches SystemExit too, which would stop the loop."""
+    outcome: tuple[Any, BaseException | None]
     try:
-        return await body, None
+        outcome = await body, None
     except BaseException as error:
-        return None, error
+        outcome = None, error
+    # `gather` leaves its other steps running when one fails. A retry must not take them for interrupted.
+    cancelled: set[Any] = set()
+    while job.step_calls:
+        if job.interruption:
+            for caller in {*job.step_calls.copy().values()} - cancelled - {None}:
+                caller.get_loop().call_soon_threadsafe(caller.cancel)
+                cancelled.add(caller)
+        try:
+            await asyncio.sleep(0.01)
+        except asyncio.CancelledError as error:
+            outcome = None, error
+    return outcome

@@ -1,0 +1,32 @@
+"""Stores the end of a gateway's task although it has `ignore_result`. The gateway's client would wait for ever.
+
+The gateway's message turns that option off. But a replacement gets a new message, and Celery 5.3 reads only the task.
+"""
+
+from typing import Any
+
+from celery import states
+from celery.app import trace
+
+_READS_HEADER = hasattr(trace, "get_actual_ignore_result")
+
+
+def is_unstored(task: Any, request: dict[str, Any]) -> bool:
+    header = request.get("ignore_result") if _READS_HEADER else None
+    if not (task.ignore_result if header is None else header):
+        return False
+    # `SendAttempt.makeTaskID` in Swift makes UUIDs of version 8.
+    task_id = request["id"]
+    # Protocol 1 keeps the headers apart.
+    is_sent = "chard_client" in request or "chard_client" in (request.get("headers") or ())
+    is_replacement = request.get("parent_id") and task_id == request.get("root_id")
+    return bool((is_sent or is_replacement) and len(task_id) == 36 and task_id[14] == "8")
+
+
+def store(task: Any, request: dict[str, Any], value: Any, info: Any) -> None:
+    """`value` and `info` are what the tracer has returned."""
+    context = trace.Context(request)
+    if info is None:
+        task.backend.store_result(request["id"], value, states.SUCCESS, request=context)
+    elif info.state == states.FAILURE:
+        task.backend.store_result(request["id"], info.retval, info.state, traceback=value.traceback, request=context)
