@@ -134,6 +134,7 @@ def test_writes_wait_in_order_while_redis_is_down(counters, services, redis, tmp
     eventually(lambda: stored(redis, session) == {"count": 2, "numbers": [0, 1]}, 60, what="both writes")
 
 
+@pytest.mark.heavy
 def test_every_counter_is_exact_while_workers_are_killed_frozen_added_and_drained(counters, redis, tell):
     run = uuid.uuid4().hex[:8]
     sessions = [f"{run}-{number}" for number in range(SESSIONS)]
