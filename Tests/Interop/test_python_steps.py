@@ -23,7 +23,7 @@ def charge(self, order, scope="client"):
         note("charged", order)
         if not is_open():
             raise TimeoutError("hunter2")
-        return f"receipt of {(self.request.headers or {}).get('tenant_id')}"
+        return f"receipt of {self.request.get('tenant_id')}"
     return once(order, pay, doubt_on=TimeoutError, lifetime=600, scope=scope)
 
 @app.task(name="wait")

@@ -187,3 +187,16 @@ def test_the_monitor_gets_the_result_and_the_log_lines_only_with_events(app):
     assert (child.run(delivery).text, child.pool.calls) == ("", [])
     assert child.run(delivery, EVENTS).text == "'done'"
     assert child.pool.calls == [{"name": "log", "level": "warning", "text": "3 left"}]
+
+
+@pytest.mark.parametrize(("given", "tenant"), [(None, 7), ({"attempt": "second"}, 7), ({"tenant_id": 8}, 8)])
+def test_a_retry_keeps_its_tenant_and_client(app, given, tenant):
+    @app.task(bind=True)
+    def again(self):
+        raise self.retry(countdown=0, **({"headers": given} if given else {}))
+
+    sent = []
+    delivery = deliver(again.s(), headers={"tenant_id": 7, "chard_client": "shop"})
+    signals.before_task_publish.connect(lambda headers, **_: sent.append(headers), weak=False)
+    Child(app).run(delivery)
+    assert [(headers["tenant_id"], headers["chard_client"]) for headers in sent] == [(tenant, "shop")]

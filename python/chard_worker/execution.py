@@ -29,6 +29,7 @@ from . import (
     ignored_steps,
     monitor_log,
     outages,
+    retry_owner,
     retry_state,
     shortcuts,
     signing,
@@ -62,6 +63,7 @@ class Executor:
         confirms.install()
         monitor_log.install()
         outages.install(app)
+        retry_owner.install()
         retry_state.install(app.backend)
         shortcuts.install()
 

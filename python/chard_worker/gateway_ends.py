@@ -17,10 +17,8 @@ def is_unstored(task: Any, request: dict[str, Any]) -> bool:
         return False
     # `SendAttempt.makeTaskID` in Swift makes UUIDs of version 8.
     task_id = request["id"]
-    # Protocol 1 keeps the headers apart.
-    is_sent = "chard_client" in request or "chard_client" in (request.get("headers") or ())
     is_replacement = request.get("parent_id") and task_id == request.get("root_id")
-    return bool((is_sent or is_replacement) and len(task_id) == 36 and task_id[14] == "8")
+    return bool(("chard_client" in request or is_replacement) and len(task_id) == 36 and task_id[14] == "8")
 
 
 def store(task: Any, request: dict[str, Any], value: Any, info: Any) -> None:

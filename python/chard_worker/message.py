@@ -51,7 +51,9 @@ class Message:
         payload = self.decode(accept)
         if isinstance(payload, dict):
             convert = hybrid_to_proto2 if "task" in self.headers else proto1_to_proto2
-            payload, self.headers, _, _ = convert(self, payload)
+            payload, converted, _, _ = convert(self, payload)
+            # The sender's own headers are attributes of the request in protocol 1 too.
+            self.headers = {**self.headers, **converted}
         args, kwargs, embed = payload
         if not isinstance(args, (list, tuple)) or not isinstance(kwargs, dict) or not isinstance(embed or {}, dict):
             raise InvalidTaskError("Task message body is not [args, kwargs, embed]")
