@@ -3,7 +3,7 @@
 import contextlib
 import importlib
 from collections.abc import Iterator
-from datetime import datetime, timezone
+from datetime import datetime
 from signal import Signals
 from typing import Any
 
@@ -16,7 +16,7 @@ from celery.worker.request import Request
 from kombu.exceptions import DecodeError, EncodeError
 from kombu.utils.encoding import safe_repr
 
-from . import channel, chords
+from . import channel, chords, times
 from .celery_request import RecordedRequest
 from .channel import End
 from .compatibility import pool_name
@@ -161,12 +161,11 @@ def stores_states(backend: Any) -> bool:
 
 def _ended_before(request: Any, time: float) -> bool:
     done = request.task.backend.get_task_meta(request.id, cache=False).get("date_done")
-    if isinstance(done, str):
-        done = datetime.fromisoformat(done)
-    if not isinstance(done, datetime):
+    if not isinstance(done, str | datetime):
         return False
+    moment = times.aware(done)
     # A database may keep only whole seconds.
-    return done.replace(tzinfo=done.tzinfo or timezone.utc).timestamp() + (not done.microsecond) < time
+    return moment.timestamp() + (not moment.microsecond) < time
 
 
 @contextlib.contextmanager

@@ -5,9 +5,10 @@ ends the next attempt before that write.
 """
 
 import sys
-from datetime import datetime, timezone
+from datetime import datetime
 from typing import Any
 
+from . import times
 from .job import current_job
 
 _RETRY = '{"status": "RETRY"'
@@ -47,5 +48,4 @@ def _is_newer_than_job(date: str | datetime | None) -> bool:
     job = current_job.get()
     if job is None or not date:
         return False
-    done = datetime.fromisoformat(date) if isinstance(date, str) else date
-    return done.replace(tzinfo=done.tzinfo or timezone.utc).timestamp() >= job.began
+    return times.aware(date).timestamp() >= job.began

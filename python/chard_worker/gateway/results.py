@@ -1,7 +1,7 @@
 """Reads states through the app's result backend, and returns them as a JSON backend would store them."""
 
 import threading
-from datetime import datetime, timezone
+from datetime import datetime
 from typing import Any
 
 from celery import Task, states
@@ -11,6 +11,7 @@ from celery.backends.rpc import RPCBackend
 from kombu.exceptions import ContentDisallowed, DecodeError, SerializerNotInstalled
 from kombu.utils import json
 
+from .. import times
 from ..settings.values import number
 
 UNREADABLE = (ContentDisallowed, DecodeError, SerializerNotInstalled)
@@ -70,7 +71,7 @@ def document(backend: Any, task_id: str, meta: dict[str, Any]) -> str:
     if isinstance(result, BaseException):
         result = backend.prepare_exception(result, "json")
     if isinstance(done, datetime):
-        done = done.replace(tzinfo=done.tzinfo or timezone.utc).isoformat()
+        done = times.aware(done).isoformat()
     stored = {"status": meta["status"], "result": result, "date_done": done, "task_id": task_id}
     try:
         return str(json.dumps(stored))

@@ -8,12 +8,13 @@ import time
 import uuid
 from base64 import b64encode
 from contextvars import ContextVar
-from datetime import datetime, timezone
 from typing import Any, Protocol
 
 from amqp.serialization import dumps
 from kombu import Producer, compression
 from kombu.utils.encoding import ensure_bytes
+
+from .. import times
 
 CONTENT_TYPE = "application/data"
 #: False while a worker answers an unsigned command, whose client may be unable to read a signed reply.
@@ -80,7 +81,7 @@ def _table(
     body: bytes, headers: dict[str, Any], properties: dict[str, Any], exchange: str, routing_key: str, lifetime: int
 ) -> bytes:
     now, eta, reply_to = int(time.time()), headers.get("eta"), properties.get("reply_to")
-    due = _timestamp(eta) if isinstance(eta, str) else now
+    due = int(times.aware(eta).timestamp()) if isinstance(eta, str) else now
     values = {
         "nonce": str(uuid.uuid4()),
         "time": now,
@@ -96,9 +97,3 @@ def _table(
         "headers": {name: value for name, value in headers.items() if name != _HEADER},
     }
     return bytes(dumps("F", [values]))
-
-
-def _timestamp(iso: str) -> int:
-    """The worker reads a time without a zone as UTC, whatever the zone of this machine is."""
-    moment = datetime.fromisoformat(iso.replace("Z", "+00:00"))
-    return int((moment if moment.tzinfo else moment.replace(tzinfo=timezone.utc)).timestamp())

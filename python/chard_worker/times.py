@@ -1,0 +1,9 @@
+"""Times as Celery stores and sends them."""
+
+from datetime import datetime, timezone
+
+
+def aware(time: str | datetime) -> datetime:
+    """A time without a zone is in UTC, whatever the zone of this machine is."""
+    moment = datetime.fromisoformat(time.replace("Z", "+00:00")) if isinstance(time, str) else time
+    return moment if moment.tzinfo else moment.replace(tzinfo=timezone.utc)
