@@ -7,11 +7,13 @@ applies to a whole process.
 import base64
 import contextlib
 import json
+import os
 import subprocess
 import sys
 import textwrap
 import time
 import uuid
+from pathlib import Path
 from types import SimpleNamespace
 
 import psycopg
@@ -278,7 +280,9 @@ def test_no_server_has_received_or_stored_the_marker(site, ids, services):
     # Redis's files are compressed, and RabbitMQ writes lazily, which is why the traffic is the main proof.
     instances = {services.command[-1], services.broker_command[-1]}
     folders = [*(ROOT / ".run" / name for name in instances), site.folder / "monitor"]
-    files = [path for folder in folders for path in folder.rglob("*") if changed_since(path, site.began)]
+    # Unlike rglob, walk skips a folder that the broker deletes meanwhile for another test.
+    files = [Path(parent, name) for folder in folders for parent, _, names in os.walk(folder) for name in names]
+    files = [path for path in files if changed_since(path, site.began)]
     contents = {path: read(path) for path in files}
     assert any(CONTROL.encode() in content for content in contents.values())
     assert [path for path, content in contents.items() if MARKER.encode() in content] == []

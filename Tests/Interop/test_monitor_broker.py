@@ -63,7 +63,7 @@ def test_depths_and_consumers_are_the_brokers(services, watch, bare, queue, work
     bare.channel.basic_qos(prefetch_count=5)
     bare.channel.basic_consume(queue, lambda *_: None)
     found = row(monitor, queue, Ready="7", Unacked="5", Consumers="1", State="consumed")
-    truth = management.queue(services.vhost, queue)
+    truth = management.counted_queue(services.vhost, queue)
     assert (truth["messages_ready"], truth["messages_unacknowledged"], truth["consumers"]) == (7, 5, 1)
     page = read(monitor.get(f"/queues/{queue}"))
     assert page.figures["Queued"] == "7" and "1 consumer · 7 ready · 5 unacknowledged" in page.text

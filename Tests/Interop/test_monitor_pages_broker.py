@@ -23,7 +23,7 @@ def house(services, tmp_path_factory):
 def truth(house, management):
     """truth(queue): what RabbitMQ's management API says of it now."""
     vhost = house.broker.rsplit("/", 1)[1]
-    return lambda queue: management.queue(vhost, queue)
+    return lambda queue: management.counted_queue(vhost, queue)
 
 
 def row(page, queue, *columns):

@@ -5,6 +5,8 @@ import urllib.parse
 import urllib.request
 from base64 import b64encode
 
+from .waiting import eventually
+
 
 class Management:
     def __init__(self, url):
@@ -32,6 +34,13 @@ class Management:
 
     def queue(self, vhost, name):
         return self.call("GET", f"/queues/{quoted(vhost)}/{quoted(name)}")
+
+    def counted_queue(self, vhost, name):
+        """The queue with its counts, which RabbitMQ leaves out until it has first collected them."""
+        def counted():
+            found = self.queue(vhost, name) or {}
+            return found if {"consumers", "messages_ready", "messages_unacknowledged"} <= found.keys() else None
+        return eventually(counted, 60, what=f"the counts of queue {name}")
 
     def bindings(self, vhost, name):
         return self.call("GET", f"/queues/{quoted(vhost)}/{quoted(name)}/bindings", missing=[])
