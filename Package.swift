@@ -1,385 +1,242 @@
 // swift-tools-version: 6.2
 import PackageDescription
 
+/// Other packages, and the modules that Chard uses from each.
+let libraries: [(repository: String, version: Version, modules: String)] = [
+    ("apple/swift-argument-parser", "1.8.2", "ArgumentParser"),
+    ("apple/swift-collections", "1.6.0", "DequeModule OrderedCollections"),
+    ("apple/swift-distributed-tracing", "1.7.3", "Tracing"),
+    ("apple/swift-http-types", "1.8.0", "HTTPTypes"),
+    ("apple/swift-log", "1.16.2", "Logging"),
+    ("apple/swift-nio", "2.101.2", "NIOCore NIOEmbedded NIOHTTP1 NIOPosix"),
+    ("apple/swift-nio-extras", "1.35.2", "NIOHTTPTypes"),
+    ("groue/GRDB.swift", "7.10.0", "GRDB"),
+    ("hummingbird-project/hummingbird", "2.28.1", "Hummingbird HummingbirdCore"),
+    ("hummingbird-project/swift-mustache", "2.1.1", "Mustache"),
+    ("jpsim/Yams", "6.2.2", "Yams"),
+    ("swift-server/swift-service-lifecycle", "2.13.0", "ServiceLifecycle UnixSignals"),
+]
+
+// MARK: - Layers
+
+/// For each folder its modules, and for each module everything that it imports.
+typealias Layers = KeyValuePairs<String, KeyValuePairs<String, String>>
+
+/// A module uses only its own layer and those below it. Tests/Python/test_layers.py checks this table.
+let sources: Layers = [
+    "Apps": [
+        "CeleryMonitor": """
+        CeleryProtocol CeleryWorker ChardAMQP ChardClient ChardCompression ChardCrypto ChardDurableProcesses ChardHTTP
+        ChardIO ChardMail ChardPostgres ChardRedis ChardWeb ProcessEngine GRDB HTTPTypes Hummingbird HummingbirdCore
+        Logging Mustache NIOCore NIOHTTP1 OrderedCollections ServiceLifecycle
+        """,
+        "ChardCLI": """
+        CeleryMonitor CeleryProtocol CeleryWorker ChardAIClients ChardAMQP ChardChildProcesses ChardCommit ChardCrypto
+        ChardDurableProcesses ChardGateway ChardHTTP ChardInference ChardIO ChardKubernetes ChardNIOTLS ChardPostgres
+        ChardRedis ChardSharding ChardState ChardTenantStore ChardWeb Cluster ProcessEngine ArgumentParser Logging
+        OrderedCollections ServiceLifecycle UnixSignals
+        """,
+        "ChardCommit": "",
+        "ChardGateway": """
+        CeleryWorker ChardAMQP ChardChildProcesses ChardCrypto ChardHTTP ChardIO ChardNIOTLS ChardPostgres ChardRedis
+        ChardWeb ProcessEngine NIOCore NIOHTTP1 NIOPosix
+        """,
+    ],
+    "AI": [
+        "ChardAIClients": "ChardHTTP ChardIO",
+        "ChardInference": "ChardAIClients ChardHTTP ChardIO ChardRedis Logging",
+        "ChardSharding": "CChardOpenSSL",
+        "ChardTenantStore": "ChardAIClients ChardHTTP ChardIO ChardPostgres ChardRedis ChardSharding Logging",
+    ],
+    "Features": [
+        "ChardDurableProcesses": "CeleryProtocol OrderedCollections Yams",
+        "ChardWeb": """
+        CChardJose CeleryProtocol ChardConfig ChardCrypto ChardHTTP ChardIO ChardNIOTLS Hummingbird HummingbirdCore
+        Logging NIOCore NIOHTTPTypes OrderedCollections
+        """,
+        "Cluster": """
+        CeleryProtocol CeleryWorker ChardAMQP ChardDocker ChardHTTP ChardIO ChardKubernetes ChardNIOTLS ChardRedis
+        HTTPTypes Hummingbird HummingbirdCore Logging NIOCore NIOPosix OrderedCollections
+        """,
+        "ProcessEngine": """
+        CeleryProtocol CeleryWorker ChardCompression ChardCrypto ChardDurableProcesses ChardIO ChardPostgres Logging
+        OrderedCollections
+        """,
+    ],
+    "Worker": [
+        "CeleryWorker": """
+        CeleryProtocol ChardAdmin ChardAMQP ChardBeat ChardChildProcesses ChardClient ChardConfig ChardEngine ChardIO
+        ChardRedis ChardState ChardTelemetry ArgumentParser DequeModule Logging OrderedCollections ServiceLifecycle
+        Tracing UnixSignals
+        """,
+        "ChardAdmin": "CeleryProtocol ChardAMQP ChardClient ChardHTTP ChardIO ChardRedis Logging",
+        "ChardBeat": """
+        CeleryProtocol ChardClient ChardCrypto ChardHTTP ChardIO ChardKubernetes ChardRedis Logging ServiceLifecycle
+        Yams
+        """,
+        "ChardEngine": """
+        CeleryProtocol ChardAMQP ChardChildProcesses ChardClient ChardCompression ChardCrypto ChardHTTP ChardIO
+        ChardRedis ChardState DequeModule Logging OrderedCollections Tracing
+        """,
+        "ChardMemory": "ChardAMQP ChardClient ChardIO ChardState OrderedCollections",
+        "ChardTesting": "CeleryWorker ChardAMQP ChardCompression ChardIO ChardMemory",
+    ],
+    "Client": [
+        "ChardClient": """
+        CeleryProtocol ChardAMQP ChardCompression ChardConfig ChardCrypto ChardHTTP ChardIO ChardRedis ChardState
+        DequeModule Logging OrderedCollections Tracing
+        """,
+        "ChardState": "ChardCompression ChardCrypto ChardIO ChardRedis Logging",
+    ],
+    "Brokers": [
+        "ChardAMQP": "CChardOpenSSL CChardRabbitMQ CChardReactor ChardIO DequeModule Logging",
+    ],
+    "Core": [
+        "CeleryProtocol": "OrderedCollections Yams",
+        "ChardConfig": """
+        CeleryProtocol ChardAMQP ChardChildProcesses ChardCrypto ChardHTTP ChardIO ChardRedis Logging OrderedCollections
+        Yams
+        """,
+    ],
+    "IO": [
+        "ChardChildProcesses": "CChardProcess CChardReactor ChardIO ChardSystemCalls",
+        "ChardCompression": "CChardCompression",
+        "ChardCrypto": "CChardOpenSSL ChardIO",
+        "ChardDocker": "ChardHTTP ChardIO",
+        "ChardHTTP": "CChardCurl CChardOpenSSL CChardProcess ChardIO Tracing",
+        "ChardIO": "CChardOpenSSL CChardReactor",
+        "ChardKubernetes": "ChardHTTP ChardIO",
+        "ChardMail": "CChardCurl ChardHTTP ChardIO",
+        "ChardNIOTLS": "ChardIO HummingbirdCore Logging NIOCore",
+        "ChardPostgres": "CChardLibpq ChardIO DequeModule Logging",
+        "ChardRedis": "CChardHiredis CChardReactor ChardIO DequeModule",
+        "ChardSystemCalls": "",
+        "ChardTelemetry": "ChardHTTP ChardIO Logging Tracing",
+    ],
+]
+
+let tests: Layers = [
+    "Support": [
+        "ChardTestClock": "ChardClient ChardIO",
+        "ChardTestPorts": "",
+        "ChardTestPrograms": "ChardChildProcesses",
+    ],
+    ".": [
+        "CeleryMonitorTests": """
+        CeleryMonitor CeleryProtocol CeleryWorker ChardAMQP ChardClient ChardCompression ChardCrypto ChardHTTP ChardIO
+        ChardMemory ChardRedis ChardTestClock ChardWeb GRDB HTTPTypes Hummingbird Logging Mustache OrderedCollections
+        """,
+        "CeleryProtocolTests": "CeleryProtocol OrderedCollections",
+        "CeleryWorkerTests": """
+        CeleryProtocol CeleryWorker ChardAdmin ChardAMQP ChardBeat ChardChildProcesses ChardClient ChardCompression
+        ChardConfig ChardCrypto ChardDurableProcesses ChardEngine ChardHTTP ChardIO ChardMemory ChardRedis ChardState
+        ChardTestClock ProcessEngine Logging OrderedCollections
+        """,
+        "ChardTestingTests": "CeleryWorker ChardState ChardTesting",
+        "ClusterTests": """
+        CeleryProtocol CeleryWorker ChardBeat ChardClient ChardDocker ChardEngine ChardHTTP ChardIO ChardKubernetes
+        Cluster OrderedCollections
+        """,
+        "ConnectionsIntegrationTests": "ChardIO ChardPostgres ChardTestPorts ChardTestPrograms Logging",
+        "ConnectionsTests": """
+        CChardRabbitMQ ChardAIClients ChardAMQP ChardChildProcesses ChardCompression ChardDocker ChardHTTP ChardIO
+        ChardMail ChardNIOTLS ChardPostgres ChardRedis ChardTestPorts ChardTestPrograms HummingbirdCore Logging NIOCore
+        NIOEmbedded NIOPosix
+        """,
+        "GatewayTests": """
+        CeleryWorker ChardClient ChardConfig ChardGateway ChardIO ChardRedis ChardTestClock ChardWeb NIOCore NIOEmbedded
+        NIOHTTP1
+        """,
+        "InferenceIntegrationTests": "ChardAIClients ChardHTTP ChardInference ChardRedis Logging",
+        "InferenceTests": "ChardAIClients ChardHTTP ChardInference ChardIO Logging",
+        "ProcessEngineIntegrationTests": "CeleryProtocol ChardPostgres ProcessEngine",
+        "ProcessesTests": "CeleryProtocol ChardDurableProcesses OrderedCollections",
+        "SecurityTests": """
+        CeleryProtocol CeleryWorker ChardAdmin ChardAMQP ChardClient ChardConfig ChardCrypto ChardHTTP ChardIO
+        ChardState ChardTestPrograms ChardWeb Logging OrderedCollections
+        """,
+        "ShardingTests": "ChardSharding",
+        "SimulationTests": "CeleryProtocol ChardClient ChardConfig ChardEngine ChardMemory ChardRedis ChardTestClock",
+        "TelemetryTests": "ChardTelemetry Tracing",
+        "TenantStoreIntegrationTests": """
+        ChardAIClients ChardPostgres ChardRedis ChardSharding ChardState ChardTenantStore ChardTestPorts
+        ChardTestPrograms Logging
+        """,
+        "TenantStoreTests": "ChardAIClients ChardPostgres ChardRedis ChardSharding ChardState ChardTenantStore Logging",
+    ],
+]
+
+let withFixtures = "CeleryProtocolTests CeleryWorkerTests ProcessesTests"
+
+let systemLibraries = [
+    system("Brokers/CChardRabbitMQ", pkgConfig: "librabbitmq", apt: "librabbitmq-dev"),
+    system("IO/CChardCompression", apt: "zlib1g-dev libbz2-dev liblzma-dev libzstd-dev"),
+    system("IO/CChardCurl", pkgConfig: "libcurl", apt: "libcurl4-openssl-dev"),
+    system("IO/CChardHiredis", apt: "libhiredis-dev"),
+    system("IO/CChardJose", apt: "libcjose-dev"),
+    system("IO/CChardLibpq", pkgConfig: "libpq", apt: "libpq-dev"),
+    system("IO/CChardOpenSSL", pkgConfig: "openssl", apt: "libssl-dev"),
+    system("IO/CChardProcess"),
+    system("IO/CChardReactor"),
+]
+
+let programs = [
+    program("example-worker", in: "Examples/example-worker", uses: "CeleryWorker Cluster"),
+    program("conformance-worker", in: "Tests/Conformance/worker", uses: "CeleryWorker ChardRedis"),
+    program(
+        "store-bench",
+        in: "Benchmarks/store-bench",
+        uses: """
+            CeleryWorker ChardAIClients ChardChildProcesses ChardHTTP ChardInference ChardPostgres ChardRedis
+            ChardSharding ChardTenantStore ArgumentParser Logging
+            """
+    ),
+]
+
 let package = Package(
     name: "chard",
-    products: [
-        .library(name: "CeleryWorker", targets: ["CeleryWorker"]),
-        .library(name: "ChardClient", targets: ["ChardClient"]),
-        .library(name: "ChardTesting", targets: ["ChardTesting"]),
-        .library(name: "Cluster", targets: ["Cluster"]),
-        .library(name: "ProcessEngine", targets: ["ProcessEngine"]),
-        .executable(name: "chard", targets: ["ChardCLI"]),
-    ],
-    dependencies: [
-        .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
-        .package(url: "https://github.com/apple/swift-collections", from: "1.6.0"),
-        .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.7.3"),
-        .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0"),
-        .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
-        .package(url: "https://github.com/apple/swift-nio", from: "2.101.2"),
-        .package(url: "https://github.com/groue/GRDB.swift", from: "7.10.0"),
-        .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1"),
-        .package(url: "https://github.com/hummingbird-project/swift-mustache", from: "2.1.1"),
-        .package(url: "https://github.com/jpsim/Yams", from: "6.2.2"),
-        .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
-    ],
-    targets: [
-        .systemLibrary(name: "CChardRabbitMQ", pkgConfig: "librabbitmq", providers: [.apt(["librabbitmq-dev"])]),
-        .systemLibrary(name: "CChardHiredis", providers: [.apt(["libhiredis-dev"])]),
-        .systemLibrary(name: "CChardLibpq", pkgConfig: "libpq", providers: [.apt(["libpq-dev"])]),
-        .systemLibrary(
-            name: "CChardCompression",
-            providers: [.apt(["zlib1g-dev", "libbz2-dev", "liblzma-dev", "libzstd-dev"])]
-        ),
-        .systemLibrary(name: "CChardOpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
-        .systemLibrary(name: "CChardCurl", pkgConfig: "libcurl", providers: [.apt(["libcurl4-openssl-dev"])]),
-        .systemLibrary(name: "CChardJose", providers: [.apt(["libcjose-dev"])]),
-        .systemLibrary(name: "CChardProcess"),
-        .systemLibrary(name: "CChardReactor"),
-        .target(name: "ChardSystemCalls"),
-        .target(name: "ChardCommit"),
-        .target(name: "ChardIO", dependencies: ["CChardOpenSSL", "CChardReactor"]),
-        .target(name: "ChardCrypto", dependencies: ["CChardOpenSSL", "ChardIO"]),
-        .target(name: "ChardCompression", dependencies: ["CChardCompression"]),
-        .target(
-            name: "ChardAMQP",
-            dependencies: [
-                "CChardOpenSSL", "CChardRabbitMQ", "CChardReactor", "ChardIO",
-                .product(name: "DequeModule", package: "swift-collections"),
-                .product(name: "Logging", package: "swift-log"),
-            ]
-        ),
-        .target(
-            name: "ChardRedis",
-            dependencies: [
-                "CChardHiredis", "CChardReactor", "ChardIO",
-                .product(name: "DequeModule", package: "swift-collections"),
-            ]
-        ),
-        .target(
-            name: "ChardPostgres",
-            dependencies: [
-                "CChardLibpq", "ChardIO",
-                .product(name: "DequeModule", package: "swift-collections"),
-                .product(name: "Logging", package: "swift-log"),
-            ]
-        ),
-        .target(
-            name: "ChardHTTP",
-            dependencies: [
-                "CChardCurl", "CChardOpenSSL", "CChardProcess", "ChardIO",
-                .product(name: "Tracing", package: "swift-distributed-tracing"),
-            ]
-        ),
-        .target(
-            name: "ChardState",
-            dependencies: [
-                "ChardCompression", "ChardCrypto", "ChardIO", "ChardRedis",
-                .product(name: "Logging", package: "swift-log"),
-            ]
-        ),
-        .target(name: "ChardDocker", dependencies: ["ChardHTTP", "ChardIO"]),
-        .target(name: "ChardKubernetes", dependencies: ["ChardHTTP", "ChardIO"]),
-        .target(name: "ChardMail", dependencies: ["CChardCurl", "ChardHTTP", "ChardIO"]),
-        .target(
-            name: "ChardNIOTLS",
-            dependencies: [
-                "ChardIO",
-                .product(name: "Hummingbird", package: "hummingbird"),
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "NIOCore", package: "swift-nio"),
-            ]
-        ),
-        .target(name: "ChardAIClients", dependencies: ["ChardHTTP", "ChardIO"]),
-        .target(
-            name: "ChardChildProcesses",
-            dependencies: ["CChardProcess", "CChardReactor", "ChardIO", "ChardSystemCalls"]
-        ),
-        .target(
-            name: "CeleryProtocol",
-            dependencies: [
-                .product(name: "OrderedCollections", package: "swift-collections"),
-                .product(name: "Yams", package: "Yams"),
-            ]
-        ),
-        .target(
-            name: "ChardDurableProcesses",
-            dependencies: [
-                "CeleryProtocol",
-                .product(name: "OrderedCollections", package: "swift-collections"),
-                .product(name: "Yams", package: "Yams"),
-            ]
-        ),
-        .target(
-            name: "ChardTelemetry",
-            dependencies: [
-                "ChardHTTP", "ChardIO",
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "Tracing", package: "swift-distributed-tracing"),
-            ]
-        ),
-        .target(
-            name: "ChardConfig",
-            dependencies: [
-                "CeleryProtocol", "ChardAMQP", "ChardChildProcesses", "ChardCrypto", "ChardHTTP", "ChardIO", "ChardRedis",
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "OrderedCollections", package: "swift-collections"),
-                .product(name: "Yams", package: "Yams"),
-            ]
-        ),
-        .target(
-            name: "ChardClient",
-            dependencies: [
-                "ChardAMQP", "ChardCompression", "ChardConfig", "ChardHTTP", "ChardIO", "ChardRedis", "ChardState",
-                .product(name: "DequeModule", package: "swift-collections"),
-                .product(name: "Tracing", package: "swift-distributed-tracing"),
-            ]
-        ),
-        .target(
-            name: "ChardEngine",
-            dependencies: [
-                "ChardAMQP", "ChardChildProcesses", "ChardClient", "ChardCompression", "ChardHTTP", "ChardIO", "ChardRedis",
-                "ChardState",
-                .product(name: "DequeModule", package: "swift-collections"),
-                .product(name: "Tracing", package: "swift-distributed-tracing"),
-            ]
-        ),
-        .target(
-            name: "ChardBeat",
-            dependencies: [
-                "ChardClient", "ChardHTTP", "ChardIO", "ChardKubernetes", "ChardRedis",
-                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-                .product(name: "Yams", package: "Yams"),
-            ]
-        ),
-        .target(name: "ChardAdmin", dependencies: ["ChardAMQP", "ChardClient", "ChardHTTP", "ChardRedis"]),
-        .target(name: "ChardMemory", dependencies: ["ChardAMQP", "ChardClient", "ChardIO"]),
-        .target(
-            name: "CeleryWorker",
-            dependencies: [
-                "ChardAdmin", "ChardAMQP", "ChardBeat", "ChardChildProcesses", "ChardEngine", "ChardIO", "ChardRedis", "ChardTelemetry",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
-                .product(name: "DequeModule", package: "swift-collections"),
-                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-                .product(name: "Tracing", package: "swift-distributed-tracing"),
-                .product(name: "UnixSignals", package: "swift-service-lifecycle"),
-            ]
-        ),
-        .target(name: "ChardTesting", dependencies: ["CeleryWorker", "ChardAMQP", "ChardCompression", "ChardIO", "ChardMemory"]),
-        .target(name: "ChardSharding", dependencies: ["CChardOpenSSL"]),
-        .target(
-            name: "ChardTenantStore",
-            dependencies: [
-                "ChardAIClients", "ChardCompression", "ChardHTTP", "ChardIO", "ChardPostgres", "ChardRedis",
-                "ChardSharding",
-                .product(name: "Logging", package: "swift-log"),
-            ]
-        ),
-        .target(
-            name: "ChardInference",
-            dependencies: [
-                "ChardAIClients", "ChardHTTP", "ChardIO", "ChardRedis",
-                .product(name: "Logging", package: "swift-log"),
-            ]
-        ),
-        .target(
-            name: "ProcessEngine",
-            dependencies: [
-                "CeleryProtocol", "CeleryWorker", "ChardCompression", "ChardDurableProcesses", "ChardIO",
-                "ChardPostgres",
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "OrderedCollections", package: "swift-collections"),
-            ]
-        ),
-        .target(
-            name: "ChardWeb",
-            dependencies: [
-                "CChardJose", "ChardConfig", "ChardCrypto", "ChardHTTP", "ChardIO", "ChardNIOTLS",
-                .product(name: "HTTPTypes", package: "swift-http-types"),
-                .product(name: "Hummingbird", package: "hummingbird"),
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "NIOCore", package: "swift-nio"),
-            ]
-        ),
-        .target(
-            name: "ChardGateway",
-            dependencies: [
-                "CeleryWorker", "ChardAMQP", "ChardChildProcesses", "ChardDurableProcesses", "ChardHTTP", "ChardIO",
-                "ChardRedis", "ChardState", "ChardWeb", "ProcessEngine",
-                .product(name: "HTTPTypes", package: "swift-http-types"),
-                .product(name: "Hummingbird", package: "hummingbird"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-            ]
-        ),
-        .target(
-            name: "CeleryMonitor",
-            dependencies: [
-                "CeleryProtocol", "CeleryWorker", "ChardAMQP", "ChardCompression", "ChardDurableProcesses", "ChardHTTP",
-                "ChardIO", "ChardMail", "ChardNIOTLS", "ChardPostgres", "ChardRedis", "ChardState", "ChardWeb",
-                "ProcessEngine",
-                .product(name: "GRDB", package: "GRDB.swift"),
-                .product(name: "HTTPTypes", package: "swift-http-types"),
-                .product(name: "Hummingbird", package: "hummingbird"),
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "Mustache", package: "swift-mustache"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "OrderedCollections", package: "swift-collections"),
-                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-            ]
-        ),
-        .target(
-            name: "Cluster",
-            dependencies: [
-                "CeleryProtocol", "CeleryWorker", "ChardAMQP", "ChardDocker", "ChardHTTP", "ChardIO", "ChardKubernetes",
-                "ChardNIOTLS", "ChardRedis",
-                .product(name: "HTTPTypes", package: "swift-http-types"),
-                .product(name: "Hummingbird", package: "hummingbird"),
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-            ]
-        ),
-        .executableTarget(
-            name: "ChardCLI",
-            dependencies: [
-                "CeleryMonitor", "CeleryWorker", "ChardAIClients", "ChardAMQP", "ChardChildProcesses", "ChardCommit",
-                "ChardDurableProcesses", "ChardGateway", "ChardHTTP", "ChardIO", "ChardInference", "ChardPostgres",
-                "ChardRedis", "ChardSharding", "ChardState", "ChardTenantStore", "ChardWeb", "Cluster", "ProcessEngine",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
-                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-                .product(name: "UnixSignals", package: "swift-service-lifecycle"),
-            ]
-        ),
-        .executableTarget(
-            name: "example-worker",
-            dependencies: ["CeleryWorker", "Cluster"],
-            path: "Examples/example-worker"
-        ),
-        .executableTarget(
-            name: "conformance-worker",
-            dependencies: ["CeleryWorker", "ChardRedis"],
-            path: "Tests/Conformance/worker"
-        ),
-        .executableTarget(
-            name: "store-bench",
-            dependencies: [
-                "CeleryWorker", "ChardAIClients", "ChardChildProcesses", "ChardHTTP", "ChardInference", "ChardPostgres",
-                "ChardRedis", "ChardSharding", "ChardState", "ChardTenantStore",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
-                .product(name: "Logging", package: "swift-log"),
-            ],
-            path: "Benchmarks/store-bench"
-        ),
-        .target(name: "ChardTestClock", dependencies: ["ChardClient", "ChardIO"], path: "Tests/Clock"),
-        .target(name: "ChardTestPorts", path: "Tests/Ports"),
-        .target(name: "ChardTestPrograms", dependencies: ["ChardChildProcesses"], path: "Tests/Programs"),
-        .testTarget(name: "ChardTestingTests", dependencies: ["ChardTesting", "CeleryWorker"]),
-        .testTarget(
-            name: "SimulationTests",
-            dependencies: ["ChardAMQP", "ChardEngine", "ChardIO", "ChardMemory", "ChardRedis", "ChardTestClock"]
-        ),
-        .testTarget(name: "CeleryProtocolTests", dependencies: ["CeleryProtocol"], resources: [.copy("Fixtures")]),
-        .testTarget(
-            name: "ConnectionsTests",
-            dependencies: [
-                "CChardRabbitMQ", "ChardAIClients", "ChardAMQP", "ChardChildProcesses", "ChardCompression",
-                "ChardDocker", "ChardHTTP", "ChardIO", "ChardMail", "ChardNIOTLS", "ChardPostgres", "ChardRedis",
-                "ChardTestPorts", "ChardTestPrograms",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOEmbedded", package: "swift-nio"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-            ]
-        ),
-        .testTarget(
-            name: "TelemetryTests",
-            dependencies: ["ChardTelemetry", .product(name: "Tracing", package: "swift-distributed-tracing")]
-        ),
-        .testTarget(name: "ShardingTests", dependencies: ["ChardSharding"]),
-        .testTarget(
-            name: "ProcessesTests",
-            dependencies: ["CeleryProtocol", "ChardDurableProcesses"],
-            resources: [.copy("Fixtures")]
-        ),
-        .testTarget(name: "ProcessEngineIntegrationTests", dependencies: ["ChardPostgres", "ProcessEngine"]),
-        .testTarget(
-            name: "TenantStoreTests",
-            dependencies: ["ChardAIClients", "ChardPostgres", "ChardRedis", "ChardSharding", "ChardState", "ChardTenantStore"]
-        ),
-        .testTarget(
-            name: "TenantStoreIntegrationTests",
-            dependencies: [
-                "ChardAIClients", "ChardPostgres", "ChardRedis", "ChardSharding", "ChardState", "ChardTenantStore",
-                "ChardTestPorts", "ChardTestPrograms",
-                .product(name: "Logging", package: "swift-log"),
-            ]
-        ),
-        .testTarget(
-            name: "InferenceTests",
-            dependencies: [
-                "ChardAIClients", "ChardHTTP", "ChardIO", "ChardInference",
-                .product(name: "Logging", package: "swift-log"),
-            ]
-        ),
-        .testTarget(
-            name: "InferenceIntegrationTests",
-            dependencies: [
-                "ChardAIClients", "ChardHTTP", "ChardInference", "ChardRedis",
-                .product(name: "Logging", package: "swift-log"),
-            ]
-        ),
-        .testTarget(
-            name: "ConnectionsIntegrationTests",
-            dependencies: [
-                "ChardIO", "ChardPostgres", "ChardTestPorts", "ChardTestPrograms",
-                .product(name: "Logging", package: "swift-log"),
-            ]
-        ),
-        .testTarget(
-            name: "ClusterTests",
-            dependencies: [
-                "CeleryProtocol", "CeleryWorker", "ChardDocker", "ChardHTTP", "Cluster",
-                .product(name: "Logging", package: "swift-log"),
-            ]
-        ),
-        .testTarget(
-            name: "SecurityTests",
-            dependencies: ["ChardCrypto", "ChardMemory", "ChardTestPrograms", "ChardTesting", "ChardWeb"]
-        ),
-        .testTarget(
-            name: "GatewayTests",
-            dependencies: [
-                "ChardGateway", "ChardMemory", "ChardTestClock", "ChardWeb",
-                .product(name: "NIOEmbedded", package: "swift-nio"),
-            ]
-        ),
-        .testTarget(
-            name: "CeleryMonitorTests",
-            dependencies: [
-                "CeleryMonitor", "CeleryProtocol", "CeleryWorker", "ChardAMQP", "ChardCompression", "ChardHTTP",
-                "ChardIO", "ChardMemory", "ChardRedis", "ChardTestClock", "ChardWeb",
-                .product(name: "GRDB", package: "GRDB.swift"),
-                .product(name: "Hummingbird", package: "hummingbird"),
-                .product(name: "Logging", package: "swift-log"),
-            ]
-        ),
-        .testTarget(
-            name: "CeleryWorkerTests",
-            dependencies: [
-                "CeleryProtocol", "CeleryWorker", "ChardAMQP", "ChardChildProcesses", "ChardCompression", "ChardHTTP",
-                "ChardIO", "ChardMemory", "ChardRedis", "ChardTestClock", "ProcessEngine",
-            ],
-            resources: [.copy("Fixtures")]
-        ),
-    ],
+    products: ["CeleryWorker", "ChardClient", "ChardTesting", "Cluster", "ProcessEngine"].map {
+        .library(name: $0, targets: [$0])
+    } + [.executable(name: "chard", targets: ["ChardCLI"])],
+    dependencies: libraries.map { .package(url: "https://github.com/\($0.repository)", from: $0.version) },
+    targets: targets(sources, in: "Sources") + targets(tests, in: "Tests") + systemLibraries + programs,
     swiftLanguageModes: [.v6]
 )
+
+// MARK: - From the tables to targets
+
+@MainActor func targets(_ layers: Layers, in root: String) -> [Target] {
+    layers.flatMap { layer, modules in
+        modules.map { name, uses -> Target in
+            let path = "\(root)/\(layer)/\(name)"
+            if name == "ChardCLI" { return program(name, in: path, uses: uses) }
+            guard name.hasSuffix("Tests") else { return .target(name: name, dependencies: imports(uses), path: path) }
+            let resources: [Resource] = words(withFixtures).contains(name) ? [.copy("Fixtures")] : []
+            return .testTarget(name: name, dependencies: imports(uses), path: path, resources: resources)
+        }
+    }
+}
+
+@MainActor func program(_ name: String, in path: String, uses: String) -> Target {
+    .executableTarget(name: name, dependencies: imports(uses), path: path)
+}
+
+@MainActor func imports(_ modules: String) -> [Target.Dependency] {
+    words(modules).map { name in
+        let library = libraries.first { words($0.modules).contains(name) }
+        return library.map { .product(name: name, package: lastPart($0.repository)) } ?? .target(name: name)
+    }
+}
+
+func system(_ path: String, pkgConfig: String? = nil, apt: String? = nil) -> Target {
+    let providers: [SystemPackageProvider]? = apt.map { [.apt(words($0))] }
+    return .systemLibrary(name: lastPart(path), path: "Sources/\(path)", pkgConfig: pkgConfig, providers: providers)
+}
+
+func words(_ text: String) -> [String] { text.split(whereSeparator: \.isWhitespace).map(String.init) }
+func lastPart(_ path: String) -> String { String(path.split(separator: "/").last ?? "") }
+
+// MARK: - Build settings
 
 let sharingTheCallersExecutor = [
     "CeleryWorker", "ChardAdmin", "ChardBeat", "ChardClient", "ChardConfig", "ChardEngine", "ChardMemory", "ChardTesting",
@@ -419,12 +276,10 @@ if let header = Context.environment["CHARD_COMMIT_HEADER"] {
 // The fuzzer links libFuzzer, so only `make fuzz` builds it.
 if Context.environment["CHARD_FUZZ"] != nil {
     package.targets.append(
-        .executableTarget(
-            name: "chard-fuzz",
-            dependencies: ["ChardBeat", "ChardDurableProcesses", "ChardEngine", "ChardPostgres"],
-            path: "Tests/Fuzz",
-            sources: ["Targets"]
-        )
+        program("chard-fuzz", in: "Tests/Fuzz/Targets", uses: """
+            CeleryProtocol ChardAMQP ChardChildProcesses ChardConfig ChardDurableProcesses ChardEngine ChardHTTP
+            ChardIO ChardPostgres ChardRedis
+            """)
     )
 }
 

@@ -81,7 +81,7 @@ def test_swift_is_compiled(tmp_path: Path) -> None:
     """All but manifests: Tests/Cluster/test_dependency.py builds the package that they make."""
     swiftc(ROOT.name.lower(), "-emit-module", "-module-name", "ChardTesting", "-emit-module-path",
            tmp_path / "ChardTesting.swiftmodule", "-enable-upcoming-feature", "NonisolatedNonsendingByDefault",
-           *(ROOT / "Sources" / "ChardTesting").rglob("*.swift"))
+           *(ROOT / "Sources/Worker/ChardTesting").rglob("*.swift"))
     files = []
     for number, example in enumerate(blocks("swift")):
         if "import PackageDescription" not in example.text and not example.text.lstrip().startswith(".testTarget("):

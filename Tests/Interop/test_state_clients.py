@@ -165,7 +165,7 @@ def test_python_stores_only_what_every_reader_accepts(house, id, monkeypatch):
 
 
 def test_python_and_swift_commit_with_the_same_script():
-    swift = (ROOT / "Sources/ChardState/StateScripts+Tasks.swift").read_text()
+    swift = (ROOT / "Sources/Client/ChardState/StateScripts+Tasks.swift").read_text()
     parts = [re.search(rf'let {name} = .*?"""\n(.*?) *"""', swift, re.S)[1] for name in ("isApplied", "commit")]
     length = str(int(re.search(r"loggedWrites = (\w+)", swift)[1]))
     script = "".join(map(textwrap.dedent, parts)).replace(r"\(loggedWrites)", length).replace("\\\\", "\\")

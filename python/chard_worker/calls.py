@@ -1,4 +1,4 @@
-"""Calls from a task to the worker. `Sources/ChardEngine/Python/PythonCalls.swift` answers them."""
+"""Calls from a task to the worker. `Sources/Worker/ChardEngine/Python/PythonCalls.swift` answers them."""
 
 import itertools
 from typing import Any

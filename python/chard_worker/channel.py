@@ -1,4 +1,4 @@
-"""Frames to and from the worker. `Sources/ChardConfig/Python/PythonFrame.swift` is the other side."""
+"""Frames to and from the worker. `Sources/Core/ChardConfig/Python/PythonFrame.swift` is the other side."""
 
 import enum
 import json
@@ -25,7 +25,7 @@ MAY_HAND_OVER, LATE, EVENTS, IGNORE_RESULT = 1, 2, 4, 8
 SUCCEEDED, FAILED, RETRIED, REJECTED, IGNORED, REVOKED, UNDECODABLE, EXITED, UNSTORED = range(1, 10)
 ACKNOWLEDGE, REQUEUE, REJECT = 0, 1, 2
 
-#: Real-time signals from the worker: `PythonSignal` in `Sources/ChardEngine/Python/PythonMainProcess.swift`.
+#: Real-time signals from the worker: `PythonSignal` in `Sources/Worker/ChardEngine/Python/PythonMainProcess.swift`.
 READ_SOCKET, FETCH_NOTICES = 40, 41
 
 _READY, _END, _CALL = 1, 2, 3

@@ -1,6 +1,6 @@
 """The socket over which the worker reads the app's manifest and sends orders.
 
-`Sources/ChardChildProcesses/ForkServer.swift` is the other side.
+`Sources/IO/ChardChildProcesses/ForkServer.swift` is the other side.
 """
 
 import json
@@ -12,7 +12,7 @@ from typing import Any, NamedTuple, NoReturn
 
 from . import children
 
-#: The kinds of orders. All but the first are `Order` in `Sources/ChardEngine/Python/PythonMainProcess.swift`.
+#: The kinds of orders. All but the first are `Order` in `Sources/Worker/ChardEngine/Python/PythonMainProcess.swift`.
 FORK, START, POOL_STARTED, CONNECTED, DISCONNECTED, POOL_STOPPED = range(1, 7)
 
 _DESCRIPTOR = 3

@@ -1,7 +1,7 @@
 """Celery's main process: runs Celery's own `Worker.start`, with Chard in place of the pool and the consumer.
 
 So the app's bootsteps and signals have Celery's order, thread and exit status. The steps that Chard replaces wait here
-for the worker's orders. `Sources/ChardEngine/Python/PythonMainProcess.swift` is the other side.
+for the worker's orders. `Sources/Worker/ChardEngine/Python/PythonMainProcess.swift` is the other side.
 """
 
 import contextlib

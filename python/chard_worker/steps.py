@@ -1,4 +1,4 @@
-"""One call of `once`. `Sources/ChardEngine/Python/PythonStepCalls.swift` is the other side."""
+"""One call of `once`. `Sources/Worker/ChardEngine/Python/PythonStepCalls.swift` is the other side."""
 
 import asyncio
 import contextlib

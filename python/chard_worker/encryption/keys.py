@@ -1,4 +1,4 @@
-"""The key file and the ciphertext. `Sources/ChardCrypto/Encryption` defines both."""
+"""The key file and the ciphertext. `Sources/IO/ChardCrypto/Encryption` defines both."""
 
 import base64
 import functools

@@ -1,6 +1,6 @@
 """The app's part of `chard -A proj gateway`: it builds messages and reads results, so that all its settings apply.
 
-`Sources/ChardGateway/App/AppProcess.swift` is the other side. Each request gets one reply, in any order.
+`Sources/Apps/ChardGateway/App/AppProcess.swift` is the other side. Each request gets one reply, in any order.
 """
 
 import json

@@ -1,6 +1,6 @@
 """Signs messages just before kombu publishes them, when their serializer, headers and destination are final.
 
-`Sources/ChardClient/Envelopes/SignedHeaders.swift` describes the signature of the headers.
+`Sources/Client/ChardClient/Envelopes/SignedHeaders.swift` describes the signature of the headers.
 """
 
 import hashlib

@@ -1,4 +1,4 @@
-"""A counter that many processes add to. `Sources/ChardState/Metrics.swift` defines the format."""
+"""A counter that many processes add to. `Sources/Client/ChardState/Metrics.swift` defines the format."""
 
 from collections import Counter
 from collections.abc import Callable

@@ -1,6 +1,6 @@
 """Lets the Chard worker read and write a document for a task, with its cache, its fence and its write log.
 
-`Sources/ChardEngine/Python/PythonStateCalls.swift` is the other side.
+`Sources/Worker/ChardEngine/Python/PythonStateCalls.swift` is the other side.
 """
 
 from dataclasses import asdict

@@ -1,4 +1,4 @@
-"""The keys and values in Redis. `Sources/ChardState` defines them, in `StateKind` and `StateEnvelope`."""
+"""The keys and values in Redis. `Sources/Client/ChardState` defines them, in `StateKind` and `StateEnvelope`."""
 
 import functools
 import importlib

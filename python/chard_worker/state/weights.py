@@ -1,4 +1,4 @@
-"""A model's weights. `Sources/ChardState/ModelCache.swift` defines the format."""
+"""A model's weights. `Sources/Client/ChardState/ModelCache.swift` defines the format."""
 
 from collections.abc import Callable
 from dataclasses import dataclass

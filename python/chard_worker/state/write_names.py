@@ -1,6 +1,6 @@
 """Names a task's writes as Chard's worker does, so that either worker recognizes the writes of the other.
 
-`WriteNumbers.swift` and `TaskRun+Writes.swift` in `Sources/ChardEngine/Sessions` are the counterpart.
+`WriteNumbers.swift` and `TaskRun+Writes.swift` in `Sources/Worker/ChardEngine/Sessions` are the counterpart.
 """
 
 import hashlib
