@@ -146,7 +146,7 @@ struct DurableProcessTests {
         let error = #expect(throws: DefinitionProblems.self) { try Self.wrong() }
         let problems = error?.problems ?? []
         #expect(problems.map { ($0.line ?? 0) - Self.line } == [3, 4, 5], "\(problems)")
-        #expect(Set(problems.map(\.file)) == ["ProcessesTests/DurableProcessTests.swift"])
+        #expect(Set(problems.map(\.file)) == ["ChardDurableProcessesTests/DurableProcessTests.swift"])
         #expect(throws: DefinitionProblems.self) { try DurableProcess("p", "1") { $0.task("a", "t") } }
         #expect(throws: DefinitionProblems.self) { try DurableProcess("p", "1.0.0") { _ in } }
         let twice = #expect(throws: DefinitionProblems.self) {

@@ -1,6 +1,6 @@
 """Writes expressions.json: expressions and the results that Jinja2 gives for them.
 
-    pip install jinja2==3.1.6 && python Tests/ProcessesTests/Fixtures/generate.py
+    pip install jinja2==3.1.6 && python Tests/Features/ChardDurableProcessesTests/Fixtures/generate.py
 
 The cases avoid the differences that docs/process-expressions.md lists. ExpressionTests.swift covers those.
 """
