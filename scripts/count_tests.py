@@ -9,6 +9,7 @@ that ran no test at all. The exit status is 0 only when something passed and not
 import argparse
 import collections
 import pathlib
+import re
 import sys
 import xml.etree.ElementTree as ElementTree
 
@@ -24,6 +25,11 @@ def outcome(case):
 
 def seconds(element: ElementTree.Element) -> float:
     return float(element.get("time") or 0)
+
+
+def file_of(case: ElementTree.Element) -> str:
+    """pytest's class name is FOLDER.FILE.CLASS, where folder and class are optional."""
+    return re.sub(r"\.Test.*", "", case.get("classname", ""))
 
 
 def why(case):
@@ -58,7 +64,7 @@ def main(folder, steps, skipped_parts):
         else:
             times += [(seconds(case), f"{case.get('classname')}.{case.get('name')}") for case in cases]
             for case in cases:
-                files[case.get("classname", "").partition(".")[0]] += seconds(case)
+                files[file_of(case)] += seconds(case)
         for case in cases:
             result = outcome(case)
             counts[result] += 1

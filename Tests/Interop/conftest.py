@@ -84,7 +84,7 @@ def pytest_collection_modifyitems(config, items):
     if phases := config.getoption("phases", None):
         config.hook.pytest_deselected(items=[item for item in items if phase(item) not in phases.split(",")])
         items[:] = [item for item in items if phase(item) in phases.split(",")]
-    items.sort(key=lambda item: LONGEST.index(item.path.stem) if item.path.stem in LONGEST else len(LONGEST))
+    items.sort(key=lambda item: (LONGEST.index(item.path.stem) if item.path.stem in LONGEST else len(LONGEST), item.path.name))
     for item in items:
         if KIND == "python" and "CHARD_TEST_ALL" not in os.environ and item.get_closest_marker("chard"):
             item.add_marker(pytest.mark.skip(reason="only a Chard worker can pass it; CHARD_TEST_WORKER=python"))
@@ -271,7 +271,7 @@ class Workers:
                    "--result-backend", backend or self.backend_url, "-l", "info",
                    "-n", f"w{number}-{uuid.uuid4().hex[:6]}@interop", *options]
         if kind == "python":
-            command = [sys.executable, str(HERE / "python_worker.py"), *command]
+            command = [sys.executable, str(HERE / "support" / "python_worker.py"), *command]
         else:
             command = [*(program or [EXAMPLE_WORKER]), *command]
         environment = {**clean_environment(), **(env or {})}

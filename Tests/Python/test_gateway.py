@@ -1,4 +1,4 @@
-"""The app's part of the gateway. `Tests/Interop/test_gateway_python.py` tests it with real servers."""
+"""The app's part of the gateway. `Tests/Interop/gateway/test_gateway_python.py` tests it with real servers."""
 
 import json
 import uuid

@@ -1,6 +1,6 @@
 """The list of what `chard_worker` patches or borrows is complete, and notices a changed library.
 
-`Tests/Interop/test_patch_list.py` has the tests that need a worker or instrumentation.
+`Tests/Interop/python_apps/test_patch_list.py` has the tests that need a worker or instrumentation.
 """
 
 import ast

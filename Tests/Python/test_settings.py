@@ -1,6 +1,6 @@
 """The translation of a Celery app's settings.
 
-`Tests/Interop/test_python_settings.py` runs the tests that use `check` again, and has Chard parse each result.
+`Tests/Interop/python_apps/test_python_settings.py` runs the tests that use `check` again, with Chard as the parser.
 """
 
 import json

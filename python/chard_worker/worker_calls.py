@@ -1,4 +1,4 @@
-"""Calls from the main process to the worker. `Sources/Worker/ChardEngine/Python/PythonMainProcess.swift` answers them."""
+"""Calls from the main process to the worker. `PythonMainProcess.swift` answers them."""
 
 import _thread
 import contextlib

@@ -17,7 +17,7 @@ from support.beats import Beats
 from support.waiting import eventually
 
 pytestmark = pytest.mark.chard
-DJANGO = Path(__file__).parent / "data/django-celery-beat.json"
+DJANGO = Path(__file__).parents[1] / "data/django-celery-beat.json"
 
 Say = Callable[..., str]
 

@@ -5,8 +5,8 @@ RabbitMQ keeps rejecting on the old channel if a quorum queue's limit ends with 
 
 import pika.exceptions
 import pytest
-from gateway_support import KEY, digest, running_gateway
 from support.broker import Bare
+from support.gateway import KEY, digest, running_gateway
 from support.management import quoted
 from support.waiting import eventually
 

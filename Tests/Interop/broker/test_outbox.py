@@ -22,7 +22,7 @@ from support.waiting import eventually
 
 pytestmark = pytest.mark.chard
 
-RELEASED_SQL = (Path(__file__).parent / "data" / "outbox-0.1.0.sql").read_text()
+RELEASED_SQL = (Path(__file__).parents[1] / "data" / "outbox-0.1.0.sql").read_text()
 LOCK = 0x63686F75
 
 

@@ -9,7 +9,7 @@ from support.outbox import Outbox, free_port
 from support.services import ROOT
 
 PYTHON = ROOT / ".run" / "apps-venv" / "bin" / "python"
-CLIENT = Path(__file__).parent / "apps" / "outbox_shop" / "client.py"
+CLIENT = Path(__file__).parents[1] / "apps" / "outbox_shop" / "client.py"
 APP = """
 from datetime import datetime, timezone
 from kombu import Exchange, Queue

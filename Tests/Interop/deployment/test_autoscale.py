@@ -1,6 +1,6 @@
 """`chard autoscale` without an engine: what it says of itself, and that Flower and its worker do not mind its events.
 
-On a real engine: Tests/Cluster/test_autoscaler.py.
+On a real engine: Tests/Deployment/test_autoscaler.py.
 """
 import json
 import re

@@ -1,6 +1,6 @@
 """What a worker needs in a pod: PID 1, a settings file that changes, startup checks and draining.
 
-Tests/Cluster/test_kubernetes_scaling.py uses a real cluster.
+Tests/Deployment/test_kubernetes_scaling.py uses a real cluster.
 """
 
 import json

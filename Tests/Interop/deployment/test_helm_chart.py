@@ -1,6 +1,6 @@
 """The Helm chart without a cluster: its schema, its objects, and whether `chard` accepts the settings that it renders.
 
-Tests/Cluster/test_kubernetes.py installs it.
+Tests/Deployment/test_kubernetes.py installs it.
 """
 
 import base64

@@ -78,7 +78,7 @@ def in_its_place(example: Example, number: int) -> str:
 
 @pytest.mark.skipif(not BUILD.exists(), reason="nothing was built here")
 def test_swift_is_compiled(tmp_path: Path) -> None:
-    """All but manifests: Tests/Cluster/test_dependency.py builds the package that they make."""
+    """All but manifests: Tests/Deployment/test_dependency.py builds the package that they make."""
     swiftc(ROOT.name.lower(), "-emit-module", "-module-name", "ChardTesting", "-emit-module-path",
            tmp_path / "ChardTesting.swiftmodule", "-enable-upcoming-feature", "NonisolatedNonsendingByDefault",
            *(ROOT / "Sources/Worker/ChardTesting").rglob("*.swift"))

@@ -1,6 +1,7 @@
 """Tests/GUARANTEES.md has a row for each guarantee, and names only tests that `make test` runs."""
 import importlib
 import re
+import sys
 
 import pytest
 import test_docs
@@ -25,9 +26,12 @@ def problem(name):
 
 
 def python_problem(file, function):
-    if not (ROOT / "Tests" / "Interop" / file).exists():
+    path = next((ROOT / "Tests" / "Interop").glob(f"*/{file}"), None)
+    if path is None:
         return "is not in Tests/Interop"
-    module = importlib.import_module(file.removesuffix(".py"))
+    if str(path.parent) not in sys.path:  # pytest adds only the folders that it collects
+        sys.path.append(str(path.parent))
+    module = importlib.import_module(path.stem)
     if not function.startswith("test_") or not hasattr(module, function):
         return "does not exist"
     for owner in (module, getattr(module, function)):
@@ -40,7 +44,7 @@ def python_problem(file, function):
 
 def swift_problem(suite, function):
     test = re.compile(rf"@Test\b(?:(?!\bfunc\b).)*func {function}\(", re.S)
-    for file in (ROOT / "Tests").glob(f"*Tests/**/{suite}.swift"):
+    for file in (ROOT / "Tests").glob(f"**/*Tests/**/{suite}.swift"):
         if found := test.search(file.read_text("utf-8")):
             return "is disabled" if ".disabled" in found[0] else None
     return "does not exist"

@@ -80,7 +80,7 @@ def test_an_error_counts_whatever_the_exit_status(start, before):
 
 def test_the_example(start):
     """Examples/external_task.py, as the README shows it."""
-    example = Path(__file__).resolve().parents[2] / "Examples" / "external_task.py"
+    example = Path(__file__).resolve().parents[3] / "Examples" / "external_task.py"
     process, app = start({"ext.render": {"command": [sys.executable, str(example)]}})
     result = app.send_task("ext.render", (3,), {"title": "T"})
     assert result.get(timeout=WAIT) == {"pages": 3, "title": "T"}

@@ -12,11 +12,11 @@ from itertools import pairwise
 
 import pytest
 from celery.exceptions import TimeLimitExceeded
-from gateway_support import KEY, digest, running_gateway
 from support import catalogue
 from support.beat_fixtures import beats  # noqa: F401
 from support.broker import Bare
 from support.event_monitor import EventMonitor
+from support.gateway import KEY, digest, running_gateway
 from support.python_apps import WAIT, ended
 from support.waiting import eventually
 

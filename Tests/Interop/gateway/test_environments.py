@@ -6,8 +6,8 @@ import pytest
 import redis as redis_client
 from celery import Celery, chord
 from conftest import CHARD, Command, Workers, close
-from gateway_support import digest, running_gateway
 from support import catalogue
+from support.gateway import digest, running_gateway
 from support.management import quoted
 from support.process import WorkerProcess
 from support.waiting import eventually

@@ -14,9 +14,9 @@ from http.client import HTTPException
 import pytest
 import redis as redis_client
 from conftest import CHARD, Command, Workers, clean_environment
-from gateway_support import KEY, Response, digest, running_gateway
 from support import catalogue
 from support.broker import Bare
+from support.gateway import KEY, Response, digest, running_gateway
 from support.ports import own_port
 from support.proxy import FaultProxy
 from support.python_apps import PythonApp

@@ -7,9 +7,9 @@ from types import SimpleNamespace
 
 import pytest
 from conftest import Command, Workers
-from gateway_support import Response, digest, running_gateway
 from support import catalogue, oidc
 from support.broker import Bare
+from support.gateway import Response, digest, running_gateway
 from support.waiting import eventually
 
 pytestmark = pytest.mark.chard

@@ -7,7 +7,7 @@ import subprocess
 import uuid
 
 import pytest
-from gateway_support import KEY, Gateway, digest
+from support.gateway import KEY, Gateway, digest
 from support.process import WorkerProcess
 from support.python_apps import PYTHON, descendants, is_alive
 from support.waiting import eventually

@@ -8,9 +8,9 @@ from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import quote
 
 import pytest
-from gateway_site import BOSS, ECHO, OTHER, SECRETS, WAIT, running_site
-from gateway_support import KEY
 from support import consul as consuls
+from support.gateway import KEY
+from support.gateway_site import BOSS, ECHO, OTHER, SECRETS, WAIT, running_site
 from support.http_server import Endpoint
 from support.ports import own_port
 from support.waiting import eventually

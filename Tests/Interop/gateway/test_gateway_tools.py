@@ -7,8 +7,8 @@ import os
 import subprocess
 
 import pytest
-from gateway_site import BOSS, ECHO, SECRETS, running_site
-from gateway_support import KEY
+from support.gateway import KEY
+from support.gateway_site import BOSS, ECHO, SECRETS, running_site
 from support.services import ROOT
 
 TOOLS = ROOT / ".run" / "gateway-tools-venv" / "bin"

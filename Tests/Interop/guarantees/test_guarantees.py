@@ -15,8 +15,8 @@ from celery import chord
 from support import loglines, messages
 from support.broker import Bare
 from support.management import quoted
+from support.processes import processes, task  # noqa: F401
 from support.waiting import eventually, stays
-from test_processes import processes, task  # noqa: F401
 
 pytestmark = [pytest.mark.chard, pytest.mark.faults]
 WAIT = 30

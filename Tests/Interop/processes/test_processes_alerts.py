@@ -4,8 +4,8 @@ import json
 
 import pytest
 from support.http_server import Endpoint
+from support.processes import Processes, processes  # noqa: F401
 from support.waiting import eventually, stays
-from test_processes import Processes, processes  # noqa: F401
 
 pytestmark = pytest.mark.chard
 

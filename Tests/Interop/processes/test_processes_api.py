@@ -3,8 +3,8 @@
 from urllib.parse import quote, urlencode
 
 import pytest
+from support.processes import Processes, processes  # noqa: F401
 from support.waiting import eventually
-from test_processes import Processes, processes  # noqa: F401
 
 pytestmark = pytest.mark.chard
 

@@ -3,7 +3,7 @@
 import pytest
 from support import oidc
 from support.monitor import Client
-from test_processes import Processes, processes  # noqa: F401
+from support.processes import Processes, processes  # noqa: F401
 
 pytestmark = pytest.mark.chard
 

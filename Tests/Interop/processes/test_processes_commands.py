@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 from conftest import Command, Workers
+from support.processes import Processes, processes, task  # noqa: F401
 from support.services import ROOT
 from support.waiting import eventually
-from test_processes import Processes, processes, task  # noqa: F401
 
 pytestmark = pytest.mark.chard
 

@@ -27,7 +27,7 @@ def check(proj, services, management):
 
 @pytest.mark.parametrize("run", plan.fixed_runs(), ids=lambda run: run.name)
 def test_a_fixed_run_keeps_the_promises(run, check):
-    check(run, f"scripts/test interop Tests/Interop/test_combinations.py -k {run.name}")
+    check(run, f"scripts/test interop Tests/Interop/python_apps/test_combinations.py -k {run.name}")
 
 
 @pytest.mark.combinations

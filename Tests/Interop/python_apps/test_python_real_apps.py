@@ -19,7 +19,7 @@ from support.process import WorkerProcess
 from support.services import ROOT
 from support.waiting import eventually
 
-APPS = Path(__file__).resolve().parent / "apps"
+APPS = Path(__file__).resolve().parents[1] / "apps"
 VENV = (ROOT / ".run" / "apps-venv").resolve()
 PYTHON = str(VENV / "bin" / "python")
 PROGRAMS = {"celery": str(VENV / "bin" / "celery"), "chard": CHARD}

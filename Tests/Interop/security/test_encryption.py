@@ -21,8 +21,8 @@ import pytest
 import redis
 import yaml
 from conftest import CHARD, Command, Workers, clean_environment
-from gateway_support import KEY, digest, running_gateway
 from support import catalogue
+from support.gateway import KEY, digest, running_gateway
 from support.http_server import Endpoint
 from support.monitor import Monitor
 from support.python_apps import PythonApp

@@ -20,7 +20,7 @@ from support.process import WorkerProcess
 from support.waiting import eventually
 
 WAIT = 60
-DOCS = (Path(__file__).parents[2] / "docs/permissions.md").read_text()
+DOCS = (Path(__file__).parents[3] / "docs/permissions.md").read_text()
 pytestmark = pytest.mark.chard
 Start = Callable[..., WorkerProcess]
 

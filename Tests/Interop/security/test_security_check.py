@@ -18,7 +18,7 @@ from support.management import Management
 from support.python_apps import PythonApp
 from support.services import Services
 
-DOCS = (Path(__file__).parents[2] / "docs/permissions.md").read_text()
+DOCS = (Path(__file__).parents[3] / "docs/permissions.md").read_text()
 pytestmark = pytest.mark.chard
 
 

@@ -12,9 +12,9 @@ import uuid
 import pytest
 import yaml
 from conftest import CHARD, Command, clean_environment
-from gateway_support import KEY, digest
 from support import consul as consuls
 from support.authority import CLIENT, Authority, request
+from support.gateway import KEY, digest
 from support.http_server import Endpoint
 from support.ports import own_port
 from support.process import WorkerProcess

@@ -9,6 +9,7 @@ from urllib.parse import urlsplit
 
 import yaml
 from conftest import CHARD, clean_environment
+
 from support.process import WorkerProcess
 from support.waiting import eventually
 

@@ -6,8 +6,9 @@ from urllib.parse import urlsplit
 import psycopg
 import yaml
 from conftest import CHARD, Command, Workers
-from gateway_support import KEY, digest, running_gateway
+
 from support import catalogue
+from support.gateway import KEY, digest, running_gateway
 from support.http_server import Endpoint
 from support.waiting import eventually
 

@@ -1,7 +1,7 @@
 """A whole system under one monitor, every way to break it, and what the Overview must then say.
 
-test_monitor_outages.py runs the table, except for one row in test_browser_incidents.py. Tests/Cluster/test_outages.py
-runs it with nothing beside it, so that it can limit every page to a second.
+test_monitor_outages.py runs the table, except for one row in test_browser_incidents.py.
+Tests/Deployment/test_outages.py runs it with nothing beside it, so that it can limit every page to a second.
 """
 import contextlib
 import json

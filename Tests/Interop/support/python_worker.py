@@ -5,7 +5,11 @@ It proves the tests right where both workers must behave alike, and it is the wo
 import argparse
 import os
 import socket
+import sys
 import time
+from pathlib import Path
+
+sys.path[0] = str(Path(__file__).resolve().parents[1])       # `support` is a package, and its modules must hide no library
 
 import yaml
 from amqp.exceptions import NotFound

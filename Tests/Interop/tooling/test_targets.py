@@ -11,6 +11,7 @@ WITHOUT_PREFIX = {"CeleryMonitor", "CeleryProtocol", "CeleryWorker", "Cluster", 
 
 def test_no_target_has_a_generic_name() -> None:
     """Test targets are exempt: SwiftPM does not load those of a dependency."""
-    names = set(re.findall(r'\.(?:target|executableTarget|systemLibrary)\(\s*name: "([^"]+)"', MANIFEST))
+    rows = re.findall(r'^ {8}"(\w+)(?<!Tests)": ', MANIFEST, re.M)
+    names = {*rows, *re.findall(r'\b(?:program|system)\(\s*"(?:\w+/)?([^"]+)"', MANIFEST)}
     assert {"CeleryWorker", "ChardCLI", "CChardRabbitMQ"} <= names
     assert not {name for name in names - WITHOUT_PREFIX if not name.startswith(("Chard", "CChard"))}

@@ -1,4 +1,4 @@
-"""The signing settings of a Python app. `Sources/Core/ChardConfig/Signing/SigningSettings.swift` has the same defaults."""
+"""The signing settings of a Python app. `SigningSettings.swift` has the same defaults."""
 
 import os
 import re

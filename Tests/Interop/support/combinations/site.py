@@ -13,7 +13,8 @@ from pathlib import Path
 
 import redis
 import yaml
-from gateway_support import digest
+
+from support.gateway import digest
 
 from ..outbox import Outbox
 from ..process import WorkerProcess
