@@ -2,7 +2,7 @@ import ArgumentParser
 import CeleryWorker
 
 /// Handles command lines that are written as for `celery`.
-enum CeleryHabits {
+enum CeleryArguments {
     private static let leadingOptions = ["-b", "--broker", "--result-backend"]
 
     /// What to use instead of the commands that only Celery has.

@@ -1,10 +1,11 @@
 import ArgumentParser
 import CeleryWorker
+import ChardBuiltinTasks
 import ChardChildProcesses
 import ChardCommit
 import Foundation
 
-/// The `chard` executable. Its subcommands stand in Commands/, its tasks in Tasks/.
+/// The `chard` executable. Its subcommands stand in Commands/.
 @main
 struct Chard: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -46,7 +47,7 @@ struct Chard: AsyncParsableCommand {
         do {
             let words = try PythonApp.resolve(Array(CommandLine.arguments.dropFirst()))
             let commands = configuration.subcommands.flatMap { [$0._commandName] + $0.configuration.aliases }
-            let arguments = ResultWait.completed(try CeleryHabits.adapted(words, commands: commands + ["help"]))
+            let arguments = ResultWait.completed(try CeleryArguments.adapted(words, commands: commands + ["help"]))
             var command = try await asyncParseAsRoot(arguments)
             if let options = command as? WorkerCommand {
                 try await BuiltinWorker.run(options)

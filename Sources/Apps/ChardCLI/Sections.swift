@@ -1,13 +1,14 @@
 import CeleryMonitor
 import CeleryWorker
+import ChardBuiltinTasks
 import ChardGateway
+import ChardOutbox
 import Cluster
 import ProcessEngine
 
 /// The sections of queues.yaml that belong to the tasks of `chard` rather than to every worker.
 enum Sections {
-    static let all: [any SettingsSection.Type] = [
-        ShardSettings.self, VectorSettings.self, StateSettings.self, InferenceSettings.self, TrainingSettings.self,
+    static let all: [any SettingsSection.Type] = BuiltinTasks.sections + [
         MonitorSettings.self, AutoscaleSettings.self, RelaySettings.self, ProcessSettings.self, GatewaySettings.self,
     ]
 }

@@ -1,6 +1,7 @@
 import CeleryMonitor
 import CeleryWorker
 import ChardAIClients
+import ChardBuiltinTasks
 import ChardInference
 
 extension Dependency {

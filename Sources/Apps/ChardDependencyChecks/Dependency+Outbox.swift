@@ -1,5 +1,6 @@
 import CeleryMonitor
 import CeleryWorker
+import ChardOutbox
 import ChardPostgres
 import Synchronization
 

@@ -1,5 +1,6 @@
 import CeleryMonitor
 import CeleryWorker
+import ChardBuiltinTasks
 import ChardPostgres
 import ChardRedis
 import ChardTenantStore

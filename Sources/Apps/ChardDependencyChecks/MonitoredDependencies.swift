@@ -1,10 +1,10 @@
 import CeleryMonitor
 import CeleryWorker
 
-/// The dependencies whose settings only `chard` knows, for the monitor. A new kind is a line here.
-enum MonitoredDependencies {
+/// The dependencies whose settings the monitor does not know. To add a kind, add a line here.
+package enum MonitoredDependencies {
     /// - Parameter writes: False for a read-only monitor, whose users may not be allowed to write.
-    static func all(_ configuration: WorkerConfiguration, writes: Bool) -> [Dependency] {
+    package static func all(_ configuration: WorkerConfiguration, writes: Bool) -> [Dependency] {
         Array(
             [
                 Dependency.state(configuration, writes: writes),

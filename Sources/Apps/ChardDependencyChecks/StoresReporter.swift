@@ -1,11 +1,12 @@
 import CeleryMonitor
 import CeleryWorker
+import ChardBuiltinTasks
 import ChardSharding
 import ChardTenantStore
 import Foundation
 
 /// What the stores hold, for the monitor's page Shards; asked at most every few seconds, however many look.
-final class StoresReporter: ShardsReporter {
+package final class StoresReporter: ShardsReporter {
     private static let age = Duration.seconds(8)
 
     private let layout: TenantLayout?
@@ -13,19 +14,19 @@ final class StoresReporter: ShardsReporter {
     private let known = Remembered<ShardsReport>()
 
     /// Nil when the settings name no store.
-    init?(_ configuration: WorkerConfiguration) {
+    package init?(_ configuration: WorkerConfiguration) {
         layout = configuration.section(ShardSettings.self).layout
         // Throws only when no store is named.
         vectors = try? configuration.vectors(logger: .errorsOnly)
         if layout == nil, vectors == nil { return nil }
     }
 
-    func report() async -> ShardsReport {
+    package func report() async -> ShardsReport {
         // What is asked here throws nothing.
         (try? await known.value(age: Self.age) { await self.ask() }) ?? ShardsReport(servers: [], tables: [])
     }
 
-    var lastReport: ShardsReport? { known.last }
+    package var lastReport: ShardsReport? { known.last }
 
     private func ask() async -> ShardsReport {
         async let postgres = askPostgres()

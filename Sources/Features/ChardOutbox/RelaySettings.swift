@@ -4,15 +4,15 @@ import ChardPostgres
 import ProcessEngine
 
 /// Which database's outbox `chard relay` empties (`relay:` in queues.yaml).
-struct RelaySettings: SettingsSection {
-    static let key = ConfigKey("relay", "The relay of the transactional outbox.", isScalar: false)
-    static let known: [ConfigKey]? = ConfigKeys.Relay.all
+package struct RelaySettings: SettingsSection {
+    package static let key = ConfigKey("relay", "The relay of the transactional outbox.", isScalar: false)
+    package static let known: [ConfigKey]? = ConfigKeys.Relay.all
 
-    var url: PostgresURL?
-    let tls: TLSBlock
-    var interval = Duration.milliseconds(20)
+    package var url: PostgresURL?
+    package let tls: TLSBlock
+    package var interval = Duration.milliseconds(20)
 
-    init(reading reader: SettingsReader) {
+    package init(reading reader: SettingsReader) {
         let keys = ConfigKeys.Relay.self
         let block = reader.tlsBlock()
         tls = block

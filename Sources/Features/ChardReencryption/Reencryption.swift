@@ -1,4 +1,3 @@
-import ArgumentParser
 import CeleryWorker
 import ChardCrypto
 import ChardPostgres
@@ -9,12 +8,12 @@ import ProcessEngine
 ///
 /// It needs no knowledge of the values, because a ciphertext can be found and replaced as text. Each replacement is a
 /// compare-and-swap, so that it never undoes a worker's write.
-final class Reencryption {
-    struct Use: Hashable, Comparable {
-        let store: String
-        let keyID: String
+package final class Reencryption {
+    package struct Use: Hashable, Comparable {
+        package let store: String
+        package let keyID: String
 
-        static func < (one: Use, other: Use) -> Bool { (one.store, one.keyID) < (other.store, other.keyID) }
+        package static func < (one: Use, other: Use) -> Bool { (one.store, one.keyID) < (other.store, other.keyID) }
     }
 
     let configuration: WorkerConfiguration
@@ -22,19 +21,15 @@ final class Reencryption {
     private var uses: [Use: Int] = [:]
 
     /// - Parameter keys: Nil to change nothing.
-    init(_ configuration: WorkerConfiguration, to keys: KeyRing?) {
+    package init(_ configuration: WorkerConfiguration, to keys: KeyRing?) {
         (self.configuration, self.keys) = (configuration, keys)
     }
 
-    /// - Returns: How many ciphertexts each key had.
-    func run() async throws -> [Use: Int] {
+    /// - Returns: How many ciphertexts each key had, or nil if no store is configured.
+    package func run() async throws -> [Use: Int]? {
         let servers = Set([configuration.resultBackend.url, configuration.state.url].compactMap { $0 })
         let database = configuration.section(ProcessSettings.self).url
-        guard !servers.isEmpty || database != nil else {
-            throw ValidationError(
-                "no store is configured; use the workers' settings, with result_backend.url or processes.url"
-            )
-        }
+        guard !servers.isEmpty || database != nil else { return nil }
         for url in servers { try await scan(url) }
         if let database { try await scan(database) }
         return uses

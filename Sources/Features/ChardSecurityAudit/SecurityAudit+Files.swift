@@ -1,15 +1,13 @@
-import CeleryMonitor
 import CeleryWorker
-import ChardGateway
 import ChardIO
 import Foundation
 
 /// The modes of the files that hold keys, passwords and settings.
 extension SecurityAudit {
     var files: [SecurityFinding] {
-        var tls = configuration.connections.map(\.tls) + [configuration.health.tls]
-        tls += [configuration.section(MonitorSettings.self).tls, configuration.section(GatewaySettings.self).tls]
+        let tls = configuration.connections.map(\.tls) + [configuration.health.tls]
         var secrets: [(path: String?, name: String)] = tls.map { ($0?.keyPath, "the TLS key") }
+        secrets += listenerKeyPaths.map { ($0, "the TLS key") }
         secrets += [
             (configuration.signing?.key, "the signing key"), (configuration.encryption.keyFile, "the encryption keys"),
             (configuration.consul.tokenFile, "the Consul token"),
@@ -27,8 +25,7 @@ extension SecurityAudit {
         guard let path = configuration.file, let mode = Self.mode(path) else { return [] }
         if mode & 0o002 != 0 { return SecurityFinding.secretFile(path, holding: "the settings", mode: mode) }
         let lines = ((try? String(contentsOfFile: path, encoding: .utf8)) ?? "").split(separator: "\n")
-        let keys = ([configuration.consul.token] + configuration.section(VectorSettings.self).stores.map(\.apiKey))
-            .compactMap(\.self)
+        let keys = [configuration.consul.token].compactMap(\.self) + apiKeys
         let hasSecret = lines.contains { line in
             let setting = line.prefix { $0 != "#" }
             return setting.contains(#/:\/\/[^\/\s:@]*:(?!guest@)[^\/\s@]+@/#) || keys.contains { setting.contains($0) }

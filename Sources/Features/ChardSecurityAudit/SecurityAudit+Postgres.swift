@@ -1,6 +1,6 @@
 import CeleryWorker
+import ChardOutbox
 import ChardPostgres
-import ChardTenantStore
 import ProcessEngine
 
 /// Asks each PostgreSQL server about the configured role.
@@ -21,10 +21,7 @@ extension SecurityAudit {
         var urls: [(setting: String, url: PostgresURL)] = []
         if let url = configuration.section(ProcessSettings.self).url { urls.append(("processes", url)) }
         if let url = configuration.section(RelaySettings.self).url { urls.append(("relay", url)) }
-        for server in configuration.section(ShardSettings.self).layout?.servers ?? [] {
-            urls += ([server.url] + server.replicas).map { ("shards.servers.\(server.name)", $0) }
-        }
-        return urls
+        return urls + databases
     }
 
     func postgres() async -> [SecurityFinding] {

@@ -33,7 +33,8 @@ extension SecurityAudit {
     }
 
     func management() async -> [SecurityFinding] {
-        guard let client = configuration.management.client else { return [] }
+        guard let url = configuration.management.url else { return [] }
+        let client = RabbitMQManagement(url: url, timeout: configuration.management.timeout)
         let login = SecurityFinding.rabbitMQLogin("management", user: client.url.user, password: client.url.password)
         do {
             return login + [.managementUser(client.url.user, tags: try await client.ownTags())]

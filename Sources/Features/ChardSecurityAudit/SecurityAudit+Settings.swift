@@ -1,6 +1,4 @@
-import CeleryMonitor
 import CeleryWorker
-import ChardGateway
 import ChardIO
 import ChardWeb
 import Foundation
@@ -15,8 +13,7 @@ extension SecurityAudit {
     }
 
     var listeners: [SecurityFinding] {
-        var findings = configuration.section(MonitorSettings.self).securityFindings
-        findings += configuration.section(GatewaySettings.self).securityFindings
+        var findings = listenerFindings
         let health = configuration.health
         if health.port != nil {
             let isLocal = HostName.isLoopback(health.address)

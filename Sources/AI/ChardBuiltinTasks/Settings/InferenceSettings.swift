@@ -4,11 +4,11 @@ import ChardHTTP
 import ChardInference
 
 /// `inference:` in queues.yaml: the model servers, and how they are used.
-struct InferenceSettings: SettingsSection {
-    static let key = ConfigKey("inference", "Model servers for inference tasks.", isScalar: false)
-    static let known: [ConfigKey]? = ConfigKeys.Inference.all
+package struct InferenceSettings: SettingsSection {
+    package static let key = ConfigKey("inference", "Model servers for inference tasks.", isScalar: false)
+    package static let known: [ConfigKey]? = ConfigKeys.Inference.all
 
-    var service = InferenceConfiguration()
+    package var service = InferenceConfiguration()
     /// What embeds documents and searches when a task names no model; nil: tasks must name one.
     var embeddingModel: String?
     /// The shortest time between two PROGRESS states of one task, so that tokens do not flood Redis. Default 100 ms.
@@ -16,7 +16,7 @@ struct InferenceSettings: SettingsSection {
     /// The budget for the history of a conversation, unless a task states one.
     var historyTokens = 2_048
 
-    init(reading reader: SettingsReader) {
+    package init(reading reader: SettingsReader) {
         let keys = ConfigKeys.Inference.self
         service.instances = Self.instances(reader)
         service.models = reader.values(keys.models)?.map(\.text).filter { !$0.isEmpty } ?? []

@@ -6,14 +6,14 @@ import ChardTenantStore
 import ProcessEngine
 
 /// Where tenants' rows live (`shards:` in queues.yaml).
-struct ShardSettings: SettingsSection {
-    static let key = ConfigKey("shards", "The PostgreSQL servers that hold tenants' rows.", isScalar: false)
-    static let known: [ConfigKey]? = ConfigKeys.Shards.all
+package struct ShardSettings: SettingsSection {
+    package static let key = ConfigKey("shards", "The PostgreSQL servers that hold tenants' rows.", isScalar: false)
+    package static let known: [ConfigKey]? = ConfigKeys.Shards.all
 
     /// Nil: no server is named.
-    var layout: TenantLayout?
+    package var layout: TenantLayout?
 
-    init(reading reader: SettingsReader) {
+    package init(reading reader: SettingsReader) {
         let keys = ConfigKeys.Shards.self
         let section = reader.section(keys.servers, known: nil)
         let block = reader.tlsBlock()
@@ -63,7 +63,7 @@ struct ShardSettings: SettingsSection {
 
 extension WorkerConfiguration {
     /// The layout of `shards:`; throws one line for a person when there is none.
-    func shardLayout() throws -> TenantLayout {
+    package func shardLayout() throws -> TenantLayout {
         guard let layout = section(ShardSettings.self).layout else {
             throw TenantError.conflict("shards.servers is not set in \(file ?? "queues.yaml")")
         }

@@ -5,25 +5,25 @@ import ChardRedis
 import ChardTenantStore
 
 /// Where vectors live (`vectors:` in queues.yaml).
-struct VectorSettings: SettingsSection {
-    static let key = ConfigKey("vectors", "The vector stores.", isScalar: false)
-    static let known: [ConfigKey]? = ConfigKeys.Vectors.all
+package struct VectorSettings: SettingsSection {
+    package static let key = ConfigKey("vectors", "The vector stores.", isScalar: false)
+    package static let known: [ConfigKey]? = ConfigKeys.Vectors.all
 
-    struct Store {
-        var name: String
-        var url: VectorStoreURL
-        var apiKey: String?
+    package struct Store: Sendable {
+        package var name: String
+        package var url: VectorStoreURL
+        package var apiKey: String?
         /// It keeps nothing new, and a rebalance empties it.
         var isLeaving: Bool
     }
 
-    var stores: [Store] = []
+    package var stores: [Store] = []
     /// Begins the keys of the layout's state. Those who share a Redis, but not the stores, need one of their own.
     var keyPrefix = "chard:vectors:"
     /// Nil: no store is named.
     var options: VectorsOptions?
 
-    init(reading reader: SettingsReader) {
+    package init(reading reader: SettingsReader) {
         let keys = ConfigKeys.Vectors.self
         let section = reader.section(keys.stores, known: nil)
         stores = section.names.compactMap { name in
@@ -73,7 +73,7 @@ extension WorkerConfiguration {
     /// The vectors of `vectors:`, with the state of their layout in the Redis of `state:`, else of the results; throws
     /// one line for a person when no store is named. Without any Redis the layout of the settings is in force, and
     /// nothing can be moved.
-    func vectors(logger: Logger) throws -> Vectors {
+    package func vectors(logger: Logger) throws -> Vectors {
         let settings = section(VectorSettings.self)
         guard let options = settings.options else {
             throw VectorError(.layout, "vectors.stores is not set in \(file ?? "queues.yaml")")

@@ -1,7 +1,7 @@
 import CeleryWorker
 
 /// What the tasks and commands for sessions and for agent states differ in.
-protocol DocumentKind: Sendable {
+package protocol DocumentKind: Sendable {
     /// In the names of tasks, commands and audit entries.
     static var name: String { get }
     /// In sentences.
@@ -13,16 +13,16 @@ protocol DocumentKind: Sendable {
     static func document(_ id: String, in context: TaskContext) -> TaskSession
 }
 
-enum SessionKind: DocumentKind {
-    static let (name, noun, defaultTTL) = ("session", "session", "state.session_ttl")
+package enum SessionKind: DocumentKind {
+    package static let (name, noun, defaultTTL) = ("session", "session", "state.session_ttl")
 
-    static func store(_ celery: Celery) -> DocumentStore { celery.sessions }
-    static func document(_ id: String, in context: TaskContext) -> TaskSession { context.session(id) }
+    package static func store(_ celery: Celery) -> DocumentStore { celery.sessions }
+    package static func document(_ id: String, in context: TaskContext) -> TaskSession { context.session(id) }
 }
 
-enum AgentKind: DocumentKind {
-    static let (name, noun, defaultTTL) = ("agent", "agent state", "never")
+package enum AgentKind: DocumentKind {
+    package static let (name, noun, defaultTTL) = ("agent", "agent state", "never")
 
-    static func store(_ celery: Celery) -> DocumentStore { celery.agents }
-    static func document(_ id: String, in context: TaskContext) -> TaskSession { context.agentState(id) }
+    package static func store(_ celery: Celery) -> DocumentStore { celery.agents }
+    package static func document(_ id: String, in context: TaskContext) -> TaskSession { context.agentState(id) }
 }

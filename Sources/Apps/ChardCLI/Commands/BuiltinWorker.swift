@@ -1,17 +1,18 @@
 import CeleryWorker
+import ChardBuiltinTasks
 import Cluster
 import Logging
 import ProcessEngine
 
-/// `chard worker`: the library's worker command with the tasks of ``Tasks``.
+/// `chard worker`: the library's worker command with the built-in tasks.
 enum BuiltinWorker {
     static func run(_ options: WorkerCommand) async throws {
         let celery = Celery(configuration: try WorkerConfiguration.load(overrides: options.overrides).drivingProcesses)
         celery.startTraces()
-        let stores = Stores(celery)
+        let tasks = BuiltinTasks(celery)
         // An unchanged app's worker must not accept tasks that its owner has never heard of.
-        if !celery.configuration.isOnlyPythonApp { Tasks.register(in: celery, stores) }
-        let companion = try ClusterMember.member(of: celery, targets: stores.targets(celery.configuration))
+        if !celery.configuration.isOnlyPythonApp { tasks.register() }
+        let companion = try ClusterMember.member(of: celery, targets: tasks.discoveryTargets)
         let processes = ProcessEngine.driving(celery)
         // Reports would wait behind the app's tasks for the same few slots, so such a worker does not drive by default.
         if processes == nil, celery.configuration.python != nil, options.overrides.queues == nil, !celery.isPoolChild,
@@ -23,6 +24,6 @@ enum BuiltinWorker {
         }
         try await options.run(celery, companion: companion)
         await processes?.close()
-        await stores.close()
+        await tasks.close()
     }
 }

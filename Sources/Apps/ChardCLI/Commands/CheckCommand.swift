@@ -17,8 +17,8 @@ struct CheckCommand: AsyncParsableCommand {
     func run() async throws {
         let configuration = try settings.load()
         if security {
-            let findings = await SecurityAudit(configuration: configuration).findings()
-            SecurityAudit.show(findings, asJSON: output.json)
+            let findings = await CheckSecurity.findings(configuration)
+            CheckSecurity.show(findings, asJSON: output.json)
             return try exit(problems: findings.count { $0.level == .problem })
         }
         var findings = Self.settings(configuration)

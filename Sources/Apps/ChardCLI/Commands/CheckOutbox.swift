@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardOutbox
 import ChardPostgres
 
 /// The part of `chard check` for the transactional outbox.

@@ -2,6 +2,7 @@ import ArgumentParser
 import CeleryMonitor
 import CeleryWorker
 import ChardChildProcesses
+import ChardDependencyChecks
 import Cluster
 import Foundation
 import Logging

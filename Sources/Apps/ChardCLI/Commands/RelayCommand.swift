@@ -1,5 +1,6 @@
 import ArgumentParser
 import CeleryWorker
+import ChardOutbox
 import ChardPostgres
 import Cluster
 import ProcessEngine

@@ -1,5 +1,6 @@
 import ArgumentParser
 import CeleryWorker
+import ChardBuiltinTasks
 import ChardTenantStore
 
 /// `chard shards migrate`: tables, roles and ownership on every server. It deletes nothing and may be repeated.
@@ -21,12 +22,5 @@ struct ShardsMigrate: AsyncParsableCommand {
         let steps = try await ShardSetup(layout, logger: .errorsOnly).run()
         for step in steps { print("\(step.server): \(step.text)") }
         if steps.isEmpty { print("nothing to do: \(layout.servers.count) servers are up to date") }
-    }
-}
-
-extension Logger {
-    /// For commands, whose own errors say what matters.
-    static var errorsOnly: Logger {
-        CeleryLogHandler.logger(level: .critical)
     }
 }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import CeleryWorker
+import ChardBuiltinTasks
 import ChardSharding
 import ChardTenantStore
 import Foundation

@@ -1,5 +1,6 @@
 import ArgumentParser
 import CeleryWorker
+import ChardBuiltinTasks
 import ChardTenantStore
 
 /// `chard shards vectors rebalance`: takes collections and points to where the settings want them.

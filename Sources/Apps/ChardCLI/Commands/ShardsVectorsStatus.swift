@@ -1,5 +1,6 @@
 import ArgumentParser
 import CeleryWorker
+import ChardBuiltinTasks
 import ChardTenantStore
 
 /// `chard shards vectors status`: what the vector stores hold.

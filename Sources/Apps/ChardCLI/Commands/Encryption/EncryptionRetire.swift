@@ -1,6 +1,7 @@
 import ArgumentParser
 import CeleryWorker
 import ChardCrypto
+import ChardReencryption
 
 /// `chard encryption reencrypt`.
 struct EncryptionReencrypt: EncryptionSubcommand {
@@ -22,9 +23,9 @@ struct EncryptionReencrypt: EncryptionSubcommand {
 
     func run() async throws {
         let (configuration, keys) = (try settings.load().quiet, try KeyRing.load(path()))
-        let before = try await Reencryption(configuration, to: dryRun ? nil : keys).run()
+        let before = try await scan(configuration, to: dryRun ? nil : keys)
         // A second look proves the outcome, as workers may have moved or copied values meanwhile.
-        let after = dryRun ? before : try await Reencryption(configuration, to: nil).run()
+        let after = dryRun ? before : try await scan(configuration, to: nil)
         var table = TextTable("store", "key", "found", "left")
         for use in Set(before.keys).union(after.keys).sorted() where use.keyID != keys.activeID {
             table.add(use.store, use.keyID, "\(before[use] ?? 0)", "\(after[use] ?? 0)")
@@ -59,7 +60,7 @@ struct EncryptionRetire: EncryptionSubcommand {
             throw ValidationError("key \(id) is active; activate another key first")
         }
         if !force {
-            let uses = try await Reencryption(settings.load().quiet, to: nil).run().filter { $0.key.keyID == id }
+            let uses = try await scan(settings.load().quiet, to: nil).filter { $0.key.keyID == id }
             guard uses.isEmpty else {
                 let places = uses.sorted { $0.key < $1.key }.map { "\($0.value.counted("value")) in \($0.key.store)" }
                 throw CeleryError.notRunning(
@@ -76,4 +77,9 @@ struct EncryptionRetire: EncryptionSubcommand {
         try keys.write(to: path())
         print("key \(id) is retired; delete \(copy) when no delayed task, dead letter or backup needs it")
     }
+}
+
+private func scan(_ configuration: WorkerConfiguration, to keys: KeyRing?) async throws -> [Reencryption.Use: Int] {
+    if let uses = try await Reencryption(configuration, to: keys).run() { return uses }
+    throw ValidationError("no store is configured; use the workers' settings, with result_backend.url or processes.url")
 }

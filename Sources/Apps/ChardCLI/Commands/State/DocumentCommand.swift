@@ -1,5 +1,6 @@
 import ArgumentParser
 import CeleryWorker
+import ChardBuiltinTasks
 
 /// `chard session` and `chard agent`.
 struct DocumentCommand<Kind: DocumentKind>: AsyncParsableCommand {

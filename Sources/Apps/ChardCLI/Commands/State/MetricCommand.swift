@@ -1,5 +1,6 @@
 import ArgumentParser
 import CeleryWorker
+import ChardBuiltinTasks
 
 /// `chard metric`.
 struct MetricCommand: AsyncParsableCommand {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import CeleryWorker
+import ChardBuiltinTasks
 import ChardState
 import Foundation
 
