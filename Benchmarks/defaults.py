@@ -2,17 +2,12 @@
 
 A prefetch of 64 allows only small batches, so each task carries a larger share of the wake-ups than with 1000.
 """
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 import report
+from runner import Bench
 from servers import HERE
 from workers import Chard, Yardstick
-
-if TYPE_CHECKING:
-    from bench import Bench
 
 
 class DefaultChard(Chard):

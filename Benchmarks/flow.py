@@ -11,12 +11,12 @@ import sys
 import tempfile
 import time
 import uuid
-from collections.abc import Callable
 from pathlib import Path
 
 import yaml
 from celery import Celery
 from observe import cpu_seconds
+from waiting import wait_until
 
 ROOT = Path(__file__).resolve().parent.parent
 WORKER = os.environ.get("CHARD_WORKER") or str(ROOT / ".build/release/example-worker")
@@ -58,14 +58,6 @@ def ended(file: Path) -> int:
     return int(subprocess.run(["grep", "-c", "^end", file], capture_output=True, text=True).stdout)
 
 
-def wait(condition: Callable[[], bool]) -> float:
-    began = time.monotonic()
-    while not condition():
-        assert time.monotonic() - began < 300, "it takes too long"
-        time.sleep(0.05)
-    return time.monotonic() - began
-
-
 def one_slot(folder: Path) -> str:
     """Tasks that do nothing, one after the other: what it takes to call the next."""
     fleet, file = Fleet(folder, {"concurrency": 1}), folder / "one"
@@ -73,7 +65,7 @@ def one_slot(folder: Path) -> str:
     for number in range(5000):
         fleet.visit(file, "a", number, 0)
     fleet.start()
-    seconds = wait(lambda: ended(file) >= 5000)
+    seconds = wait_until(lambda: ended(file) >= 5000, 300, "all tasks")
     fleet.stop()
     return f"{5000 / seconds:,.0f} tasks/s"
 
@@ -86,7 +78,7 @@ def many_keys(folder: Path, keys: int, rules: dict[str, object]) -> str:
         for key in range(keys):
             fleet.visit(file, str(key), number, 0.01)
     fleet.start()
-    seconds = wait(lambda: ended(file) >= 3 * keys)
+    seconds = wait_until(lambda: ended(file) >= 3 * keys, 300, "all tasks")
     return f"{3 * keys / seconds:,.0f} tasks/s, {fleet.stop() / 3 / keys * 1e6:,.0f} µs of CPU each in the workers"
 
 
@@ -98,7 +90,7 @@ def backlog(folder: Path, tasks: int) -> str:
         fleet.visit(file, "big", number, 0.1)
     fleet.visit(file, "small", 0, 0)
     fleet.start()
-    seconds = wait(lambda: file.exists() and b"end small" in file.read_bytes())
+    seconds = wait_until(lambda: file.exists() and b"end small" in file.read_bytes(), 300, "the small task")
     fleet.stop()
     return f"behind {tasks:,} tasks after {seconds:.1f} s"
 

@@ -4,19 +4,14 @@ The first task waits in the queue already. The time is from just before the prog
 task's result. Chard and Python's Celery take turns. Memory is that of `--only memory`: idle, and while a million tasks
 go through one worker (`--soak-tasks 10000000` for ten).
 """
-from __future__ import annotations
-
 import time
 from argparse import ArgumentParser
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 import report
 from observe import Results
+from runner import Bench
 from workers import Worker, running
-
-if TYPE_CHECKING:
-    from bench import Bench
 
 QUEUE = "bench-classic"
 

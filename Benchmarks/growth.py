@@ -6,11 +6,8 @@
 * arguments: a hundred tasks with an argument of 1 and of 10 MB, which they return.
 * chord: one with 10,000 and with 100,000 parts, from the first result to the body's.
 """
-from __future__ import annotations
-
 from argparse import ArgumentParser
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 import chords
 import mixed
@@ -18,11 +15,9 @@ import pika
 import report
 import yaml
 from observe import Observer, Results
+from runner import Bench
 from servers import Servers, TaskIDs
 from workers import Chard
-
-if TYPE_CHECKING:
-    from bench import Bench
 
 QUEUE, TASKS_OF_A_QUEUE, LARGE_TASKS = "bench-classic", 100, 100
 

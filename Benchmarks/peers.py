@@ -4,22 +4,17 @@ Each has two processes, a prefetch of 1000 in all, a result in Redis, and what i
 see its command here and its application beside it. Dramatiq declares no quorum queues. It has threads here; gevent, the
 other way, it advises for tasks that wait for the network.
 """
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import report
 from observe import Results
+from runner import Bench
 from servers import HERE, Servers, TaskIDs
 from workers import Chard, Worker
-
-if TYPE_CHECKING:
-    from bench import Bench
 
 FOLDER = HERE.parent / ".run" / "peers-venv"
 PYTHON = FOLDER / "bin" / "python"

@@ -3,24 +3,19 @@
 The same task on a thread is beside them, and the same work done by a Python program without a worker (direct.py). The
 CPU of the worker and of its processes counts apart: what a command itself needs is not Chard's.
 """
-from __future__ import annotations
-
 import json
 import subprocess
 import sys
 from argparse import ArgumentParser
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import report
 import yaml
 from observe import FamilyObserver
+from runner import Bench
 from servers import HERE, Servers, TaskIDs
 from workers import Chard
-
-if TYPE_CHECKING:
-    from bench import Bench
 
 COMMAND = ["echo", "3"]
 

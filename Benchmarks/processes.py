@@ -15,7 +15,7 @@ import sys
 import time
 import urllib.request
 import uuid
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from statistics import median
@@ -24,6 +24,7 @@ from urllib.parse import urlsplit
 import pika
 import psycopg
 import yaml
+from waiting import wait_until
 
 ROOT = Path(__file__).resolve().parent.parent
 CHARD = os.environ.get("CHARD") or str(ROOT / ".build/release/chard")
@@ -123,7 +124,8 @@ class Bench:
         for number in range(count):
             words = ["--config", config, "-n", f"{self.queue}-{number}@%h", "-l", "warning", *options]
             self.workers.append(subprocess.Popen([CHARD, "worker", *words], env=self.environment))
-        wait(lambda: self.channel.queue_declare(self.queue, durable=True).method.consumer_count == count)
+        wait_until(lambda: self.channel.queue_declare(self.queue, durable=True).method.consumer_count == count,
+                   600, "the consumers")
 
     def start(self, name: str, *, replies: bool = False, **values: object) -> str:
         ident = str(uuid.uuid4())
@@ -135,13 +137,14 @@ class Bench:
 
     def wait_until_completed(self, count: int) -> None:
         query = "SELECT count(*) FROM chard.processes WHERE status = 'completed'"
-        wait(lambda: self.database.execute(query).fetchone()[0] >= count)
+        wait_until(lambda: self.database.execute(query).fetchone()[0] >= count, 600, "all processes")
 
     def run(self, name: str, **values: object) -> tuple[str, float]:
         """Runs one process, and returns its ID and its seconds."""
         ident = self.start(name, **values)
         query = "SELECT status, extract(epoch FROM ended - started)::float FROM chard.processes WHERE id = %s"
-        wait(lambda: (self.database.execute(query, [ident]).fetchone() or [0, None])[1] is not None)
+        wait_until(lambda: (self.database.execute(query, [ident]).fetchone() or [0, None])[1] is not None,
+                   600, "the process")
         status, seconds = self.database.execute(query, [ident]).fetchone()
         assert status == "completed", f"{name} is {status}"
         return ident, seconds
@@ -157,13 +160,6 @@ class Bench:
             worker.wait(30)
         self.channel.queue_delete(self.queue)
         self.connection.close()
-
-
-def wait(condition: Callable[[], bool], seconds: float = 600) -> None:
-    end = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < end, "timed out"
-        time.sleep(0.05)
 
 
 @contextmanager

@@ -20,7 +20,6 @@ import tempfile
 import threading
 import time
 import uuid
-from collections.abc import Callable
 from pathlib import Path
 from random import random
 from statistics import mean, median
@@ -29,6 +28,7 @@ import pika
 import psycopg
 import yaml
 from process_ledger import STEPS, check, definition
+from waiting import wait_until
 
 ROOT = Path(__file__).resolve().parent.parent
 CHARD = os.environ.get("CHARD") or str(ROOT / ".build/release/chard")
@@ -183,14 +183,6 @@ class Load:
         shutil.rmtree(self.ledger, ignore_errors=True)
 
 
-def until(condition: Callable[[], object], seconds: float, what: str) -> None:
-    end = time.monotonic() + seconds
-    while not condition():
-        if time.monotonic() > end:
-            raise TimeoutError(f"{what}: not within {seconds:.0f} s")
-        time.sleep(0.2)
-
-
 def trouble(load: Load, seconds: float, between: float) -> int:
     """Kills one worker after the other, and restarts each server once."""
     services, killed, end = shlex.split(os.environ["CHARD_TEST_SERVICES"]), 0, time.monotonic() + seconds
@@ -211,7 +203,8 @@ def measure(arguments: argparse.Namespace, folder: Path, url: str) -> bool:
     starter = Starter("load", 1.1 * arguments.count / arguments.wait)
     try:
         starter.start()
-        until(lambda: load.running() >= arguments.count, arguments.wait * 4 + 60, f"{arguments.count} at once")
+        wait_until(lambda: load.running() >= arguments.count, arguments.wait * 4 + 60,
+                   f"{arguments.count} at once", 0.2)
         since, running = time.time(), load.running()
         starts = load.starts(starter, arguments.calm)
         steps = load.steps(since)
@@ -221,7 +214,7 @@ def measure(arguments: argparse.Namespace, folder: Path, url: str) -> bool:
         killed = trouble(load, arguments.trouble, arguments.between)
         starter.end()
         try:
-            until(lambda: not load.running(), arguments.patience, "the end of all")
+            wait_until(lambda: not load.running(), arguments.patience, "the end of all", 0.2)
         except TimeoutError:
             load.show_unfinished()
             raise

@@ -4,24 +4,19 @@ All have two processes that run tasks, a prefetch of 1000 in all, late acknowled
 where a row says otherwise. CPU time is that of all processes of a worker.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os
 import pathlib
 import time
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 import peers
 import report
 from observe import Observer, family
+from runner import Bench
 from servers import HERE, Servers, TaskIDs
 from workers import Running, Worker, running
-
-if TYPE_CHECKING:
-    from bench import Bench
 
 FOLDER = HERE.parent / ".run" / "python-bench-venv"
 QUEUE = "bench-classic"

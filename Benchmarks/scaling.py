@@ -3,19 +3,14 @@
 Runs with one and with four take turns, and the yardstick's beside them tell what the machine and the broker make of it.
 All of it shares this machine: on two cores four workers can't do more, so CPU per task is what tells.
 """
-from __future__ import annotations
-
 import copy
 import os
 from argparse import ArgumentParser
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 import cluster
 import report
-
-if TYPE_CHECKING:
-    from bench import Bench
+from runner import Bench
 
 FEW, MANY = 1, 4
 

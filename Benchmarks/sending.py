@@ -4,21 +4,16 @@ One by one, each after the confirm of the last; and in bulk, all in one call. C 
 on an empty queue of a broker that has become quiet. The clocks are the programs' own and begin when they are connected.
 The Swift program is store-bench: `scripts/build store-bench`, or STORE_BENCH names one built elsewhere.
 """
-from __future__ import annotations
-
 import json
 import os
 import subprocess
 from argparse import ArgumentParser
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 import report
+from runner import Bench
 from servers import HERE
 from workers import Chard
-
-if TYPE_CHECKING:
-    from bench import Bench
 
 SWIFT = os.environ.get("STORE_BENCH") or str(HERE.parent / ".build/release/store-bench")
 # How many tasks C lets wait for their confirms at once.
