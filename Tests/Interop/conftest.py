@@ -207,15 +207,13 @@ def redis(backend_url):
 
 
 @pytest.fixture
-def vhost(management, services):
+def vhost(services):
     """A vhost of the test's own, for fixed queue names: its AMQP URL."""
     if not ISOLATION.is_shared:
         yield services.broker
         return
-    name = f"test-{uuid.uuid4().hex[:10]}"
-    management.make_vhost(name)
-    yield services.broker_at(name)
-    management.drop_vhost(name)
+    with services.virtual_host("test") as url:
+        yield url
 
 
 # --- queues -----------------------------------------------------------------------------------------------------------

@@ -3,8 +3,10 @@ import contextlib
 import os
 import signal
 import subprocess
-import time
 from pathlib import Path
+
+from support.proc import children
+from support.waiting import eventually
 
 HERE = Path(__file__).resolve().parent
 
@@ -31,10 +33,9 @@ class Worker:
 
     def signal(self, number: int) -> None:
         """A worker that is still starting gets TERM and HUP once it handles them."""
-        end = time.monotonic() + 120
-        while number in (signal.SIGTERM, signal.SIGHUP) and self.process.poll() is None and not self.handles(number):
-            assert time.monotonic() < end, f"a worker did not start in two minutes; its log is {self.log}"
-            time.sleep(0.05)
+        if number in (signal.SIGTERM, signal.SIGHUP):
+            eventually(lambda: self.process.poll() is not None or self.handles(number), 120, 0.05,
+                       what=f"the start of the worker whose log is {self.log}")
         if self.process.poll() is None:
             os.kill(self.process.pid, number)
 
@@ -92,15 +93,6 @@ class PythonWorker(Worker):
     def pool(self) -> list[int]:
         """The processes that the loaders have forked. The threads pool has none."""
         return [child for loader in self.loaders() for child in children(loader)]
-
-
-def children(pid: int) -> list[int]:
-    found = []
-    with contextlib.suppress(OSError):
-        for thread in os.listdir(f"/proc/{pid}/task"):
-            with contextlib.suppress(OSError):
-                found += map(int, Path(f"/proc/{pid}/task/{thread}/children").read_text().split())
-    return found
 
 
 def kill(pids: list[int]) -> None:

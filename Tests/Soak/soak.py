@@ -22,6 +22,7 @@ from jobs import EARLY, MAIN, ONCE, PYTHON, PYTHON_EARLY  # noqa: E402
 from redis.exceptions import RedisError  # noqa: E402
 from support import catalogue  # noqa: E402
 from support.services import Services  # noqa: E402
+from support.waiting import eventually  # noqa: E402
 from troubles import Troubles  # noqa: E402
 
 #: How long the last tasks may take when the troubles are over: the longest countdown, and what a frozen worker held.
@@ -103,12 +104,11 @@ def start_python_workers(folder: Path, services: Services, kind: str, count: int
 
 
 def wait_for_consumers(books: Books, workers: list[Worker], queues: list[str]) -> None:
-    end = time.monotonic() + 120
-    while not all(books.bare.consumers(queue) for queue in queues):
+    def are_consumed() -> bool:
         for worker in workers:
             assert worker.process.poll() is None, f"a worker did not start; its log is {worker.log}"
-        assert time.monotonic() < end, f"not all of {queues} have a consumer after two minutes"
-        time.sleep(0.1)
+        return all(books.bare.consumers(queue) for queue in queues)
+    eventually(are_consumed, 120, 0.1, what=f"a consumer for each of {queues}")
 
 
 def wait_for_the_last(books: Books, services: Services) -> None:

@@ -7,7 +7,7 @@ import pika
 import pytest
 from kombu import Exchange, Queue
 
-from support import catalogue, messages
+from support import catalogue, messages, proc
 from support.broker import Bare
 from support.waiting import eventually
 
@@ -23,12 +23,6 @@ def quorum_app(make_app, queue, vhost, **conf):
                     queue_arguments={"x-queue-type": "quorum"})]
     return make_app(queue, broker=vhost, task_queues=queues, task_default_exchange=queue,
                     task_default_exchange_type="topic", task_default_routing_key=queue, **conf)
-
-
-def resident(process):
-    for line in open(f"/proc/{process.pid}/status"):
-        if line.startswith("VmRSS:"):
-            return int(line.split()[1]) * 1024
 
 
 @pytest.fixture
@@ -203,7 +197,7 @@ def test_tasks_for_tomorrow_cost_nothing(worker, queue, vhost, management, tell)
                      options=["-l", "warning"], wait=False)
     name = vhost.rsplit("/", 1)[1]
     eventually(lambda: (management.queue(name, queue) or {}).get("consumers"), WAIT, what="the consumer")
-    memory, cpu = resident(process), process.cpu_seconds()
+    memory, cpu = proc.memory(process.pid), process.cpu_seconds()
     connection = pika.BlockingConnection(pika.URLParameters(vhost))
     channel = connection.channel()
     tomorrow = time.strftime("%Y-%m-%dT%H:%M:%S+00:00", time.gmtime(time.time() + 86_400))
@@ -229,7 +223,7 @@ def test_tasks_for_tomorrow_cost_nothing(worker, queue, vhost, management, tell)
     elapsed = time.monotonic() - begin
     spent = process.cpu_seconds() - cpu
     eventually(lambda: management.queue(name, queue).get("messages_unacknowledged") == 0, WAIT, what="nothing held")
-    after, idle = resident(process), process.cpu_seconds()
+    after, idle = proc.memory(process.pid), process.cpu_seconds()
     time.sleep(2)
     idle = process.cpu_seconds() - idle
     tell(f"{FUTURE} tasks for tomorrow: {FUTURE / elapsed:.0f}/s, {spent / FUTURE * 1e6:.0f} us each; memory"

@@ -10,12 +10,12 @@ import signal
 import subprocess
 import urllib.error
 import urllib.request
-from pathlib import Path
 
 import pytest
 import yaml
 from conftest import CHARD, clean_environment
 from support.ports import own_port
+from support.proc import children
 from support.process import WorkerProcess
 from support.waiting import eventually
 
@@ -42,12 +42,6 @@ def replace(path, settings):
 def gated(folder):
     """A task that runs until the file `open` exists."""
     return {"command": ["sh", "-c", f"touch {folder}/started; until [ -e {folder}/open ]; do sleep 0.05; done; echo 1"]}
-
-
-def children(pid):
-    return [
-        int(child) for task in Path(f"/proc/{pid}/task").iterdir() for child in (task / "children").read_text().split()
-    ]
 
 
 def test_pid_1_reaps_orphans_and_forwards_signals(worker, queue, make_app, tmp_path, broker_url):

@@ -17,6 +17,7 @@ from celery.exceptions import TaskRevokedError
 from conftest import CHARD, EXAMPLE_WORKER
 from support import catalogue
 from support.broker import Bare
+from support.postgres import execute, new_database
 from support.waiting import eventually
 
 pytestmark = pytest.mark.chard
@@ -448,14 +449,11 @@ def test_graceful_shutdowns_do_not_count_against_max_deliveries(site):
 def database(services, worker):
     """A new database: its owner's name and URL. The owner is not a superuser, so permissions apply."""
     admin, name = services.store("postgres1"), f"timers_{uuid.uuid4().hex[:8]}"
-    with psycopg.connect(admin, autocommit=True) as connection:
-        connection.execute(f"CREATE ROLE {name} LOGIN")
-        connection.execute(f"CREATE DATABASE {name} OWNER {name}")
-    yield name, re.sub(r"//.*@(.*)/.*", rf"//{name}@\1/{name}", admin)
-    worker.end()
-    with psycopg.connect(admin, autocommit=True) as connection:
-        connection.execute(f"DROP DATABASE {name} WITH (FORCE)")
-        connection.execute(f"DROP ROLE {name}")
+    execute(admin, f"CREATE ROLE {name} LOGIN")
+    with new_database(admin, f"OWNER {name}") as url:
+        yield name, re.sub("//.*@", f"//{name}@", url)
+        worker.end()
+    execute(admin, f"DROP ROLE {name}")
 
 
 def test_the_log_and_health_report_a_permission_that_timers_lack(vhost, worker, database):

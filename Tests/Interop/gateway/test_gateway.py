@@ -83,17 +83,14 @@ class Site:
 
 
 @pytest.fixture(scope="module")
-def site(services, tmp_path_factory, management):
-    backend_url = services.backend
-    vhost = f"gateway-{uuid.uuid4().hex[:8]}"
-    management.make_vhost(vhost)
-    site = Site(tmp_path_factory.mktemp("gateway"), services.broker_at(vhost), backend_url)
-    site.worker("work")
-    yield site
-    site.workers.end()
-    site.bare.close()
-    site.redis.close()
-    management.drop_vhost(vhost)
+def site(services, tmp_path_factory):
+    with services.virtual_host("gateway") as broker:
+        site = Site(tmp_path_factory.mktemp("gateway"), broker, services.backend)
+        site.worker("work")
+        yield site
+        site.workers.end()
+        site.bare.close()
+        site.redis.close()
 
 
 @pytest.fixture(scope="module")

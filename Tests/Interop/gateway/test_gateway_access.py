@@ -1,7 +1,6 @@
 """The gateway's keys, permissions, limits and audit log, on two replicas."""
 import json
 import time
-import uuid
 from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
 
@@ -31,12 +30,10 @@ def key_of(client):
 
 
 @pytest.fixture(scope="module")
-def site(services, tmp_path_factory, management):
+def site(services, tmp_path_factory):
     """A worker consumes `work`, and none consumes the queues `idle.*`."""
-    backend_url = services.backend
-    folder, vhost = tmp_path_factory.mktemp("access"), f"access-{uuid.uuid4().hex[:8]}"
-    management.make_vhost(vhost)
-    broker = services.broker_at(vhost)
+    folder, vhost = tmp_path_factory.mktemp("access"), services.vhost
+    broker, backend_url = services.broker, services.backend
     top = {"result_backend": {"key_prefix": f"{vhost}:"}}
     clients = {name: {"token": digest(key_of(name)), "tasks": ["examples.*"], "queues": ["idle.*"], **more}
                for name, more in CLIENTS.items()}
@@ -52,7 +49,6 @@ def site(services, tmp_path_factory, management):
                                   chard=lambda *words, **more: command(*words, "--config", one.config, **more))
     finally:
         workers.end()
-        management.drop_vhost(vhost)
 
 
 def send(site, client, body, replica=0, headers=None):

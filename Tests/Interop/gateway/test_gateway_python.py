@@ -8,8 +8,9 @@ import uuid
 
 import pytest
 from support.gateway import KEY, Gateway, digest
+from support.proc import is_alive
 from support.process import WorkerProcess
-from support.python_apps import PYTHON, descendants, is_alive
+from support.python_apps import PYTHON, descendants
 from support.waiting import eventually
 
 pytestmark = pytest.mark.chard

@@ -20,8 +20,8 @@ SALE = {"process": "sale", "input": {"n": 1}}
 
 
 @pytest.fixture(scope="module")
-def site(tmp_path_factory, services, management):
-    with running_site(tmp_path_factory.mktemp("resources"), services, management) as site:
+def site(tmp_path_factory, services):
+    with running_site(tmp_path_factory.mktemp("resources"), services) as site:
         yield site
 
 

@@ -83,8 +83,8 @@ def map_case(context, case):
 
 
 @pytest.fixture(scope="module")
-def site(tmp_path_factory, services, management):
-    with running_site(tmp_path_factory.mktemp("tools"), services, management) as site:
+def site(tmp_path_factory, services):
+    with running_site(tmp_path_factory.mktemp("tools"), services) as site:
         yield site
 
 

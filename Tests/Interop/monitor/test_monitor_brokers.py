@@ -3,13 +3,11 @@ from __future__ import annotations
 
 import json
 import re
-import uuid
 from collections.abc import Callable, Iterator
 
 import pytest
 from celery import Celery
 from support.http_server import Endpoint
-from support.management import Management
 from support.monitor import Client, Monitor
 from support.process import WorkerProcess
 from support.services import Services
@@ -20,12 +18,10 @@ USERS = {"oscar": {"password": "operator-password", "role": "operator"}}
 
 
 @pytest.fixture
-def eu(services, management: Management) -> Iterator[str]:
+def eu(services) -> Iterator[str]:
     """The URL of the other broker."""
-    name = f"eu-{uuid.uuid4().hex[:8]}"
-    management.make_vhost(name)
-    yield services.broker_at(name)
-    management.drop_vhost(name)
+    with services.virtual_host("eu") as url:
+        yield url
 
 
 def brokers(eu: str, services: Services) -> dict[str, dict[str, str]]:

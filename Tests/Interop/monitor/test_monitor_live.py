@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from support import proc
 from support.event_sender import EventSender, received
 from support.monitor import Client
 from support.waiting import eventually, stays
@@ -49,13 +50,6 @@ def descriptors(monitor):
     return len(os.listdir(f"/proc/{monitor.process.pid}/fd"))
 
 
-def resident(monitor):
-    for line in open(f"/proc/{monitor.process.pid}/status"):
-        if line.startswith("VmRSS:"):
-            return int(line.split()[1]) * 1024
-    return 0
-
-
 @pytest.mark.heavy
 def test_a_page_is_sent_at_once_and_when_it_changes(monitor):
     """Changes are sent at most once a second, so a change right after the first page waits for that long."""
@@ -92,10 +86,10 @@ def test_readers_who_are_gone_leave_nothing_behind(monitor):
             list(readers.map(read, range(count)))
     many(50)
     eventually(lambda: descriptors(monitor) < 60, 60, what="the first streams' end")
-    before, memory = descriptors(monitor), resident(monitor)
+    before, memory = descriptors(monitor), proc.memory(monitor.process.pid)
     many(1000)
     eventually(lambda: descriptors(monitor) <= before + 3, 60, what="the end of the streams")
-    assert resident(monitor) - memory < 30 << 20, "a thousand streams must not stay in memory"
+    assert proc.memory(monitor.process.pid) - memory < 30 << 20, "a thousand streams must not stay in memory"
     processor = monitor.process.cpu_seconds()
     assert stays(lambda: monitor.process.cpu_seconds() - processor < 0.5, 2, what="rest") is None
 

@@ -1,12 +1,11 @@
 """The monitor's page of shards, against what PostgreSQL and Chroma themselves hold."""
-import subprocess
-from pathlib import Path
 
 import pytest
 
 from support import sites
 from support.page_fixtures import page  # noqa: F401
 from support.ports import own_port
+from support.postgres import psql
 from support.sites import DOCUMENTS
 from support.store_sections import sections  # noqa: F401
 from support.vector_stores import Chroma
@@ -22,10 +21,7 @@ def house(services, sections, tmp_path_factory):
 
 def sql(url, statement):
     """What PostgreSQL answers: rows of texts."""
-    psql = sorted(Path("/usr/lib/postgresql").glob("*/bin/psql"))[-1]
-    done = subprocess.run([psql, "-X", "-A", "-t", "-q", "-d", url, "-c", statement], capture_output=True, text=True,
-                          check=True, timeout=30)
-    return [line.split("|") for line in done.stdout.splitlines()]
+    return [line.split("|") for line in psql(url, statement).splitlines()]
 
 
 def test_rows_are_where_postgresql_has_them(house, sections, page):

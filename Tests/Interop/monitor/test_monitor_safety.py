@@ -4,17 +4,16 @@ import html
 import json
 import re
 import sys
-import uuid
 from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import urljoin, urlsplit
 
-import psycopg
 import pytest
 import yaml
 from conftest import CHARD, Command, clean_environment
 from support.dead_letters import dead_letter
 from support.looking import House
 from support.page_fixtures import place  # noqa: F401
+from support.postgres import new_database
 from support.process import WorkerProcess
 
 pytestmark = pytest.mark.chard
@@ -35,15 +34,18 @@ print(json.dumps({"result": kwargs}))
 
 
 @pytest.fixture(scope="module")
-def house(place, services, tmp_path_factory):
-    admin, name = services.store("postgres1"), f"safety_{uuid.uuid4().hex[:8]}"
-    with psycopg.connect(admin, autocommit=True) as connection:
-        connection.execute(f"CREATE DATABASE {name}")
+def database(services):
+    with new_database(services.store("postgres1")) as url:
+        yield url
+
+
+@pytest.fixture(scope="module")
+def house(place, database, services, tmp_path_factory):
     folder = tmp_path_factory.mktemp("safety")
     rules = {"oldest-message": {"threshold": 1, "for": "100ms"}, "parked-tasks": {"threshold": 1, "for": "100ms"}}
     house = House(folder, place, services.backend, services.management,
                   {"access": {"users": USERS}, "alerts": {"enabled": True, "interval": "300ms", "rules": rules}},
-                  top={"processes": {"url": admin.rpartition("/")[0] + f"/{name}"}}, basic=("ann", "ann-password"))
+                  top={"processes": {"url": database}}, basic=("ann", "ann-password"))
     house.folder = folder
     charge = {"command": [sys.executable, "-S", "-c", CHARGE, str(folder)]}
     limited = {**charge, "concurrency": {"limit": 1, "key": "api_key"}}
@@ -62,8 +64,6 @@ def house(place, services, tmp_path_factory):
     yield house
     driver.stop()
     house.close()
-    with psycopg.connect(admin, autocommit=True) as connection:
-        connection.execute(f"DROP DATABASE {name} WITH (FORCE)")
 
 
 def charge(house, order, task="pay.charge", **kwargs):

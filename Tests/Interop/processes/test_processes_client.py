@@ -4,18 +4,17 @@ import json
 import pickle
 import subprocess
 import sys
-import uuid
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from decimal import Decimal
 from pathlib import Path
 
-import psycopg
 import pytest
 from celery import Celery, chord
 from celery.signals import after_task_publish
 from conftest import CHARD, clean_environment, close
+from support.postgres import new_database
 from support.python_apps import WAIT, PythonApp
 from support.services import ROOT
 from support.waiting import eventually
@@ -97,27 +96,21 @@ output: "{{charge.result}}"
 
 
 @contextmanager
-def shop_in(folder: Path, services, management, **settings) -> Iterator[PythonApp]:
+def shop_in(folder: Path, services, **settings) -> Iterator[PythonApp]:
     """An app with its own virtual host and process database. Its worker is not started."""
-    name, admin = f"client_{uuid.uuid4().hex[:10]}", services.store("postgres1")
-    with psycopg.connect(admin, autocommit=True) as connection:
-        connection.execute(f"CREATE DATABASE {name}")
-    management.make_vhost(name)
-    environment = {**clean_environment(), "CHARD_PROCESSES_URL": f"{admin.rpartition('/')[0]}/{name}"}
-    shop = PythonApp(folder, services.broker_at(name), services.backend, CHARD, environment)
-    try:
-        shop.write(TASKS, **settings)
-        (folder / "processes").mkdir()
-        for process, text in DEFINITIONS.items():
-            (folder / "processes" / f"{process}.yaml").write_text(f"process: {process}\nversion: 1.0.0{text}")
-        command(shop, "publish", "processes")
-        yield shop
-    finally:
-        close(shop.client)
-        shop.close()
-        management.drop_vhost(name)
-        with psycopg.connect(admin, autocommit=True) as connection:
-            connection.execute(f"DROP DATABASE {name} WITH (FORCE)")
+    with new_database(services.store("postgres1")) as database, services.virtual_host("client") as broker:
+        environment = {**clean_environment(), "CHARD_PROCESSES_URL": database}
+        shop = PythonApp(folder, broker, services.backend, CHARD, environment)
+        try:
+            shop.write(TASKS, **settings)
+            (folder / "processes").mkdir()
+            for process, text in DEFINITIONS.items():
+                (folder / "processes" / f"{process}.yaml").write_text(f"process: {process}\nversion: 1.0.0{text}")
+            command(shop, "publish", "processes")
+            yield shop
+        finally:
+            close(shop.client)
+            shop.close()
 
 
 def drive(shop: PythonApp) -> None:
@@ -138,8 +131,8 @@ def command(shop: PythonApp, *words: str) -> None:
 
 
 @pytest.fixture(scope="module")
-def running_shop(tmp_path_factory, services, management) -> Iterator[PythonApp]:
-    with shop_in(tmp_path_factory.mktemp("shop"), services, management, **SETTINGS) as shop:
+def running_shop(tmp_path_factory, services) -> Iterator[PythonApp]:
+    with shop_in(tmp_path_factory.mktemp("shop"), services, **SETTINGS) as shop:
         shop.start("-c", "2")
         drive(shop)
         yield shop
@@ -307,8 +300,8 @@ def test_an_app_with_another_result_backend(shop: PythonApp, make_app) -> None:
     ],
     ids=["rpc", "pickle"],
 )
-def test_a_request_that_timed_out_is_not_carried_out_later(tmp_path, services, management, request, settings) -> None:
-    with shop_in(tmp_path, services, management, **settings) as shop:
+def test_a_request_that_timed_out_is_not_carried_out_later(tmp_path, services, request, settings) -> None:
+    with shop_in(tmp_path, services, **settings) as shop:
         request.node.workers = shop.workers
         shop.bare.declare("chard.process")
         with pytest.raises(RequestTimeout, match="no worker drives processes") as caught:

@@ -6,7 +6,6 @@ apps/probe records the calls, and support/differential has the scenarios, the co
 import os
 import re
 import sys
-import uuid
 from concurrent.futures import ThreadPoolExecutor
 from itertools import product
 
@@ -28,11 +27,9 @@ CASES = [(name, *case) for name, (_, pools, versions) in SCENARIOS.items() for c
 
 
 @pytest.fixture(scope="module")
-def broker(services, management):
-    name = f"differential-{uuid.uuid4().hex[:10]}"
-    management.make_vhost(name)
-    yield services.broker_at(name)
-    management.drop_vhost(name)
+def broker(services):
+    with services.virtual_host("differential") as url:
+        yield url
 
 
 @pytest.fixture

@@ -8,8 +8,9 @@ import urllib.request
 
 import pytest
 from support.ports import own_port
+from support.proc import is_alive
 from support.process import WorkerProcess
-from support.python_apps import WAIT, descendants, ended, is_alive
+from support.python_apps import WAIT, descendants, ended
 from support.waiting import eventually
 
 pytestmark = pytest.mark.chard

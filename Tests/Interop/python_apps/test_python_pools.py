@@ -2,7 +2,8 @@
 
 import pytest
 from billiard.exceptions import SoftTimeLimitExceeded, TimeLimitExceeded
-from support.python_apps import WAIT, ended, is_alive
+from support.proc import is_alive
+from support.python_apps import WAIT, ended
 from support.waiting import eventually, stays
 
 pytestmark = pytest.mark.chard

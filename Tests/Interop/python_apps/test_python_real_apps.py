@@ -5,7 +5,6 @@ import gzip
 import json
 import re
 import subprocess
-import uuid
 from collections import Counter
 from pathlib import Path
 
@@ -15,6 +14,7 @@ from celery import Celery
 from conftest import CHARD, clean_environment
 from psycopg.rows import dict_row
 from support.http_server import Endpoint
+from support.postgres import new_database
 from support.process import WorkerProcess
 from support.services import ROOT
 from support.waiting import eventually
@@ -108,21 +108,14 @@ class Deployment:
 
 
 @pytest.fixture(scope="module")
-def deploy(services, management, tmp_path_factory):
+def deploy(services, tmp_path_factory):
     server = services.url("postgres1")
-
-    def execute(statement):
-        with psycopg.connect(server, autocommit=True) as connection:
-            connection.execute(statement)
 
     def make(app, like=None):
         """`like`: a deployment whose database is copied."""
-        name = f"apps_{uuid.uuid4().hex[:10]}"
-        management.make_vhost(name)
-        stack.callback(management.drop_vhost, name)
-        execute(f"CREATE DATABASE {name} TEMPLATE {like.database.rsplit('/', 1)[1] if like else 'template0'}")
-        stack.callback(execute, f"DROP DATABASE {name} WITH (FORCE)")
-        broker, database = services.broker_at(name), f"{server.rsplit('/', 1)[0]}/{name}"
+        template = like.database.rsplit("/", 1)[1] if like else "template0"
+        broker = stack.enter_context(services.virtual_host("apps"))
+        database = stack.enter_context(new_database(server, f"TEMPLATE {template}"))
         return Deployment(stack, app, tmp_path_factory.mktemp(app), broker, database, services.backend)
 
     with contextlib.ExitStack() as stack:

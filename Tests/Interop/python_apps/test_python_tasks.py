@@ -10,7 +10,8 @@ import pytest
 from billiard.exceptions import TimeLimitExceeded, WorkerLostError
 from celery import chord, group
 from support.event_monitor import EventMonitor
-from support.python_apps import WAIT, ended, is_alive
+from support.proc import is_alive
+from support.python_apps import WAIT, ended
 from support.waiting import eventually, stays
 
 pytestmark = pytest.mark.chard

@@ -16,7 +16,6 @@ import uuid
 from pathlib import Path
 from types import SimpleNamespace
 
-import psycopg
 import pytest
 import redis
 import yaml
@@ -25,6 +24,7 @@ from support import catalogue
 from support.gateway import KEY, digest, running_gateway
 from support.http_server import Endpoint
 from support.monitor import Monitor
+from support.postgres import new_database
 from support.python_apps import PythonApp
 from support.services import ROOT
 from support.waiting import eventually
@@ -78,21 +78,13 @@ WAIT = {"Prefer": "wait=50"}
 
 
 @pytest.fixture(scope="module")
-def site(tmp_path_factory, services, management):
+def site(tmp_path_factory, services):
     folder, name = tmp_path_factory.mktemp("encryption"), f"encryption_{uuid.uuid4().hex[:8]}"
     admin = services.store("postgres1")
-
-    def sql(statement):
-        with psycopg.connect(admin, autocommit=True) as connection:
-            connection.execute(statement)
-
     with contextlib.ExitStack() as stack:
         began = time.time()
-        management.make_vhost(name)
-        stack.callback(management.drop_vhost, name)
-        sql(f"CREATE DATABASE {name}")
-        stack.callback(sql, f"DROP DATABASE {name} WITH (FORCE)")
-        urls = services.broker_at(name), services.backend, f"{admin.rpartition('/')[0]}/{name}"
+        vhost = stack.enter_context(services.virtual_host("encryption"))
+        urls = vhost, services.backend, stack.enter_context(new_database(admin))
         taps = [stack.enter_context(contextlib.closing(Wiretap(url))) for url in urls]
         broker, backend, database = (tap.url for tap in taps)
         chard = Command(broker, backend, folder)

@@ -3,7 +3,6 @@ from __future__ import annotations
 
 import json
 import re
-import subprocess
 import uuid
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -16,6 +15,7 @@ from support import catalogue
 from support.broker import Bare
 from support.management import Management
 from support.monitor import Monitor
+from support.postgres import psql
 from support.process import WorkerProcess
 from support.waiting import eventually
 
@@ -112,10 +112,9 @@ def test_redis(worker: Start, queue: str, make_app: Callable[..., Celery], chard
 def test_postgresql(worker: Start, new_queue: Callable[[str], str], make_app: Callable[..., Celery], chard: Command,
                     new_monitor: Callable[..., Monitor], services: object, tmp_path: Path) -> None:
     admin, name = services.store("postgres1"), f"app{uuid.uuid4().hex[:8]}"
-    psql = sorted(Path("/usr/lib/postgresql").glob("*/bin/psql"))[-1]
 
     def sql(statement: str, check: bool = True, url: str = admin) -> None:
-        subprocess.run([psql, "-X", "-q", "-d", url, "-c", statement], capture_output=True, check=check, timeout=30)
+        psql(url, statement, check)
 
     for statement in re.findall(r"^    ((?:CREATE|GRANT) .*(?<!monitor);)$", DOCS, re.M):
         # The server's other databases may have the role already.

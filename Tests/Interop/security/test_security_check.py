@@ -3,7 +3,6 @@ from __future__ import annotations
 
 import json
 import re
-import subprocess
 import tempfile
 import uuid
 from collections.abc import Iterator
@@ -15,6 +14,7 @@ from conftest import Command
 from redis import Redis
 from support import catalogue
 from support.management import Management
+from support.postgres import psql
 from support.python_apps import PythonApp
 from support.services import Services
 
@@ -94,10 +94,9 @@ def test_an_apps_own_backend_is_reported(proj: PythonApp) -> None:
 def test_the_documented_permissions_pass(chard: Command, services: Services, management: Management, redis: Redis,
                                          tmp_path: Path) -> None:
     name, admin = f"app{uuid.uuid4().hex[:8]}", services.store("postgres1")
-    psql = sorted(Path("/usr/lib/postgresql").glob("*/bin/psql"))[-1]
 
     def sql(statement: str) -> None:
-        subprocess.run([psql, "-X", "-q", "-d", admin, "-c", statement], capture_output=True, check=True, timeout=60)
+        psql(admin, statement, timeout=60)
 
     def own(url: str) -> str:
         return re.sub("//(.*?@)?", f"//{name}:s3cret@", url, count=1)

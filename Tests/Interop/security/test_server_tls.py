@@ -67,13 +67,12 @@ class Site:
 
 
 @pytest.fixture(scope="module")
-def site(tmp_path_factory, services, management):
-    folder, name = tmp_path_factory.mktemp("tls"), f"tls-{uuid.uuid4().hex[:8]}"
+def site(tmp_path_factory, services):
+    folder = tmp_path_factory.mktemp("tls")
     with contextlib.ExitStack() as stack:
-        management.make_vhost(name)
-        stack.callback(management.drop_vhost, name)
+        broker = stack.enter_context(services.virtual_host("tls"))
         receiver = stack.enter_context(contextlib.closing(Endpoint(tls=ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))))
-        site = Site(folder, services.broker_at(name), services.backend, receiver)
+        site = Site(folder, broker, services.backend, receiver)
         receiver.tls.load_cert_chain(site.authority.issue())
         for words in (["worker", "--without-mingle", "-n", "tls@test"], ["monitor"], ["gateway"]):
             process = WorkerProcess([CHARD, *words], folder / f"{words[0]}.log", clean_environment())

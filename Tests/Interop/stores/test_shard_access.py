@@ -2,7 +2,6 @@
 from __future__ import annotations
 
 import random
-import subprocess
 import uuid
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -14,6 +13,7 @@ from celery.result import AsyncResult
 from conftest import CHARD
 from support import catalogue
 from support.pooler import Pooler
+from support.postgres import psql
 from support.process import WorkerProcess
 from support.services import Services
 from support.waiting import eventually, stays
@@ -33,10 +33,7 @@ def postgres(services: Services) -> str:
 
 
 def sql(url: str, statement: str) -> str:
-    psql = sorted(Path("/usr/lib/postgresql").glob("*/bin/psql"))[-1]
-    done = subprocess.run([psql, "-XAtq", "-d", url, "-c", statement], capture_output=True, text=True, check=True,
-                          timeout=30)
-    return done.stdout.strip()
+    return psql(url, statement).strip()
 
 
 @pytest.fixture

@@ -3,13 +3,13 @@ import contextlib
 import uuid
 from urllib.parse import urlsplit
 
-import psycopg
 import yaml
 from conftest import CHARD, Command, Workers
 
 from support import catalogue
 from support.gateway import KEY, digest, running_gateway
 from support.http_server import Endpoint
+from support.postgres import new_database
 from support.waiting import eventually
 
 BOSS = "boss-key-0123456789abcdef0123456789abcdef"
@@ -65,21 +65,12 @@ class Site:
 
 
 @contextlib.contextmanager
-def running_site(folder, services, management):
-    name, admin = f"gateway_{uuid.uuid4().hex[:8]}", services.store("postgres1")
-
-    def sql(statement):
-        with psycopg.connect(admin, autocommit=True) as connection:
-            connection.execute(statement)
-
+def running_site(folder, services):
     with contextlib.ExitStack() as stack:
-        management.make_vhost(name)
-        stack.callback(management.drop_vhost, name)
-        sql(f"CREATE DATABASE {name}")
-        stack.callback(sql, f"DROP DATABASE {name} WITH (FORCE)")
+        database = stack.enter_context(new_database(services.store("postgres1")))
+        broker = stack.enter_context(services.virtual_host("gateway"))
         receiver = stack.enter_context(contextlib.closing(Endpoint()))
-        database = f"{admin.rpartition('/')[0]}/{name}"
-        site = Site(folder, services.broker_at(name), services.backend, database, receiver)
+        site = Site(folder, broker, services.backend, database, receiver)
         files = [folder / f"{process}.yaml" for process in DEFINITIONS]
         for file, (process, definition) in zip(files, DEFINITIONS.items(), strict=True):
             file.write_text(yaml.safe_dump({"process": process, "version": "1.0.0", **definition}, sort_keys=False))

@@ -4,7 +4,6 @@ CHARD_TEST_SHOTS names a folder for pictures of every page in every look.
 """
 import os
 import re
-import uuid
 from pathlib import Path
 
 import pytest
@@ -25,12 +24,10 @@ MARKS = [pytest.mark.chard,
 
 
 @pytest.fixture(scope="module")
-def place(services, management):
+def place(services):
     """The URL of a vhost of the module's own."""
-    name = f"looking-{uuid.uuid4().hex[:8]}"
-    management.make_vhost(name)
-    yield services.broker_at(name)
-    management.drop_vhost(name)
+    with services.virtual_host("looking") as url:
+        yield url
 
 
 @pytest.fixture(scope="module")

@@ -12,7 +12,7 @@ from celery import Celery
 from celery.result import AsyncResult
 from conftest import CHARD, Command, Workers, clean_environment, close
 
-from .management import Management
+from .postgres import execute, new_database
 from .process import WorkerProcess
 from .services import Services
 from .waiting import eventually
@@ -105,26 +105,17 @@ def unique(prefix: str) -> str:
 
 
 @pytest.fixture(scope="module")
-def site(services: Services, management: Management,
-         tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
-    backend_url = services.backend
-    admin, name = services.store("postgres1"), f"site_{uuid.uuid4().hex[:8]}"
-    server = admin.rpartition("/")[0]
-    with psycopg.connect(admin, autocommit=True) as connection:
-        connection.execute(f"CREATE ROLE {name} LOGIN PASSWORD 'secret'")
-        connection.execute(f"CREATE DATABASE {name}")
-    with psycopg.connect(f"{server}/{name}", autocommit=True) as connection:
-        connection.execute(f"CREATE SCHEMA chard AUTHORIZATION {name}")
-    management.make_vhost(name)
-    made = Site(f"postgres://{name}:secret@{server.rpartition('@')[2]}/{name}", services.broker_at(name),
-                backend_url, tmp_path_factory.mktemp("site"))
-    yield made
-    close(made.app)
-    for process in made.workers.all:
-        if process.running:
-            process.kill()
-    made.workers.end()
-    management.drop_vhost(name)
-    with psycopg.connect(admin, autocommit=True) as connection:
-        connection.execute(f"DROP DATABASE {name} WITH (FORCE)")
-        connection.execute(f"DROP ROLE {name}")
+def site(services: Services, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
+    admin, role = services.store("postgres1"), f"site_{uuid.uuid4().hex[:8]}"
+    execute(admin, f"CREATE ROLE {role} LOGIN PASSWORD 'secret'")
+    with new_database(admin) as url, services.virtual_host("site") as broker:
+        execute(url, f"CREATE SCHEMA chard AUTHORIZATION {role}")
+        made = Site(f"postgres://{role}:secret@{url.rpartition('@')[2]}", broker, services.backend,
+                    tmp_path_factory.mktemp("site"))
+        yield made
+        close(made.app)
+        for process in made.workers.all:
+            if process.running:
+                process.kill()
+        made.workers.end()
+    execute(admin, f"DROP ROLE {role}")

@@ -9,6 +9,7 @@ import pytest
 import yaml
 from conftest import CHARD, Command, Workers
 
+from .postgres import new_database
 from .process import WorkerProcess
 from .waiting import eventually
 
@@ -76,10 +77,6 @@ class Processes:
 
 @pytest.fixture
 def processes(services: object, tmp_path: Path, chard: Command, worker: Workers) -> Iterator[Processes]:
-    admin, name = services.store("postgres1"), f"processes_{uuid.uuid4().hex[:8]}"
-    with psycopg.connect(admin, autocommit=True) as connection:
-        connection.execute(f"CREATE DATABASE {name}")
-    yield Processes(admin.rpartition("/")[0] + f"/{name}", tmp_path, chard, worker)
-    worker.end()
-    with psycopg.connect(admin, autocommit=True) as connection:
-        connection.execute(f"DROP DATABASE {name} WITH (FORCE)")
+    with new_database(services.store("postgres1")) as url:
+        yield Processes(url, tmp_path, chard, worker)
+        worker.end()

@@ -1,6 +1,5 @@
 """A Celery app of the test's own, in its own virtual host, and `chard -A` workers that run it."""
 
-import contextlib
 import json
 import os
 import subprocess
@@ -13,6 +12,7 @@ import yaml
 from celery import Celery
 
 from .broker import Bare
+from .proc import children
 from .process import WorkerProcess
 from .waiting import eventually
 
@@ -130,21 +130,8 @@ class PythonApp:
                 self.client.close()
 
 
-def is_alive(pid):
-    try:
-        return Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0] != "Z"
-    except OSError:
-        return False
-
-
 def descendants(pid):
-    found = []
-    for thread in os.listdir(f"/proc/{pid}/task"):
-        # The thread or the child may end meanwhile.
-        with contextlib.suppress(OSError):
-            for child in map(int, Path(f"/proc/{pid}/task/{thread}/children").read_text().split()):
-                found += [child, *descendants(child)]
-    return found
+    return [one for child in children(pid) for one in (child, *descendants(child))]
 
 
 def ended(result):

@@ -3,6 +3,7 @@ import contextlib
 import os
 import shlex
 import subprocess
+import uuid
 from pathlib import Path
 
 import pytest
@@ -10,6 +11,8 @@ import pytest
 from servers.instance import Instance
 from servers.server import variable
 from servers.stores import VENV
+
+from .management import Management
 
 ROOT = Path(__file__).resolve().parents[3]
 SCRIPT = ROOT / "scripts" / "services"
@@ -144,6 +147,16 @@ class Services:
 
     def broker_at(self, vhost):
         return f"{self.environment['CHARD_TEST_BROKER_URL'].rstrip('/')}/{vhost}"
+
+    @contextlib.contextmanager
+    def virtual_host(self, prefix):
+        """Yields the URL of a new virtual host that belongs to no sandbox."""
+        management, name = Management(self.management), f"{prefix}-{uuid.uuid4().hex[:8]}"
+        management.make_vhost(name)
+        try:
+            yield self.broker_at(name)
+        finally:
+            management.drop_vhost(name)
 
     @property
     def backend(self):

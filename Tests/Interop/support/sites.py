@@ -11,7 +11,6 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 from types import SimpleNamespace
 
-import psycopg
 import yaml
 from celery import chain, group
 from conftest import CHARD, Command, clean_environment
@@ -20,9 +19,9 @@ from . import catalogue, consul
 from .browser import Browser
 from .http_server import Endpoint
 from .looking import QUEUE, House
-from .management import Management
 from .monitor import Monitor
 from .ports import own_port
+from .postgres import new_database
 from .process import WorkerProcess
 from .reader import Reader
 from .services import Services
@@ -34,19 +33,9 @@ DOCUMENTS = 3
 
 
 @contextmanager
-def virtual_host(services: Services) -> Iterator[str]:
-    management, name = Management(services.management), f"site-{uuid.uuid4().hex[:8]}"
-    management.make_vhost(name)
-    try:
-        yield services.broker_at(name)
-    finally:
-        management.drop_vhost(name)
-
-
-@contextmanager
 def plain(services: Services, folder: Path, **options: object) -> Iterator[House]:
     """`options` are those of `House`. `.chard(*words)` runs a command with the monitor's settings."""
-    with (virtual_host(services) as broker,
+    with (services.virtual_host("site") as broker,
           closing(House(folder, broker, services.backend, services.management, **options)) as house):
         command = Command(broker, services.backend, folder, services.management)
         house.chard = lambda *words: command(*words, "--config", house.monitor.config)[0].strip()
@@ -68,7 +57,7 @@ def running(house: House, *words: str) -> Iterator[WorkerProcess]:
 @contextmanager
 def empty(services: Services, folder: Path) -> Iterator[SimpleNamespace]:
     """Only a monitor, with nothing configured: `.monitor`, `.url` and `.broker`."""
-    with virtual_host(services) as broker:
+    with services.virtual_host("site") as broker:
         monitor = Monitor(CHARD, folder, clean_environment(), broker, services.backend, services.management,
                           {"broker_interval": "300ms", "alerts": {"enabled": True}}, {"lonely": {}},
                           top={"beat": {"key_prefix": uuid.uuid4().hex}})
@@ -182,17 +171,13 @@ OTHER_APPROVERS = {"access": {"users": USERS,
 @contextmanager
 def with_processes(services: Services, folder: Path) -> Iterator[House]:
     """A process database, which `.top` names, and a worker that drives its processes."""
-    admin, name = services.store("postgres1"), f"pages_{uuid.uuid4().hex[:8]}"
-    with psycopg.connect(admin, autocommit=True) as connection:
-        connection.execute(f"CREATE DATABASE {name}")
-    top = {"processes": {"url": admin.rpartition("/")[0] + f"/{name}"}}
-    with (plain(services, folder, settings={"alerts": {"enabled": True, "interval": "300ms"}}, top=top) as house,
-          running(house, "worker", "-Q", "chard.process") as driver):
-        driver.wait_for_log("ready", 30)
-        house.top = top
-        yield house
-    with psycopg.connect(admin, autocommit=True) as connection:
-        connection.execute(f"DROP DATABASE {name} WITH (FORCE)")
+    with new_database(services.store("postgres1")) as url:
+        top = {"processes": {"url": url}}
+        with (plain(services, folder, settings={"alerts": {"enabled": True, "interval": "300ms"}}, top=top) as house,
+              running(house, "worker", "-Q", "chard.process") as driver):
+            driver.wait_for_log("ready", 30)
+            house.top = top
+            yield house
 
 
 def publish(house: House, definition: dict[str, object]) -> None:

@@ -17,9 +17,9 @@ import yaml
 from support.gateway import digest
 
 from ..outbox import Outbox
+from ..proc import is_alive
 from ..process import WorkerProcess
 from ..proxy import FaultProxy
-from ..python_apps import is_alive
 from ..services import ROOT
 from ..signers import Signer
 from ..waiting import eventually

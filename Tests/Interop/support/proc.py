@@ -1,0 +1,28 @@
+"""Reads /proc, where a process or a thread can disappear at any moment."""
+import contextlib
+import os
+import re
+from pathlib import Path
+
+
+def is_alive(pid):
+    """False for a zombie."""
+    try:
+        return not re.search(r"^State:\s+[ZX]", Path(f"/proc/{pid}/status").read_text(), re.M)
+    except OSError:
+        return False
+
+
+def children(pid):
+    """The children of all its threads, including zombies."""
+    found = []
+    with contextlib.suppress(OSError):
+        for thread in os.listdir(f"/proc/{pid}/task"):
+            with contextlib.suppress(OSError):
+                found += map(int, Path(f"/proc/{pid}/task/{thread}/children").read_text().split())
+    return found
+
+
+def memory(pid, field="VmRSS"):
+    """A size from the process's status, in bytes."""
+    return int(re.search(rf"^{field}:\s+(\d+)", Path(f"/proc/{pid}/status").read_text(), re.M)[1]) * 1024
