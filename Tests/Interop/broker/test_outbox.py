@@ -17,7 +17,8 @@ from celery import Celery
 from conftest import CHARD, Workers, clean_environment
 from psycopg.types.json import Json, Jsonb
 from support.broker import Bare
-from support.outbox import PGBOUNCER, Outbox, free_port, transaction_pooler
+from support.outbox import PGBOUNCER, Outbox, transaction_pooler
+from support.ports import own_port
 from support.waiting import eventually
 
 pytestmark = pytest.mark.chard
@@ -164,7 +165,7 @@ def test_a_bad_row_affects_only_itself(outbox, bare, queue):
 
 
 def test_a_full_queue_holds_only_its_own_rows(outbox, bare, new_queue):
-    full, free, port = new_queue(), new_queue(), free_port()
+    full, free, port = new_queue(), new_queue(), own_port()
     bare.declare(full, **{"x-max-length": 400, "x-overflow": "reject-publish"})
     relay = outbox.relay(CHARD_HEALTH_PORT=str(port))
     held, others = outbox.enqueue(1600, queue=full), outbox.enqueue(5, queue=free)
@@ -183,7 +184,7 @@ def test_a_full_queue_holds_only_its_own_rows(outbox, bare, new_queue):
 @pytest.mark.faults
 def test_a_frozen_or_killed_leader_is_replaced(outbox, bare, queue, tell):
     bare.declare(queue)
-    port = free_port()
+    port = own_port()
     first = outbox.relay()
     first.wait_for_log("relay: Leading")
     second = outbox.relay(CHARD_HEALTH_PORT=str(port))

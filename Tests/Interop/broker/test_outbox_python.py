@@ -5,7 +5,8 @@ from pathlib import Path
 
 import pytest
 from conftest import CHARD, clean_environment
-from support.outbox import Outbox, free_port
+from support.outbox import Outbox
+from support.ports import own_port
 from support.services import ROOT
 
 PYTHON = ROOT / ".run" / "apps-venv" / "bin" / "python"
@@ -71,7 +72,7 @@ def test_signatures_are_sent_with_their_transaction(proj, outbox):
 
 def test_the_relay_declares_the_apps_queues_and_isolates_rejected_messages(proj, outbox, management):
     proj.write(APP, backend=None)
-    run_client(outbox, "with_bad_neighbours", CELERY_BROKER_URL=f"amqp://127.0.0.1:{free_port()}//")
+    run_client(outbox, "with_bad_neighbours", CELERY_BROKER_URL=f"amqp://127.0.0.1:{own_port()}//")
     # A relay of 0.1.0 does this to a row from Python.
     outbox.connection.execute(
         """WITH gone AS (DELETE FROM chard.outbox WHERE name = 'describe' RETURNING *)

@@ -18,7 +18,7 @@ def waiting(bare, level):
     return bare.ready(f"chard.delay.level.{level}") or 0
 
 
-def test_a_long_countdown_waits_in_the_broker(services, worker, queue, bare, management, make_app):
+def test_a_long_countdown_waits_in_the_broker(services, worker, queue, bare, make_app):
     """An hour from now costs the worker nothing: no unacknowledged message, no memory."""
     worker(queue)
     app = make_app(queue)
@@ -27,7 +27,7 @@ def test_a_long_countdown_waits_in_the_broker(services, worker, queue, bare, man
         app.send_task("examples.add", (1, 2), countdown=3600)
     eventually(lambda: waiting(bare, 11) == before + 50, WAIT, what="all in the delay queue of 2048 s")
     assert bare.ready(queue) == 0
-    eventually(lambda: management.queue(services.vhost, queue).get("messages_unacknowledged") == 0, WAIT, what="nothing held")
+    eventually(lambda: services.queue_count(queue, "messages_unacknowledged") == 0, WAIT, what="nothing held")
     bare.channel.queue_purge("chard.delay.level.11")
 
 

@@ -323,7 +323,7 @@ def test_connection_blocked_for_too_long(services, worker, queue, bare, make_app
 
 def alarmed(management):
     node, = management.call("GET", "/nodes")
-    return node["mem_alarm"] or node["disk_free_alarm"]
+    return node.get("mem_alarm") or node.get("disk_free_alarm")      # absent just after the broker has started
 
 
 # --- shutdown ---------------------------------------------------------------------------------------------------------

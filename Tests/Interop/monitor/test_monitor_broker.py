@@ -58,11 +58,11 @@ def test_depths_and_consumers_are_the_brokers(services, watch, bare, queue, work
     bare.declare(queue)
     for number in range(12):
         bare.publish(queue, messages.body(), messages.headers(f"x{number}", "nobody.knows"))
-    found = row(monitor, queue, Ready="12", Unacked="0", Consumers="0", State="no consumer")
-    assert found["In"] != "–"
+    eventually(lambda: row(monitor, queue, Ready="12", Unacked="0", Consumers="0", State="no consumer")["In"] != "–", 60,
+               what="the rate, which the broker collects apart from the counts")
     bare.channel.basic_qos(prefetch_count=5)
     bare.channel.basic_consume(queue, lambda *_: None)
-    found = row(monitor, queue, Ready="7", Unacked="5", Consumers="1", State="consumed")
+    row(monitor, queue, Ready="7", Unacked="5", Consumers="1", State="consumed")
     truth = management.counted_queue(services.vhost, queue)
     assert (truth["messages_ready"], truth["messages_unacknowledged"], truth["consumers"]) == (7, 5, 1)
     page = read(monitor.get(f"/queues/{queue}"))

@@ -36,6 +36,8 @@ def row(page, queue, *columns):
 # --- what they say ----------------------------------------------------------------------------------------------------
 
 def test_queues_are_what_the_broker_says(house, page, truth):
+    house.eventually(lambda: truth(IDLE)["messages_ready"] == 3 and truth(QUEUE)["messages_unacknowledged"] >= 1,
+                     "the broker's next statistics")
     page.open(f"{house.url}/queues")
     for queue, state in ((IDLE, "no consumer"), (QUEUE, "consumed")):
         def agrees():
@@ -43,7 +45,6 @@ def test_queues_are_what_the_broker_says(house, page, truth):
             return row(page, queue) == {
                 "State": state, "Queued": str(said["messages_ready"]), "Consumers": str(said["consumers"])}
         house.eventually(agrees, f"{queue} as the broker says")
-    assert truth(IDLE)["messages_ready"] == 3 and truth(QUEUE)["messages_unacknowledged"] >= 1
     assert row(page, IDLE, "Oldest message")["Oldest message"].endswith(("s", "min")), "as what was taken since tells"
     assert "2 dead letters" in page.text(f"tr[data-key={QUEUE}]")
     assert set(page.cells()) == {IDLE, QUEUE}

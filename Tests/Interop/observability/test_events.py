@@ -326,7 +326,7 @@ def test_dropped_events_are_counted(services, worker, queue, bare, management, m
             content_type="application/json", content_encoding="utf-8"))
     eventually(lambda: bare.ready(queue) == count, WAIT, what="all of them in the queue")
     with services.alarm("memory"):
-        eventually(lambda: management.call("GET", "/nodes")[0]["mem_alarm"], WAIT, what="the alarm")
+        eventually(lambda: management.call("GET", "/nodes")[0].get("mem_alarm"), WAIT, what="the alarm")
         process = worker(queue, options=["-E"])
         eventually(lambda: process.log().count("succeeded in") == count, 90, every=0.5, what="the end of all tasks")
         assert "dropped" not in process.log()

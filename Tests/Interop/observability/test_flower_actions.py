@@ -138,7 +138,7 @@ def test_the_pool_restarts_where_that_is_enabled(flower, node):
     assert flower.post("/api/task/apply/examples.add", {"args": [1, 2]})["result"] == 3
 
 
-def test_a_queue_is_consumed_and_no_longer(flower, node, management, place):
+def test_a_queue_is_consumed_and_no_longer(flower, node, services, management, place):
     more, vhost = f"more-{uuid.uuid4().hex[:6]}", place.rsplit("/", 1)[1]
     found = flower.post(f"/api/worker/queue/add-consumer/{node.name}", queue=more)
     assert found["message"] == f"add consumer {more}"
@@ -150,7 +150,7 @@ def test_a_queue_is_consumed_and_no_longer(flower, node, management, place):
     found = flower.post(f"/api/worker/queue/cancel-consumer/{node.name}", queue=more)
     assert found["message"] == f"no longer consuming from {more}"
     eventually(lambda: consumed() == [QUEUE], WAIT, what="one queue again")
-    eventually(lambda: management.queue(vhost, more).get("consumers") == 0, WAIT, what="no consumer at the broker")
+    eventually(lambda: services.queue_count(more, "consumers") == 0, WAIT, what="no consumer at the broker")
     left = flower.send("examples.add", 7, 8, queue=more)
     eventually(lambda: management.queue(vhost, more).get("messages_ready") == 1, WAIT, what="a message nobody takes")
     assert not flower.info(left).get("received")

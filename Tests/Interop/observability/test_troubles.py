@@ -78,7 +78,9 @@ def test_a_new_password_in_its_file_is_taken(worker: Start, queue: str, make_app
     name = re.sub(".*//(.*?):.*", r"\1", url)
     file.write_text(url + "\n")
     process = worker(queue, broker=False, env={"CELERY_BROKER_URL_FILE": str(file)})
-    mine = eventually(lambda: [one["name"] for one in management.connections() if one.get("user") == name], WAIT)
+    eventually(lambda: process.name in [one.get("user_provided_name") for one in management.connections()], WAIT,
+               what="the consumer's connection, which the broker may list after the others")
+    mine = [one["name"] for one in management.connections() if one.get("user") == name]
     management.call("PUT", f"/users/{name}", {"password": "new", "tags": ""})
     for connection in mine:
         management.call("DELETE", f"/connections/{quoted(connection)}")

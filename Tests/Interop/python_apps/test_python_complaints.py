@@ -1,5 +1,6 @@
 """Long-standing complaints about Celery's worker, each tried under `chard -A`. The numbers are celery/celery issues."""
 
+import contextlib
 import os
 import signal
 from pathlib import Path
@@ -103,9 +104,12 @@ def test_6036_a_replacement_inherits_no_connection(proj):
         proj.call("pid")
     proj.send("held")
     [[_, child]] = proj.noted("held")
-    links = [os.readlink(path) for path in Path(f"/proc/{child}/fd").iterdir()]
+    links = set()
+    for path in Path(f"/proc/{child}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):  # the task may still be closing the file of its note
+            links.add(os.readlink(path))
     tcp = {f"socket:[{line.split()[9]}]" for line in Path("/proc/net/tcp").read_text().splitlines()[1:]}
-    assert tcp and not tcp & set(links)
+    assert tcp and not tcp & links
 
 
 def test_6500_two_long_tasks_start_together_on_two_workers(proj):

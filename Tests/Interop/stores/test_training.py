@@ -43,12 +43,6 @@ def train(app):
     return send
 
 
-def unacknowledged(services, queue):
-    return int(services.output("eval", f'{{ok, Queue}} = rabbit_amqqueue:lookup(rabbit_misc:r(<<"{services.vhost}">>, queue, <<"{queue}">>)), '
-                               "proplists:get_value(messages_unacknowledged, "
-                               "rabbit_amqqueue:info(Queue, [messages_unacknowledged]))."))
-
-
 def lease(redis, id, retries=0):
     key = f"chard-lease-{{celery-task-meta-{id}}}.{retries}"
     names = ("state", "fence", "starts", "worker")
@@ -84,7 +78,7 @@ def test_the_message_is_not_held_at_the_broker(start, train, services, queue, re
                                      f"while not os.path.exists({str(gate)!r}): time.sleep(0.02)\nsay(result='over')")})
     result = train("gated")
     process.wait_for_log(f"[{result.id}]: begun")
-    assert unacknowledged(services, queue) == 0 and lease(redis, result.id)["has_message"]
+    assert services.queue_count(queue, "messages_unacknowledged") == 0 and lease(redis, result.id)["has_message"]
     gate.touch()
     assert result.get(timeout=WAIT) == "over"
 

@@ -4,7 +4,6 @@ import contextlib
 import json
 import os
 import shutil
-import socket
 import subprocess
 import tempfile
 import uuid
@@ -13,6 +12,7 @@ from urllib.parse import urlsplit
 
 import psycopg
 
+from .ports import own_port
 from .process import WorkerProcess
 from .waiting import eventually
 
@@ -63,15 +63,10 @@ class Outbox:
             connection.execute(f"DROP DATABASE {self.name} WITH (FORCE)")
 
 
-def free_port():
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return listener.getsockname()[1]
-
-
 @contextlib.contextmanager
 def transaction_pooler(url):
     """Starts PgBouncer with transaction pooling in front of the database, and yields its URL."""
-    server, port = urlsplit(url), free_port()
+    server, port = urlsplit(url), own_port()
     pooled = url.replace(f":{server.port}/", f":{port}/")
 
     def accepts():

@@ -47,9 +47,10 @@ class RabbitCluster:
         return self.management(without).queue("/", name) or {}
 
     def messages(self):
-        """What is ready and what is unacknowledged, of queues that hold anything."""
+        """What is ready and what is unacknowledged, of queues that hold anything; None if not counted yet."""
         found = self.management().call("GET", "/queues")
-        return {one["name"]: (one["messages_ready"], one["messages_unacknowledged"]) for one in found if one.get("messages")}
+        return {one["name"]: (one.get("messages_ready"), one.get("messages_unacknowledged"))
+                for one in found if one.get("messages") != 0}
 
     def leader(self, queue, without=()):
         found = self.queue(queue, without)

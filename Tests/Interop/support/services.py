@@ -122,6 +122,11 @@ class Services:
         return subprocess.run(self._command(words), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                               text=True, timeout=timeout, check=True).stdout
 
+    def queue_count(self, queue, item):
+        """`consumers` or `messages_unacknowledged` of a classic queue now. The management API's may be an interval old."""
+        return int(self.output("eval", f'{{ok, Queue}} = rabbit_amqqueue:lookup(rabbit_misc:r(<<"{self.vhost}">>, queue, <<"{queue}">>)), '
+                                       f"proplists:get_value({item}, rabbit_amqqueue:info(Queue, [{item}]))."))
+
     def status(self) -> str:
         """Its exit status is 1 in a lane without a broker of its own."""
         return subprocess.run([*self.command, "status"], stdout=subprocess.PIPE, text=True, timeout=240).stdout
