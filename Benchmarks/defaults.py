@@ -1,4 +1,4 @@
-"""Throughput with Chard's default settings, beside the yardstick with the same prefetch.
+"""Throughput with Chard's default settings, beside the C baseline with the same prefetch.
 
 A prefetch of 64 allows only small batches, so each task carries a larger share of the wake-ups than with 1000.
 """
@@ -19,7 +19,7 @@ class DefaultYardstick(Yardstick):
 
 
 def measure(bench: Bench, progress: Callable[[str], None]) -> list[dict]:
-    """Each run of Chard is between two of the yardstick."""
+    """Each run of Chard is between two runs of the C baseline."""
     order = [DefaultYardstick(), *bench.options.runs * [DefaultChard(), DefaultYardstick()]]
     found = []
     for type in bench.options.queues:

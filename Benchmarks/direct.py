@@ -1,4 +1,4 @@
-"""The work of pool.py without a worker, a queue or a result that anybody keeps: by Python's own means, on every core.
+"""The work of pool.py in plain Python on every core, without a worker, a queue or stored results.
 
     direct.py pool COUNT
     direct.py command COUNT WORD...

@@ -59,7 +59,7 @@ def ended(file: Path) -> int:
 
 
 def one_slot(folder: Path) -> str:
-    """Tasks that do nothing, one after the other: what it takes to call the next."""
+    """Empty tasks in sequence, to measure the handover of the slot."""
     fleet, file = Fleet(folder, {"concurrency": 1}), folder / "one"
     file.unlink(missing_ok=True)
     for number in range(5000):
@@ -83,7 +83,7 @@ def many_keys(folder: Path, keys: int, rules: dict[str, object]) -> str:
 
 
 def backlog(folder: Path, tasks: int) -> str:
-    """Another customer's task behind a backlog of one that has two slots."""
+    """One customer's task behind the backlog of another, who has two slots."""
     fleet, file = Fleet(folder, {"concurrency": {"limit": 2, "key": "agent_id"}}), folder / "backlog"
     file.unlink(missing_ok=True)
     for number in range(tasks):
@@ -112,7 +112,7 @@ print(json.dumps([rate(range(3000)), rate([-1] * 3000)]))
 
 
 def senders(folder: Path, python: str) -> str:
-    """What sending costs a Python client: different tasks, and equal ones."""
+    """The cost of sending for a Python client, with distinct tasks and with duplicates."""
     script = folder / "singleton.py"
     script.write_text(SINGLETON)
     done = subprocess.run([python, script, BROKER, BACKEND], capture_output=True, text=True)

@@ -22,7 +22,7 @@ def start(bench: Bench, worker: Worker) -> dict:
     listener = Results(servers.redis_port)
     listener.socket.settimeout(30)
     listener.command("SUBSCRIBE", f"celery-task-meta-{task}")
-    time.sleep(0.5)                                          # the last worker's end is over for broker and Redis, too
+    time.sleep(0.5)                                          # lets the broker and Redis clean up after the last worker
     with running(worker, servers, QUEUE, "classic") as process:
         try:
             heard = listener.reply()[2]

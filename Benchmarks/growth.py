@@ -1,8 +1,8 @@
-"""Does ten times the work cost ten times as much? Each part is done once and tenfold, in turns, by one Chard worker.
+"""Does ten times the work cost ten times as much? One Chard worker runs each part at both sizes in turn.
 
 * queues: 40 and 400 more than one, with a hundred tasks each, from the worker's start on; less what one takes.
 * messages: 1 and 10 million that wait when the worker starts.
-* scheduled: 100,000 and 1,000,000 tasks for tomorrow, until they wait in the broker for their time.
+* scheduled: 100,000 and 1,000,000 tasks for tomorrow, until they are in a delay queue.
 * arguments: a hundred tasks with an argument of 1 and of 10 MB, which they return.
 * chord: one with 10,000 and with 100,000 parts, from the first result to the body's.
 """
@@ -36,7 +36,7 @@ class ManyQueues(Chard):
 
 
 class LargeArguments(Chard):
-    """With the settings that a queue has by default: a prefetch of 1000 such messages is nobody's wish."""
+    """Uses a queue's default settings, because a prefetch of 1000 is unrealistic for such messages."""
 
     def __init__(self, bench: Bench, kilobytes: int) -> None:
         self.value, self.config = "x" * 1000 * kilobytes, bench.servers.folder / "defaults.yaml"
@@ -51,7 +51,7 @@ class LargeArguments(Chard):
 
 
 class Tomorrow:
-    """Counts the tasks that wait in the broker for the next day: the longest hop of 2ⁿ seconds within it is 2¹⁶."""
+    """Counts the tasks that are delayed for a day. Their first hop is 2¹⁶ seconds."""
 
     def __init__(self, servers: Servers) -> None:
         self.connection, self.channel = servers.channel()
@@ -65,7 +65,7 @@ class Tomorrow:
 
 
 class Scheduled(Chard):
-    """Its tasks are done when they wait for their time."""
+    """Its tasks count as done when they reach a delay queue."""
 
     def __init__(self, bench: Bench) -> None:
         self.waiting = Tomorrow(bench.servers)
@@ -117,7 +117,7 @@ def chord(bench: Bench, parts: int) -> dict:
     return found | {"seconds": found["window_s"] / parts, "cpu": found["cpu_us"] / 1e6 / parts}
 
 
-#: How many there are at first, of what, and who does them.
+#: For each part: the smaller size, its unit, and the function that measures it.
 PARTS = {
     "queues": (40, "queue", queues),
     "messages": (1_000_000, "message", messages),

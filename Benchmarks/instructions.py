@@ -1,9 +1,9 @@
-"""How many instructions a worker needs for a task: steady where times are not.
+"""Instructions per task in a worker. Unlike times, they are stable.
 
     apt install valgrind; eval "$(scripts/services dev env)"; .run/venv/bin/python Benchmarks/instructions.py
 
 Two runs over prefilled queues of different lengths, three times; their difference leaves out start and end. Exit status
-1 when the median is more than 5 % above LAST, which whoever makes the worker cheaper or rightly dearer sets anew.
+1 when the median is more than 5 % above LAST, which you update after a deliberate change in cost.
 """
 import json
 import os
@@ -75,7 +75,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         worker = folder / "worker"
-        # valgrind does not understand what Swift writes for debuggers.
+        # valgrind cannot read Swift's debug information.
         subprocess.run(["strip", "--strip-debug", "-o", worker, WORKER], check=True)
         more = [instructions(worker, folder, 15_000) - instructions(worker, folder, 3_000) for _ in range(3)]
     found = [count / 12_000 for count in more]

@@ -63,7 +63,7 @@ def throughput(database: psycopg.Connection, environment: dict[str, str], broker
 
 
 def latency(database: psycopg.Connection, queue: str, options: str, url: str, seconds: float, rate: float) -> str:
-    """One task a transaction, at a calm rate; from just before the COMMIT until a consumer has it."""
+    """One task per transaction at a low rate, timed from just before the COMMIT until a consumer has it."""
     sent, took, done = {}, [], threading.Event()
 
     def consume() -> None:

@@ -1,7 +1,7 @@
 """How soon Chromium that has never seen a page paints something, how soon the first row of a table is there, and how
 much is loaded: the median of several runs.
 
-They take turns, so that what else the machine does meets all of them.
+The pages alternate, so that other load on the machine affects all of them equally.
 
     .run/flower-venv/bin/python Benchmarks/paint.py http://127.0.0.1:5555/ http://127.0.0.1:5556/workers --runs 15
 """
@@ -24,7 +24,7 @@ BYTES = "() => [...performance.getEntriesByType('navigation'), ...performance.ge
 
 
 def look(browser: Browser, url: str) -> tuple[float, float, float]:
-    """Milliseconds until something is to be seen and until a row is, and KB."""
+    """Milliseconds until the first paint and until the first row, and the KB loaded."""
     context = browser.new_context(viewport={"width": 1440, "height": 900})
     page = context.new_page()
     page.goto(url, wait_until="commit")

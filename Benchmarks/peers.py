@@ -1,8 +1,8 @@
 """Chard beside the fastest Python peers on the same broker: taskiq with aio-pika, and Dramatiq.
 
 Each has two processes, a prefetch of 1000 in all, a result in Redis, and what its documentation advises for throughput:
-see its command here and its application beside it. Dramatiq declares no quorum queues. It has threads here; gevent, the
-other way, it advises for tasks that wait for the network.
+see its command here and its application beside it. Dramatiq declares no quorum queues. It uses threads here,
+because it advises gevent only for tasks that wait for the network.
 """
 import os
 import shutil
@@ -21,7 +21,7 @@ PYTHON = FOLDER / "bin" / "python"
 
 
 class Peer(Worker):
-    """Its application sends its tasks as well, for each has messages of its own."""
+    """Its application also sends the tasks, because each peer has its own message format."""
     is_python, types = True, ("classic", "quorum")
 
     def fill(self, servers: Servers, queue: str, type: str, tasks: int) -> TaskIDs:
@@ -61,7 +61,7 @@ PEERS = [Taskiq(), Dramatiq()]
 def install(
     progress: Callable[[str], None], wanted: Path = HERE / "requirements-peers.txt", folder: Path = FOLDER
 ) -> None:
-    """The copy of the requirements, written last, tells a finished virtualenv, as with those of scripts/install."""
+    """The copy of the requirements is written last and marks a complete virtualenv, as in scripts/install."""
     mark = folder / "requirements.txt"
     if mark.exists() and mark.read_text() == wanted.read_text():
         return

@@ -1,7 +1,7 @@
-"""What does a task cost that runs in a process of its own: in the pool, or as a command?
+"""The cost of a task that runs in a separate process: in the pool, or as a command.
 
 The same task on a thread is beside them, and the same work done by a Python program without a worker (direct.py). The
-CPU of the worker and of its processes counts apart: what a command itself needs is not Chard's.
+CPU of the worker and of its processes is counted separately, because a command's own cost is not Chard's.
 """
 import json
 import subprocess

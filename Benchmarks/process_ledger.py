@@ -1,7 +1,7 @@
-"""A process whose tasks write down what they do, and whether what they wrote is right.
+"""A durable process whose tasks write a ledger, and the check of that ledger.
 
-Each process has a file, and each step and each undoing that takes effect adds a line to it, by `context.once`. That
-fails while Redis is away, so steps have retries.
+Each process has a file. Each step and each compensation that takes effect adds a line to it, with `context.once`. That
+fails while Redis is unavailable, so steps have retries.
 """
 from collections import Counter
 from pathlib import Path
@@ -12,7 +12,7 @@ STEPS = ["s0", "s1", "s2", "s3", "s4"]
 
 
 def definition(name: str, queue: str, folder: Path, wait: float) -> dict[str, Any]:
-    """With the input `fails` the last step fails, and what was done is undone."""
+    """With the input `fails`, the last step fails and the earlier ones are compensated."""
     def write(line: str) -> dict[str, Any]:
         return {"task": "examples.charge", "queue": queue, "args": [f"{folder}/{{{{process.id}}}}", line, 0]}
 
@@ -30,7 +30,7 @@ def definition(name: str, queue: str, folder: Path, wait: float) -> dict[str, An
 
 
 def check(folder: Path, started: dict[str, bool], ends: dict[str, str]) -> dict[str, int]:
-    """How many are not as they must be; `started` says which were to fail, `ends` how they ended."""
+    """Counts the wrong outcomes. `started` says which processes should fail, and `ends` how they ended."""
     wrong: Counter[str] = Counter({"not completed": 0, "steps twice": 0, "steps missing": 0, "undone twice": 0,
                                    "not undone": 0, "undone in another order": 0})
     for process, fails in started.items():

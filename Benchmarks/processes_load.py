@@ -37,7 +37,7 @@ SERVERS = ("postgres1", "redis", "rabbit")
 
 
 class Starter:
-    """Starts processes at a rate. What the broker has not confirmed is sent again under the same id."""
+    """Starts processes at a rate. Unconfirmed messages are sent again with the same ID."""
 
     #: Each waits for the broker's confirmation.
     threads = 8
@@ -96,14 +96,14 @@ class Starter:
 
 
 class Load:
-    """The workers, the database, and what is looked up there."""
+    """The workers, the database, and its queries."""
 
     def __init__(self, folder: Path, url: str, wait: float) -> None:
         self.url, self.queue = url, f"load-{uuid.uuid4().hex[:8]}"
         self.environment = {**os.environ, "CHARD_PROCESSES_URL": url}
         self.logs = folder / "logs"
         self.logs.mkdir()
-        # In memory, where there is such a place: a file for each process would keep the disk busier than all else.
+        # In memory if possible, because a file for each process would dominate the disk's load.
         memory = Path("/dev/shm")
         self.ledger = Path(tempfile.mkdtemp(prefix="chard-load-", dir=memory if memory.is_dir() else folder))
         self.config = folder / "queues.yaml"
@@ -127,7 +127,7 @@ class Load:
         self.workers[number] = self.worker(number)
 
     def ask(self, sql: str, *values: object) -> list[tuple]:
-        """Goes on until the database answers."""
+        """Retries until the database responds."""
         for _ in range(600):
             try:
                 with psycopg.connect(self.url, autocommit=True, connect_timeout=5) as connection:
@@ -148,7 +148,7 @@ class Load:
             print(*row, flush=True)
 
     def starts(self, starter: Starter, seconds: float) -> list[float]:
-        """From the message until everybody can see the process, in ms; of one after the other."""
+        """Milliseconds from the message until the process is visible, for one process at a time."""
         took, end = [], time.monotonic() + seconds
         with psycopg.connect(self.url, autocommit=True) as connection:
             while time.monotonic() < end:
@@ -161,7 +161,7 @@ class Load:
         return sorted(took)
 
     def steps(self, since: float) -> list[float]:
-        """How long steps took that began since then, in ms: their tasks do next to nothing."""
+        """Milliseconds of the steps that began since then. Their tasks do almost nothing."""
         sql = """SELECT e.process, extract(epoch FROM e.time)::float * 1000, e.events FROM (
                    SELECT id FROM chard.processes WHERE changed > to_timestamp(%s) ORDER BY random() LIMIT 5000
                  ) p JOIN chard.process_events e ON e.process = p.id ORDER BY e.process, e.number"""
@@ -199,7 +199,7 @@ def trouble(load: Load, seconds: float, between: float) -> int:
 
 def measure(arguments: argparse.Namespace, folder: Path, url: str) -> bool:
     load = Load(folder, url, arguments.wait)
-    # More than would do, for each is late now and then.
+    # A few more than needed, because senders sometimes fall behind.
     starter = Starter("load", 1.1 * arguments.count / arguments.wait)
     try:
         starter.start()

@@ -1,7 +1,7 @@
 """Does a task cost the same with four workers on one queue as with one?
 
-Runs with one and with four take turns, and the yardstick's beside them tell what the machine and the broker make of it.
-All of it shares this machine: on two cores four workers can't do more, so CPU per task is what tells.
+Runs with one and with four alternate. The C baseline shows the effect of the machine and the broker. Everything shares
+this machine, so on two cores the rate cannot rise, and CPU per task is the result that matters.
 """
 import copy
 import os

@@ -1,5 +1,4 @@
-"""`chard beat` beside RedBeat: how many runs leave in time, what that costs, and how long a second one takes to go on
-when the first is killed.
+"""`chard beat` beside RedBeat: the share of punctual runs, their cost, and the failover time after a kill.
 
     pip install celery-redbeat; eval "$(scripts/services dev env)"
     .run/venv/bin/python Benchmarks/schedules.py --entries 500 --redbeat python-with-redbeat

@@ -16,7 +16,7 @@ from servers import HERE
 from workers import Chard
 
 SWIFT = os.environ.get("STORE_BENCH") or str(HERE.parent / ".build/release/store-bench")
-# How many tasks C lets wait for their confirms at once.
+# The most unconfirmed tasks that the C sender allows.
 KINDS = {"one by one": 1, "in bulk": 10_000}
 TITLES = {"c": "C, librabbitmq", "swift": "Chard, Swift"}
 

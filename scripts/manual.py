@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Man pages from what the program says of itself: manual.py PROGRAM VERSION FOLDER writes chard.1, chard-worker.1, …"""
+"""Generates man pages from the program's help: manual.py PROGRAM VERSION FOLDER writes chard.1, chard-worker.1, …"""
 import json
 import subprocess
 import sys

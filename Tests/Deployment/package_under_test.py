@@ -14,7 +14,7 @@ from servers.process import Failure
 from support.services import ROOT
 from support.waiting import eventually
 
-#: The first commit that made a package: what is upgraded from.
+#: The first commit that built a package. The upgrade starts from it.
 FIRST = "33ffbcb"
 RELEASES = {"12": "debian:bookworm-slim", "13": "debian:trixie-slim"}
 SYSTEMD = """set -e
@@ -28,7 +28,7 @@ exec env container=docker /lib/systemd/systemd"""
 
 
 def package(release: str = "12") -> Path:
-    """That of Debian 12 is made here, around the program that is tested; one of Debian 13 has to be there."""
+    """Debian 12's package is built here from the program under test. Debian 13's must exist already."""
     if release != "12":
         found = sorted((ROOT / ".run" / "package" / f"deb{release}").glob("*.deb"))
         if not found:
@@ -44,7 +44,7 @@ def packed(checkout: Path, program: Path) -> Path:
 
 
 def first_package() -> Path:
-    """From the sources of that time: built once, unoptimised, in five minutes."""
+    """Built once from that commit's sources, unoptimised, in five minutes."""
     folder = ROOT / ".run" / "first-package"
     if found := list(folder.glob("*.deb")):
         return found[0]
@@ -63,7 +63,7 @@ def first_package() -> Path:
 
 
 class Container:
-    """One that does nothing by itself, and shares the network of this machine."""
+    """An idle container that shares this machine's network."""
 
     def __init__(self, engine: Engine, folder: Path, image: str = images.BASE, *options: str,
                  command: tuple[str, ...] = ("sleep", "infinity")) -> None:
@@ -86,7 +86,7 @@ class Container:
 
 
 class Machine(Container):
-    """One that systemd has booted."""
+    """A container booted by systemd."""
 
     def __init__(self, engine: Engine, folder: Path, image: str = images.BASE) -> None:
         super().__init__(engine, folder, image, "--cap-add", "SYS_ADMIN", "--security-opt", "seccomp=unconfined",
@@ -101,7 +101,7 @@ class Machine(Container):
 
 @contextlib.contextmanager
 def engine_with(image: str) -> Iterator[Engine]:
-    """It ends as it was found."""
+    """Restores its original state afterwards."""
     engine = Engine(os.environ.get("CHARD_SWARM") or ROOT / ".run" / "swarm")
     if reason := engine.why_not():
         pytest.skip(f"no Docker Engine can run here: {reason}")

@@ -1,5 +1,6 @@
-"""What `docs/tasks.md` and `docs/testing.md` say, done word for word: a package of its own, with this repository as a
-git dependency, is built and tested, and its worker serves Python's Celery."""
+"""Follows `docs/tasks.md` and `docs/testing.md` literally. A separate package, with this repository as a git
+dependency, is built and tested, and its worker serves a Celery client.
+"""
 import os
 import re
 import shutil
@@ -14,7 +15,7 @@ from support.services import ROOT
 
 pytestmark = [pytest.mark.chard, pytest.mark.limit(2400),
               pytest.mark.skipif(not shutil.which("swift"), reason="no swift")]
-# Only a monitor, a store of tenants, a health page, an autoscaler or the built-in tasks need these.
+# Only the monitor, the tenant store, the health page, the autoscaler or the built-in tasks need these.
 NOT_FOR_A_WORKER = ["GRDB", "Hummingbird", "NIOCore", "CeleryMonitor", "ChardTenantStore", "ChardAIClients",
                     "ChardDocker", "ChardMail", "ChardPostgres"]
 # Targets with common names, which the package has beside those of the pages.

@@ -1,4 +1,4 @@
-"""The Debian package, where nothing else is: in a container of Debian's slim image, on the servers of this machine."""
+"""The Debian package in a clean container of Debian's slim image, with this machine's servers."""
 import subprocess
 import uuid
 from collections.abc import Callable, Iterator
@@ -45,7 +45,7 @@ def test_a_life_from_installation_to_removal(clean: Container, package: Path, br
     secrets = f"CELERY_BROKER_URL={broker_url} CELERY_RESULT_BACKEND={backend_url}"
     assert "permission" in clean.run("cat /etc/chard/queues.yaml", user="nobody", status=1).lower()
     assert "queues.yaml is ignored" in clean.run("cd / && chard check", user="nobody", status=1)
-    clean.run(f"cd / && {secrets} chard topology show", user="chard")               # reads it without being told
+    clean.run(f"cd / && {secrets} chard topology show", user="chard")               # reads it by default
     start = f"chard worker -Q {queue} -n {queue}@clean"
     clean.run(f"cd /tmp && ({secrets} setsid {start} >worker.log 2>&1 & echo $! >pid)", user="chard")
     app = make_app(queue)
@@ -53,7 +53,7 @@ def test_a_life_from_installation_to_removal(clean: Container, package: Path, br
     def answer(word: str) -> str:
         return app.send_task("ai.inference.echo", [word]).get(timeout=60)
     assert answer("installed") == "installed"
-    # An upgrade puts another file there; HUP lets the worker finish and go on as that one.
+    # An upgrade replaces the file. After HUP, the worker drains and executes the new one.
     waiting = [app.send_task("ai.inference.echo", [number]) for number in range(200)]
     clean.run(f"dpkg --install /package/{package.name} && kill -HUP $(cat /tmp/pid)")
     waiting += [app.send_task("ai.inference.echo", [number]) for number in range(200)]

@@ -17,14 +17,14 @@ from support.waiting import eventually
 pytestmark = [pytest.mark.chard, pytest.mark.limit(2400)]
 SETTINGS = "cd /etc; for file in chard/queues.yaml default/chard; do sha256sum $file; stat -c '%U:%G %a' $file; done"
 UPGRADE = "DEBIAN_FRONTEND=noninteractive apt-get install -y -o Dpkg::Options::=--force-confold"
-#: What tasks see from within the service, and one that runs until it is told to end.
+#: A task that reports its view from inside the service, and one that runs until it is released.
 TASKS = r"""tasks:
   look: {command: [sh, -c, "exec 2>\&1; id -un; cat /proc/self/status; touch /usr/x ~/x /tmp/x; ls /home; true"]}
   wait: {command: [sh, -c, "until [ -e /var/lib/chard/go ]; do sleep 0.1; done; echo done"]}"""
 
 
 def installed(machine: Machine, file: str, broker: str, backend: str) -> None:
-    """With the settings that somebody has made."""
+    """With a user's own settings."""
     machine.run(f"{UPGRADE} --no-install-recommends /package/{file}")
     lines = [f"CELERY_BROKER_URL={broker}", f"CELERY_RESULT_BACKEND={backend}", f"CHARD_MONITOR_PORT={own_port()}"]
     machine.run("\n".join(["cat >>/etc/default/chard <<'END'", *lines, "END"]))
@@ -122,7 +122,7 @@ def test_removal_stops_and_deletes(machine: Machine, queue: str, send: Callable[
 
 def test_an_upgrade_while_tasks_run(broker_url: str, backend_url: str, queue: str,
                                     make_app: Callable[..., Celery]) -> None:
-    """From the first package that there was."""
+    """From the first released package."""
     old, new = package_under_test.first_package(), package_under_test.package()
     unit, app = f"chard-worker@{queue}", make_app(queue)
     with engine_with(RELEASES["12"]) as engine:
@@ -137,7 +137,7 @@ def test_an_upgrade_while_tasks_run(broker_url: str, backend_url: str, queue: st
             waiting = [app.send_task("ai.inference.echo", [number]) for number in range(500)]
             engine.docker("cp", new, f"{machine.id}:/root/new.deb")
             machine.run(f"{UPGRADE} /root/new.deb")
-            # The old program is gone from the disk, and still runs what it had begun.
+            # The old program is gone from the disk, and still finishes its running task.
             program = f"readlink /proc/{process}/exe"
             assert "deleted" in machine.run(program, user="chard")
             assert not any(result.ready() for result in running)

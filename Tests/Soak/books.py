@@ -1,4 +1,4 @@
-"""The books of a soak: what the broker accepted, and what became of it."""
+"""The ledger of a soak: the tasks that the broker accepted, and their outcomes."""
 import json
 import re
 import threading
@@ -21,7 +21,7 @@ REDIS_ERRORS = re.compile("BusyLoadingError|ConnectionError|TimeoutError")
 
 
 class Channel:
-    """Publishes many messages at a time and learns which the broker has taken."""
+    """Publishes in batches, and records which messages the broker has confirmed."""
 
     def __init__(self, url: str) -> None:
         self.broker = urlsplit(url)
@@ -44,7 +44,7 @@ class Channel:
             self.confirmed.append(self.waiting.pop(one).id)
 
     def publish(self, messages: Iterable[Message]) -> set[str]:
-        """The ids of those that are accepted. Of the others nobody knows."""
+        """Returns the IDs of the confirmed messages. The outcome of the others is unknown."""
         self.confirmed = []
         try:
             if self.connection is None:
@@ -64,7 +64,7 @@ class Channel:
         return set(self.confirmed)
 
     def close(self) -> None:
-        # Without a good-bye, for which a broker that hangs would keep us waiting.
+        # Without the closing handshake, which would block on a frozen broker.
         if self.connection is not None:
             self.connection.collect()
         self.connection = None
@@ -77,9 +77,9 @@ class Open:
 
 
 class Books(threading.Thread):
-    """Sends until it is told to end, and strikes off what has ended."""
+    """Sends until it is stopped, and removes the tasks that have finished."""
 
-    #: Tasks that may wait at a time; above that nothing new is sent.
+    #: The most unfinished tasks. Above that, sending pauses.
     MOST_OPEN = 20_000
 
     def __init__(self, broker: str, backend: str, seed: int, rate: float, has_python: bool) -> None:
@@ -134,7 +134,7 @@ class Books(threading.Thread):
                 self.unknown += 1
 
     def strike_off(self) -> None:
-        """Raises RedisError or an AMQP error while a server is away; what was seen until then counts."""
+        """Raises RedisError or an AMQP error while a server is unavailable, and keeps what it has read until then."""
         ids = list(self.open)
         for start in range(0, len(ids), 1000):
             part = ids[start:start + 1000]
@@ -161,7 +161,7 @@ class Books(threading.Thread):
         while True:
             try:
                 method, properties, _ = self.bare.channel.basic_get(queue)
-            except pika.exceptions.ChannelClosedByBroker:       # there is none yet
+            except pika.exceptions.ChannelClosedByBroker:       # the queue does not exist yet
                 return
             if method is None:
                 return
@@ -170,12 +170,12 @@ class Books(threading.Thread):
                 task = self.open.pop(task_id, None)
                 if task is not None:
                     self.dead[task.kind] += 1
-                elif task_id:                                     # or it came twice, or is a part of a workflow
+                elif task_id:                                     # or it is a duplicate, or a part of a workflow
                     self.early.add(task_id)
             self.bare.channel.basic_ack(method.delivery_tag)
 
     def write_off(self, age: float) -> None:
-        """What was delivered at most once and is not heard of: its worker was killed."""
+        """Writes off at-most-once tasks without an outcome, because their worker was killed."""
         before = time.time() - age
         gone = [one for one, task in list(self.open.items()) if task.kind in EARLY and task.since < before]
         for one in gone:

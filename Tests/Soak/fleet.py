@@ -51,7 +51,7 @@ class Worker:
         self.end_reader()
 
     def stop(self) -> int:
-        """In order; the exit status."""
+        """Shuts down gracefully, and returns the exit status."""
         self.signal(signal.SIGTERM)
         status = self.process.wait(120)
         self.end_reader()

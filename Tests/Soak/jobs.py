@@ -11,7 +11,7 @@ from support import messages
 MAIN, ONCE = "soak", "soak.once"
 #: The queue of soak_app.py.
 PYTHON = "soak.python"
-#: Kinds that are acknowledged before they run, so that a killed worker takes the running ones with it.
+#: Kinds that are acknowledged before they run, and so are lost if their worker is killed.
 PYTHON_EARLY = ("python early ack", "python async early ack")
 EARLY = ("at most once", *PYTHON_EARLY)
 #: Kinds that are meant to become dead letters.
@@ -28,7 +28,7 @@ class Message:
 
 @dataclass
 class Job:
-    """Messages that are sent together, and the task whose end is theirs."""
+    """Messages that are sent together, and the task whose result completes them."""
     kind: str
     last: str
     messages: list[Message]

@@ -1,4 +1,4 @@
-"""make soak: tasks of every kind while everything around them fails, and books that must balance.
+"""make soak: tasks of every kind under random faults, with a ledger that accounts for all of them.
 
 Ends with status 0 when each task that the broker accepted has finished or is a dead letter. Only a task that is
 acknowledged early may end with its child or its worker, and only a Python chord may fail because Redis is unavailable.
@@ -25,7 +25,7 @@ from support.services import Services  # noqa: E402
 from support.waiting import eventually  # noqa: E402
 from troubles import Troubles  # noqa: E402
 
-#: How long the last tasks may take when the troubles are over: the longest countdown, and what a frozen worker held.
+#: Seconds for the last tasks after the faults have ended. It covers the longest countdown and a frozen worker's tasks.
 LAST = 300
 
 
@@ -45,7 +45,7 @@ def arguments() -> argparse.Namespace:
 
 
 def settings(folder: Path, kind: str) -> Path:
-    """Bounded starts are for tasks that end their worker; here it is the workers that end."""
+    """`max_deliveries` is high, because workers die here through no fault of their tasks."""
     queue = {"type": kind, "concurrency": 8, "prefetch": 100, "max_deliveries": 50}
     queues = {MAIN: catalogue.queue(["examples.*"], **queue), ONCE: catalogue.queue(delivery="at_most_once", **queue)}
     tasks = {"examples.echo": {"leased": True}, "examples.nothing": {"rate_limit": "50/s"}}
@@ -54,7 +54,7 @@ def settings(folder: Path, kind: str) -> Path:
 
 def broker_holds(services: Services) -> int:
     """Messages of all queues but the dead letters and those of control and events."""
-    # Not by rabbitmqctl, which takes minutes on a busy machine, and no trouble happens meanwhile.
+    # Not rabbitmqctl, which takes minutes on a busy machine, during which no fault is injected.
     return int(services.output("eval", """lists:sum([Count ||
         Info <- rabbit_amqqueue:info_all(<<"/">>, [name, messages]),
         {name, {resource, _, _, Name}} <- Info, {messages, Count} <- Info, is_integer(Count),
@@ -71,7 +71,7 @@ def look(books: Books) -> bool:
 
 
 def balance(books: Books, troubles: Troubles, services: Services) -> str:
-    """One line of the books. Whatever was accepted and has not ended must be somewhere."""
+    """One line of the ledger. Every accepted task that has not finished must be in the broker or leased."""
     missing = 0
     with troubles.calm:
         # A broker that has just started does not know all its queues yet.

@@ -1,4 +1,4 @@
-"""What happens to workers and servers during a soak: one thing after the other, chosen from a seed."""
+"""The faults that a soak injects into workers and servers, one at a time, chosen from a seed."""
 import random
 import signal
 import threading
@@ -71,7 +71,7 @@ class Troubles(threading.Thread):
         return [child for worker in self.python_workers for child in worker.pool()]
 
     def kill_child(self) -> None:
-        # Drawn even if there is no child, so that the seed repeats the later troubles.
+        # Drawn even if there is no child, so that the seed repeats the later faults.
         position, children = self.dice.random(), self.python_children()
         kill(children[int(position * len(children)):][:1])
 

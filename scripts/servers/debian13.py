@@ -16,12 +16,12 @@ CONDA_RABBITMQ = (HERE.parents[1] / ".run" / "rabbitmq-4.2").resolve()
 
 
 class Machine:
-    """What is installed on this machine, which is a Debian 12 as a rule."""
+    """The servers that are installed on this machine, usually Debian 12's."""
 
     redis = "redis-server"
 
     def check(self) -> None:
-        """Raises what keeps an instance from using them; a server that is missing says so itself."""
+        """Raises an error if an instance cannot use them. A missing server reports that itself."""
 
     def account(self, user: str, folder: Path) -> Account:
         return Account(user, folder)
@@ -78,7 +78,7 @@ class Valkey(Debian13):
 
 
 class Inside(Account):
-    """An account of this machine, in the root. There it sees its instance's folder."""
+    """An account of this machine inside the root, where its instance's folder is mounted."""
 
     def __init__(self, name: str, folder: Path) -> None:
         super().__init__(name, folder)
@@ -96,9 +96,9 @@ KINDS = {"12": Machine, "13": Debian13, "13-valkey": Valkey, "rabbitmq-4.2": Rab
 
 
 def packages_of(folder: Path, make: bool) -> Machine:
-    """What the instance in `folder` was created with; `make`: it is made now, if it is not there.
+    """The servers that the instance in `folder` was created with. With `make`, a missing instance is created.
 
-    A new one follows CHARD_SERVERS. An `up` with another value is refused: one generation can't read another's data.
+    A new one follows CHARD_SERVERS. An `up` with another value is rejected: one generation cannot read another's data.
     """
     file, wanted = folder / "servers", os.environ.get("CHARD_SERVERS", "") if make else ""
     if wanted and wanted not in KINDS:

@@ -1,5 +1,5 @@
 # ruff: noqa: F811
-"""Periodic tasks that are made, changed and deleted while a beat runs, and runs for the past."""
+"""Periodic tasks that are created, changed and deleted while a beat runs, and backfills."""
 import json
 import uuid
 from collections.abc import Callable

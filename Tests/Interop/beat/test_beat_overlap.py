@@ -1,5 +1,5 @@
 # ruff: noqa: F811
-"""`overlap`: what becomes of a periodic task that is due while its last run has not ended."""
+"""`overlap`: a periodic task that is due while its last run has not ended."""
 import json
 from pathlib import Path
 

@@ -34,7 +34,7 @@ def test_a_paused_entry_is_left_out_until_it_is_resumed(beats: Beats, chard: Com
     assert listed()["tick"]["paused"] and not listed()["tock"]["paused"]
     assert "paused: the ledger moves" in chard("beat", "list", *words)[0]
     first.stop()
-    second = beats.start()                                      # it knows, too
+    second = beats.start()                                      # it sees the pause too
     second.wait_for_log("tick is skipped", count=2)
     list(bodies())
     second.wait_for_log("Sending due task tock", count=3)

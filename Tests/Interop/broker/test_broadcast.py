@@ -1,4 +1,4 @@
-"""Tasks for every worker: kombu's Broadcast, whose sender knows nothing of Chard."""
+"""Tasks for every worker, sent by an unchanged client with kombu's Broadcast."""
 from collections.abc import Callable
 
 import pytest
@@ -17,7 +17,7 @@ def test_each_worker_runs_each_task(worker: Workers, queue: str, make_app: Calla
     workers = [worker(settings) for _ in range(2)]
     app = make_app(task_queues=[Broadcast(queue)], task_routes={"examples.*": {"queue": queue, "exchange": queue}})
     sent = [app.send_task("examples.add", (n, 1)) for n in range(3)]
-    # One that waits for its time waits at each worker.
+    # Each worker delays its own copy.
     sent.append(app.send_task("examples.add", (3, 1), countdown=3))
     for process in workers:
         for task in sent:
@@ -28,7 +28,7 @@ def test_each_worker_runs_each_task(worker: Workers, queue: str, make_app: Calla
 
 @pytest.mark.chard
 def test_a_queue_at_somebodys_broadcast_is_refused(worker: Workers, queue: str, bare: Bare) -> None:
-    """Workers that shared it would run each task once in all."""
+    """If the workers shared the queue, each task would run only once."""
     bare.channel.exchange_declare(queue, "fanout", durable=True)
     process = worker(queue, wait=False)
     assert process.wait(WAIT) == 1

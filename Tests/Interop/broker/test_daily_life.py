@@ -1,6 +1,6 @@
-"""What a worker does day by day, on the queues of the shipped queues.yaml, whatever generation its servers are of.
+"""A worker's everyday operation with the shipped queues.yaml.
 
-`make test-versions` runs it with each; so nothing here may need one of them.
+`make test-versions` runs it with each generation of servers, so nothing here may depend on one.
 """
 import random
 import time
@@ -45,7 +45,7 @@ def start(worker: Start, vhost: str, kind: str) -> Start:
 
 @pytest.fixture
 def client(make_app: Callable[..., Celery], vhost: str, kind: str) -> Callable[..., Celery]:
-    """Makes Celery clients that know the queues by their routes, and their type."""
+    """Makes Celery clients that are configured with the queues' routes and type."""
     return lambda **options: make_app(broker=vhost, task_routes=ROUTES, task_create_missing_queue_type=kind, **options)
 
 
@@ -76,7 +76,7 @@ def test_chains_and_chords_go_through_several_queues(start: Start, client: Calla
 
 
 def test_tasks_for_later_and_retries_do_not_come_early(start: Start, client: Callable[..., Celery]) -> None:
-    """Both wait in the broker, for they take longer than a worker holds them."""
+    """Both wait in the broker, because their delays are too long to be held in the worker."""
     start()
     app, begun = client(), time.monotonic()
     later = app.send_task("examples.add", (1, 2), queue="processing", countdown=4)
@@ -86,7 +86,7 @@ def test_tasks_for_later_and_retries_do_not_come_early(start: Start, client: Cal
 
 
 def test_revoked_tasks_do_not_run(start: Start, client: Callable[..., Celery], tmp_path: Path) -> None:
-    """One that waits for its time and one that runs."""
+    """A delayed task and a running one."""
     process, app, file = start(), client(), tmp_path / "lines"
     later = app.send_task("examples.append", (str(file), "ran"), queue="processing", countdown=4)
     running = app.send_task("examples.sleep", (WAIT,), queue="training")
@@ -121,7 +121,7 @@ def test_another_worker_finishes_what_a_killed_one_began(start: Start, client: C
 
 @pytest.mark.usefixtures("alone")
 def test_the_broker_is_restarted(start: Start, client: Callable[..., Celery], services: Services, alone) -> None:
-    """What runs, what waits for its time and what comes afterwards: all of it ends well."""
+    """Running, delayed and later tasks all succeed."""
     process, app = start(), client()
     running = app.send_task("examples.sleep", (3,), queue="training")
     later = app.send_task("examples.add", (1, 2), queue="processing", countdown=5)
@@ -134,7 +134,7 @@ def test_the_broker_is_restarted(start: Start, client: Callable[..., Celery], se
 
 @pytest.fixture
 def prefix(redis: Redis) -> Iterator[str]:
-    """Of a beat's keys, which go with the test."""
+    """The prefix of a beat's keys, which are deleted after the test."""
     name = f"beat-{uuid.uuid4().hex[:10]}:"
     yield name
     for key in redis.keys(f"{name}*"):
@@ -164,7 +164,7 @@ def test_rows_of_a_tenant_are_kept(worker: Start, queue: str, make_app: Callable
 def test_what_plain_clients_declare_is_replicated(vhost: str, queue: str, make_app: Callable[..., Celery],
                                                   management: Management, chard: Callable[..., tuple[str, str]],
                                                   tmp_path: Path) -> None:
-    """The settings of the Swarm stack, where the broker lets them be: from RabbitMQ 3.12 on."""
+    """The Swarm stack's settings, which need RabbitMQ 3.12 or later."""
     file, name = tmp_path / "quorum.yaml", urllib.parse.unquote(vhost.rsplit("/", 1)[1])
     settings = {"management": {"default_queue_type": "quorum"}, "queues": {queue: {"replication": "quorum"}}}
     file.write_text(yaml.safe_dump(settings), "utf-8")
@@ -177,7 +177,7 @@ def test_what_plain_clients_declare_is_replicated(vhost: str, queue: str, make_a
     make_app(f"{queue}-plain", broker=vhost).send_task("examples.add", (1, 2))
     make_app(queue, broker=vhost).send_task("examples.add", (1, 2))
     assert {management.queue(name, one)["type"] for one in (queue, f"{queue}-plain")} == {"quorum"}
-    # Back again would refuse both clients.
+    # Changing back would reject both clients.
     file.write_text(yaml.safe_dump({**settings, "management": {"default_queue_type": "classic"}}), "utf-8")
     out, _ = chard("topology", "apply", "--config", file, broker=vhost, status=1)
     assert f"{queue}-plain" in out and "declare" in out

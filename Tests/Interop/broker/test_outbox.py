@@ -73,7 +73,7 @@ def test_a_task_is_sent_with_its_transaction_or_not_at_all(
     words = json.dumps({"y": 2}), json.dumps({"queue": queue})
     with outbox.connect() as connection:
         kept = str(connection.execute(enqueue, words).fetchone()[0])
-        time.sleep(0.2)                                           # ten looks of the relay
+        time.sleep(0.2)                                           # ten polls of the relay
         assert outbox.waiting() == 0, "nobody sees it before it is committed"
     app = make_app(queue)
     assert app.AsyncResult(kept).get(timeout=30) == 42
@@ -261,7 +261,7 @@ def test_an_outbox_of_the_last_release_is_upgraded_while_it_is_used(database, ba
 @pytest.mark.faults
 def test_nothing_is_lost_and_nothing_rolled_back_is_sent(outbox: Outbox, bare: Bare, queue: str, broker_url: str,
                                                          proxy: Callable[[str], object]) -> None:
-    """While transactions go on, the relay is killed, and its connections to database and broker are cut."""
+    """During transactions, the relay is killed, and its connections to the database and the broker are cut."""
     bare.declare(queue)
     between, options = proxy(broker_url), json.dumps({"queue": queue})
     committed, rolled_back, stop = set(), set(), threading.Event()

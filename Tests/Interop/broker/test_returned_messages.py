@@ -1,4 +1,4 @@
-"""Messages that come back to quorum queues without having begun: the broker counts them, up to a limit."""
+"""Messages that are requeued to quorum queues before they start. The broker counts this, up to a limit."""
 from __future__ import annotations
 
 import re
@@ -15,13 +15,13 @@ from support.waiting import eventually
 WAIT = 60
 SLEEP_RECEIVED = re.compile(r"Task examples\.sleep\S+ received")
 pytestmark = pytest.mark.chard
-#: Returns after which the broker drops a message: half as many as RabbitMQ 4 allows by itself, and on any version.
+#: The delivery limit: half of RabbitMQ 4's default, and set on every version.
 LIMIT = {"x-queue-type": "quorum", "x-delivery-limit": 10}
 
 
 def test_leased_tasks_that_wait_are_not_used_up(worker: Callable[..., WorkerProcess], queue: str, bare: Bare,
                                                 make_app: Callable[..., Celery]) -> None:
-    """Each of them that ends gives others back."""
+    """Each worker that exits requeues messages."""
     bare.declare(queue, **LIMIT)
     worker({queue: catalogue.queue(["examples.*"], type="quorum", concurrency=1, prefetch=8)},
            top={"tasks": {"examples.sleep": {"leased": True}}})
@@ -32,7 +32,7 @@ def test_leased_tasks_that_wait_are_not_used_up(worker: Callable[..., WorkerProc
 @pytest.mark.parametrize("backend", ["redis", "none"])
 def test_what_only_waited_runs_however_workers_end(worker: Callable[..., WorkerProcess], queue: str, bare: Bare,
                                                    tmp_path: Path, backend: str) -> None:
-    """More workers end than the limit allows returns: eight tasks end one after the other."""
+    """More workers exit than the delivery limit allows: eight tasks end in sequence."""
     bare.declare(queue, **LIMIT)
     more = {} if backend == "redis" else {"backend": "none"}
     for _ in range(8):
@@ -48,7 +48,7 @@ def test_what_only_waited_runs_however_workers_end(worker: Callable[..., WorkerP
     ends = 0
     while not is_done():
         process = worker(settings, options=["--without-mingle"], **more)
-        # Never while one of the short tasks runs: three such ends would be its own.
+        # Not while a short task runs, because three such exits would count as its own crashes.
         eventually(lambda: SLEEP_RECEIVED.search(process.log()) or is_done(), WAIT, every=0.01,  # noqa: B023
                    what="a task that ends with its worker")
         process.kill()
@@ -74,7 +74,7 @@ def test_a_task_that_kills_its_worker_ends_without_redis_too(worker: Callable[..
 @pytest.mark.parametrize("first", ["succeeds", "fails"])
 def test_every_call_under_a_chosen_id_runs(worker: Callable[..., WorkerProcess], queue: str, bare: Bare,
                                            make_app: Callable[..., Celery], tmp_path: Path, first: str) -> None:
-    """What an earlier call under the same id came to says nothing of one that was only delivered twice."""
+    """The result of an earlier call with the same ID does not affect a message that was only redelivered."""
     file, task_id, app = tmp_path / "lines", f"sync-{queue}", make_app(queue)
     process = worker(queue, concurrency=1)
     bare.send_task(queue, "examples.append", (str(file), "1") if first == "succeeds" else (), task_id=task_id)

@@ -17,7 +17,7 @@ OLD = {"x-chard-time": "2026-01-02T03:04:05+00:00"}
 
 @pytest.fixture
 def letters(bare: Bare, queue: str) -> dict[str, str]:
-    """Four of three causes, and the queue that they come from; name -> the task's id."""
+    """Four dead letters with three causes, and their source queue. Maps each name to the task's ID."""
     bare.declare(queue)
     bare.declare(f"{queue}.dead")
     error = {"x-chard-error": "KeyError('x')", "reason": "rejected"}

@@ -1,4 +1,4 @@
-"""`chard init` and `chard settings`: a queues.yaml to begin with, and the list of what may stand in it."""
+"""`chard init` and `chard settings`: a starter queues.yaml, and the list of its settings."""
 import json
 import subprocess
 import sys

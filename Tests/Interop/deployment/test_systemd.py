@@ -1,4 +1,4 @@
-"""What systemd hears from a worker (`Type=notify`)."""
+"""A worker's notifications to systemd (`Type=notify`)."""
 import socket
 
 import pytest

@@ -1,4 +1,4 @@
-"""The manual: its links lead somewhere, and its YAML and Python can be read."""
+"""The manual's links resolve, and its YAML and Python parse."""
 import ast
 import re
 import subprocess
@@ -18,7 +18,7 @@ EXAMPLE = re.compile(r"^```(\w+)\n(.*?)^```", re.M | re.S)
 
 
 def anchors(page: Path) -> set[str]:
-    """Of its headings, as GitHub and GitLab make them."""
+    """The anchors of its headings, as GitHub and GitLab generate them."""
     text = EXAMPLE.sub("", page.read_text("utf-8"))
     titles = [re.sub(r"\[(.*?)\]\(.*?\)", r"\1", title).lower() for title in re.findall(r"^#+ (.*)", text, re.M)]
     return {"".join(one for one in title if one in " -_" or unicodedata.category(one)[0] in "LN").replace(" ", "-")
@@ -48,8 +48,8 @@ def test_examples_can_be_read(page: Path) -> None:
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 def test_settings_are_taken_as_they_stand(page: Path, tmp_path: Path) -> None:
-    """Only the secrets that an example leaves out may be missed."""
-    if page.name == "signing.md":                                         # its settings name the files that this makes
+    """Only the secrets that an example omits may be missing."""
+    if page.name == "signing.md":                                         # creates the files that its settings name
         commands = page.read_text("utf-8").split("```sh\n")[1].split("```")[0]
         subprocess.run(["sh", "-ec", commands], cwd=tmp_path, capture_output=True, check=True, timeout=120)
     for language, text in EXAMPLE.findall(page.read_text("utf-8")):
@@ -96,7 +96,7 @@ def test_the_chart_and_the_readme_show_measured_results() -> None:
 
 
 def test_every_setting_of_celery_has_an_answer() -> None:
-    """But those of result backends that are not there."""
+    """Except those of unsupported result backends."""
     page = (ROOT / "docs" / "celery-settings.md").read_text("utf-8")
     others = {"arangodb", "azureblockblob", "cache", "cassandra", "cosmosdbsql", "couchbase", "database",
               "elasticsearch", "gcs", "mongodb", "s3"}

@@ -1,4 +1,4 @@
-"""The manual's Swift is compiled, and its commands are held against the programs that they call."""
+"""Compiles the manual's Swift, and checks its commands against the programs that they call."""
 import json
 import os
 import re
@@ -18,7 +18,7 @@ BUILD = ROOT / ".build" / "debug.yaml"
 
 
 class Example:
-    """A block of code, and where it stands."""
+    """A block of code and its location."""
 
     def __init__(self, page: Path, line: int, text: str) -> None:
         self.page, self.line, self.text = page, line, text
@@ -38,7 +38,7 @@ def blocks(language: str) -> list[Example]:
 
 
 def flags(module: str) -> tuple[Path, list[str]]:
-    """The compiler, and what the build gave it for the module: where other modules are that the build has made."""
+    """The compiler, and the build's flags with which the module finds other modules."""
     commands = re.findall(r"^    args: (\[.*\])$", BUILD.read_text("utf-8"), re.M)
     words = next(words for words in map(json.loads, commands) if words[1:3] == ["-module-name", module])
     kept = []
@@ -63,7 +63,7 @@ def swiftc(package: str, *words: str | Path) -> None:
 
 
 def in_its_place(example: Example, number: int) -> str:
-    """As a file of its own: programs as they are, members in a type, statements in a function."""
+    """Wraps an example as a file: programs unchanged, members in a type, statements in a function."""
     text = example.text
     imports = "".join(f"{line}\n" for line in re.findall(r"^(?:@testable )?import (?!math_worker).*", text, re.M))
     text = re.sub(r"^(@testable )?import .*", "", text, flags=re.M).replace("@main ", "")
@@ -95,7 +95,7 @@ def test_swift_is_compiled(tmp_path: Path) -> None:
 @pytest.mark.parametrize("module",
                          ["CeleryWorker", "ChardTesting", "Cluster", "ProcessEngine", "ChardDurableProcesses"])
 def test_documentation_has_no_warning(module: str, tmp_path: Path) -> None:
-    """That of the public products, as `swift package generate-documentation` makes it."""
+    """Builds the public products' documentation as `swift package generate-documentation` does."""
     if not (ROOT / ".build" / "debug" / "Modules" / f"{module}.swiftmodule").exists():
         pytest.skip(f"{module} was not built here")
     compiler, known = flags(module)
@@ -107,9 +107,9 @@ def test_documentation_has_no_warning(module: str, tmp_path: Path) -> None:
 
 # Commands
 
-#: What stands in blocks like those of a shell, and is none: Redis' rights, SQL, Consul's rules, configuration, output.
+#: Blocks that are not shell commands: Redis ACLs, SQL, Consul rules, configuration and output.
 OTHER_TEXT = re.compile(r"(ACL|CREATE|GRANT|\w+_prefix|quorum_queue\.|minute) ?")
-#: Programs that are not Chard's. What they are given is not looked at, but for files of this repository.
+#: Other programs. Their arguments are checked only if they name files of this repository.
 OTHERS = {"apt", "cd", "curl", "docker", "eval", "git", "install", "rabbitmqctl", "set", "sudoedit", ".", "swift",
           "systemctl", "pip", "celery", "python", ".run/venv/bin/python", "kill", "cat", "mkdir", "export", "helm",
           "kubectl", "redis-cli", "./renew-certificate"}
@@ -146,7 +146,7 @@ def named_commands() -> list[Example]:
 
 
 def commands(line: str) -> list[list[str]]:
-    """The words of each command in it, those within `$(…)` too, without variables that are set for it."""
+    """The words of each command, including those in `$(…)`, without leading variable assignments."""
     lexer = shlex.shlex(line, posix=True, punctuation_chars=True)
     lexer.whitespace_split = True
     found: list[list[str]] = [[]]
@@ -165,7 +165,7 @@ def commands(line: str) -> list[list[str]]:
 
 @pytest.fixture(scope="module")
 def program() -> dict[str, Any]:
-    """What `chard` says of its command line."""
+    """The description that `chard` gives of its command line."""
     told = subprocess.run([CHARD, "--experimental-dump-help"], capture_output=True, text=True, check=True).stdout
     return json.loads(told)["command"]
 
@@ -176,7 +176,7 @@ def arguments(command: dict[str, Any]) -> dict[str, dict[str, Any]]:
 
 
 def mistake(command: dict[str, Any], words: list[str]) -> str | None:
-    """What is wrong with a command line; it is not carried out."""
+    """The problems of a command line, which is not run."""
     while inner := {one["commandName"]: one for one in command.get("subcommands", [])}:
         name = words[0] if words and words[0] in inner else command.get("defaultSubcommand")
         if name is None:
@@ -207,7 +207,7 @@ def check(program: dict[str, Any], words: list[str]) -> str | None:
         while words[:1] and words[0] in leading:
             words = words[2:]
         return mistake(program, words)
-    if words[:2] == ["swift", "run"]:                                    # a worker of one's own takes the same options
+    if words[:2] == ["swift", "run"]:                                    # a custom worker takes the same options
         return mistake(program, ["worker", *words[3:]])
     if name == "make":
         wrong = [word for word in words[1:] if not re.search(

@@ -1,4 +1,4 @@
-"""How tasks are held back so that others get their turn: `concurrency`, `unique`, `debounce` and pauses."""
+"""Flow control: `concurrency`, `unique`, `debounce` and pauses."""
 import json
 import time
 from collections import Counter
@@ -39,7 +39,7 @@ def ended(file: Path) -> int:
 
 
 def most_at_once(file: Path) -> Counter[str]:
-    """How many visits of an agent went on at the same time, at the most."""
+    """The peak number of concurrent visits of an agent."""
     now, most = Counter[str](), Counter[str]()
     for kind, agent, *_ in visits(file):
         now[agent] += 1 if kind == "begin" else -1
@@ -48,9 +48,9 @@ def most_at_once(file: Path) -> Counter[str]:
 
 
 def begun_one_by_one(file: Path, first: int, let_in: int) -> int:
-    """How many visits began, after so many lines, when no other went on.
+    """How many visits began alone, after the given number of lines.
 
-    Before them only those that were let in already, so many at most, may have begun beside others.
+    Before them, only a limited number that were already admitted may have overlapped.
     """
     lines, running, alone, beside = [line[0] for line in visits(file)], 0, 0, 0
     for index, kind in enumerate(lines):
@@ -72,7 +72,7 @@ def visit(app: Celery, file: Path, agent: str, numbers: Sequence[int], seconds: 
 
 @pytest.fixture
 def place(vhost: str) -> str:
-    """Of the test's keys in Redis. Pauses and rules hold for a whole vhost, so each test has its own."""
+    """The test's part of the keys in Redis. Pauses and rules apply to a whole vhost, so each test has its own."""
     return f"chard-flow-{vhost.rpartition('/')[2]}:"
 
 
@@ -125,7 +125,7 @@ def test_those_who_wait_keep_their_order_among_other_messages(
     app, file = make_app(queue), tmp_path / "visits"
     holding = app.send_task("agents.visit", ("a", 0, str(file), 3600))
     eventually(lambda: visits(file), WAIT, what="the one that holds the slot")
-    # Each of these goes another way, and none may keep those behind it from their waiting room.
+    # Each of these takes a different path, and none may block later tasks from the holding queue.
     app.send_task("examples.sleep", (3600,))
     app.send_task("examples.sleep", (0,), countdown=3600)
     app.send_task("nobody.knows.it")
@@ -153,7 +153,7 @@ def test_slots_of_a_dead_worker_come_back(worker: Workers, queue: str, make_app:
     waiting = [app.send_task("examples.sleep", (0.01,)) for _ in range(5)]
     assert app.send_task("examples.add", (1, 2)).get(timeout=WAIT) == 3, "another kind of task does not wait"
     first.kill()
-    # The one that slept comes again, and so does not wait for its own slot.
+    # The sleeping task is redelivered, and does not wait for its own slot.
     second = worker(config=rules)
     second.wait_for_log(sleeping.id)
     app.control.revoke(sleeping.id, terminate=True)
@@ -225,7 +225,7 @@ def test_a_kind_of_task_and_a_customer_are_paused(
     eventually(lambda: ended(file) == 3, WAIT, what="the other customer's")
     assert {line[1] for line in visits(file)} == {"8"}
     first.stop()
-    second = worker(config=rules)                               # it was away when they were paused
+    second = worker(config=rules)                               # it was down when they were paused
     assert app.send_task("examples.add", (1, 2)).get(timeout=WAIT) == 3
     stays(lambda: ended(file) == 3 and not (tmp_path / "lines").exists(), 1.5, what="the pause")
     chard("resume", customer, *words)
@@ -248,7 +248,7 @@ def test_a_queue_is_paused_for_a_while(
     first, app, words = worker(config=rules), make_app(queue), ("--config", rules)
     chard("pause", "--queue", queue, "--for", "8s", *words)
     first.wait_for_log(f"queue {queue} is paused")
-    later = worker(config=rules)                                # who begins now knows it, too
+    later = worker(config=rules)                                # a new worker sees it too
     sent = app.send_task("examples.add", (1, 2))
     stays(lambda: not sent.ready(), 1.5, what="the pause")
     assert sent.get(timeout=WAIT) == 3
@@ -302,8 +302,8 @@ def test_the_last_of_a_burst_runs(worker: Workers, queue: str, make_app: NewApp,
     rules = config(tmp_path, queue, agents__visit={"debounce": {"key": "agent_id", "wait": "700ms"}},
                    examples__echo={"debounce": {"wait": "1s", "at_most": "3s"}})
     app, file = make_app(queue), tmp_path / "visits"
-    # Before there is a worker: on a busy machine a burst that is sent to one may have pauses of its own.
-    # A worker looks at several at once, and still the last of them counts.
+    # Before the worker starts, because a burst may have gaps on a busy machine.
+    # A worker handles several at once, and the last one must still win.
     sent = [app.send_task("agents.visit", ("a", number, str(file), 0)) for number in range(60)]
     other = app.send_task("agents.visit", ("b", 5, str(file), 0))
     worker(config=rules)

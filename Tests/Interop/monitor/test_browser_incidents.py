@@ -1,5 +1,5 @@
 # ruff: noqa: F811
-"""What somebody on call does in a browser: in the monitor, from the Overview and in few clicks, and in Flower."""
+"""On-call tasks in a browser: in the monitor, within a few clicks of the Overview, and in Flower."""
 import json
 import re
 import time
@@ -30,7 +30,7 @@ def house(request, services, tmp_path_factory):
 
 
 class Hand:
-    """Counts clicks. Typing is none, but to go into a field is one, unless the page has done that."""
+    """Counts clicks. Typing is free, but focusing a field counts unless the page has focused it."""
 
     def __init__(self, browser: Browser) -> None:
         self.browser, self.clicks = browser, 0
@@ -47,7 +47,7 @@ class Hand:
 
 @contextmanager
 def job(house: House, browser: Browser, goal: int) -> Iterator[Hand]:
-    """Something that is to be done from the start page with so many clicks at most."""
+    """A journey from the start page, with a limit on its clicks."""
     browser.open(house.url)
     hand = Hand(browser)
     yield hand
@@ -159,7 +159,7 @@ class TestClicks:
             browser.wait_text(".notice", "Applied on 2 workers")
         assert all("examples.nothing [rate_limit=9/m]" in limits(name) for name in (house.node, other))
         house.processes[other].stop()
-        # What changed before something broke stands on the start page, and is a mark on each of its charts.
+        # A change before a failure appears on the start page, and as a mark on each of its charts.
         with job(house, browser, 0):
             browser.wait_text(".changes li", f"{other} stopped")
             browser.wait_text(".changes li", "examples.nothing to 9/m")
@@ -192,7 +192,7 @@ class TestIncident:
 
     def test_an_incident_is_a_few_lines(self, house, browser, services):
         """After each fault, the headline names the newest cause. At most four lines are below it."""
-        # The broker closes all channels: workers and monitor are back before anybody could do something about it.
+        # The broker closes all channels. Workers and monitor reconnect before anyone could react.
         vhost = house.broker.rsplit("/", 1)[1]
         services("eval", "[exit(P, kill) || P <- rabbit_channel:list_local(), "
                          f"(catch rabbit_channel:info(P, [vhost])) == [{{vhost, <<\"{vhost}\">>}}]].")
@@ -210,7 +210,7 @@ class TestIncident:
                 house.bare.publish(queue, b"{}")
         waiting = browser.wait_text(".verdict.critical h1", "have 6 messages but no consumer")
         assert all(queue in waiting for queue in queues)
-        # What is newest goes by the alerts. That of a queue may come after the page's line, and that of a worker whose
+        # Alerts decide what is newest. A queue's alert may follow the page's line, and the alert of a worker whose
         # heartbeat was late once stays for half a minute.
         house.monitor.eventually(
             "/api/v1/alerts", lambda answer: {one["subject"] for one in answer.json["alerts"]} == set(queues),
@@ -218,12 +218,12 @@ class TestIncident:
 
         for name in gone:
             house.processes[name].kill()
-        for name in gone:                                     # each is missed at its own time
+        for name in gone:                                     # each is declared lost at a different time
             browser.wait_text(".verdict h1", name)
         lost = browser.wait_text(".verdict h1", "stopped sending heartbeats")
         assert all(name in lost for name in gone)
 
-        # A new version cannot do one kind of task.
+        # A new version fails one kind of task.
         with EventSender(house.broker) as sender:
             sender.send(heartbeat("web@shop", "2.4.1", 1))
             sender.send(heartbeat("web@shop", "2.5.0", 2))
@@ -238,16 +238,16 @@ class TestIncident:
         lines = browser.evaluate(FINDINGS)
         assert len(lines) <= 4 and all("critical" in line for line in lines[:2]), lines
         assert "stopped sending heartbeats" in lines[0] and "no consumer" in lines[1]
-        # Figures and charts are in the first 900 pixels all the same.
+        # Metrics and charts are still in the first 900 pixels.
         assert browser.evaluate("document.querySelector('.chart canvas').getBoundingClientRect().top") < 900
 
-        # What happened just before is a mark on each chart.
+        # Recent events are marks on each chart.
         fell = browser.wait_text(".changes li", "stopped responding")
         assert any(name in fell for name in gone)
         marks = "Object.values(Chart.instances).map(chart => chart.options.plugins.marks.lines.length)"
         browser.wait_for(f"{marks}.every(count => count > 0)")
 
-        # What somebody knows of is neither counted nor among the first.
+        # An acknowledged problem is neither counted nor listed first.
         for queue in queues:
             house.monitor.act("alert-silence", "/alerts", rule="no-consumer", subject=queue, minutes="60")
         browser.wait_text("#silenced-findings summary", "3 silenced")

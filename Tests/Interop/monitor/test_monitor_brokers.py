@@ -1,4 +1,4 @@
-"""One monitor for several brokers: each has its own pages, and the first one's Overview says what is wrong anywhere."""
+"""One monitor for several brokers. Each has its own pages, and the first one's Overview shows all problems."""
 from __future__ import annotations
 
 import json

@@ -1,5 +1,5 @@
 # ruff: noqa: F811
-"""The monitor's page of what is held back: it pauses, limits and shows who waits."""
+"""The monitor's flow control page: pauses, limits and parked tasks."""
 import pytest
 from support import sites
 from support.looking import QUEUE, House

@@ -1,5 +1,5 @@
 # ruff: noqa: F811  fixtures are named by what they are
-"""What somebody on call does on the monitor's pages, and what live pages cost."""
+"""On-call actions on the monitor's pages, and the cost of live pages."""
 import re
 import sys
 import uuid
@@ -27,7 +27,7 @@ def test_words_are_found_from_every_page(house: House, page: Reader) -> None:
 
 
 def test_what_was_sent_again_is_told(house: House, page: Reader) -> None:
-    """On its page, with what became of it, and in lists: so nobody does it once more."""
+    """Shown on its page with its outcome, and in lists, so that nobody repeats it."""
     word = f"boom{uuid.uuid4().hex[:8]}"
     task_id = house.seen(house.send("fail", word), "FAILURE")
     house.monitor.act("task-retry", id=task_id)
@@ -42,7 +42,7 @@ def test_what_was_sent_again_is_told(house: House, page: Reader) -> None:
 
 @pytest.mark.parametrize("coding", ["gzip", "zstd"])
 def test_live_pages_cost_what_changes(house: House, coding: str) -> None:
-    """Fifty rows, of which one is new: browsers take zstd over TLS and at loopback, elsewhere gzip."""
+    """Fifty rows with one new. Browsers accept zstd over TLS and on loopback, and gzip elsewhere."""
     house.all_seen([house.send("add", number, 1) for number in range(51)], "SUCCESS")
     whole = len(house.monitor.get("/tasks").text)
     request = Request(f"{house.url}/changes/tasks", headers={"Accept-Encoding": coding})
@@ -51,7 +51,7 @@ def test_live_pages_cost_what_changes(house: House, coding: str) -> None:
         unpack = zlib.decompressobj(31) if coding == "gzip" else zstandard.ZstdDecompressor().decompressobj()
 
         def event(name: bytes) -> int:
-            """The bytes that the next one takes."""
+            """The size of the next update."""
             size, text = 0, b""
             while b"event: " + name not in text or not text.endswith(b"\n\n"):
                 part = stream.read1(1 << 16)
@@ -70,7 +70,7 @@ def test_live_pages_cost_what_changes(house: House, coding: str) -> None:
 
 
 def test_deep_arguments_are_whole(house: House, page: Reader) -> None:
-    """Events tell `[...]` of what lies deeper than three; the stored result has all of it."""
+    """Events abbreviate values deeper than three levels as `[...]`. The stored result is complete."""
     queue = f"deep-{uuid.uuid4().hex[:6]}"
     house.start(queue, result_backend={"extended": True})
     value = {"a": [{"b": [{"c": ["deep down", {"password": "hunter2"}]}]}]}
@@ -81,7 +81,7 @@ def test_deep_arguments_are_whole(house: House, page: Reader) -> None:
 
 
 def test_what_a_task_logs_is_on_its_page(house: House, page: Reader) -> None:
-    """Try by try; without what is hidden elsewhere; and no client takes a line for a state of the task."""
+    """Grouped by attempt and redacted. No client mistakes a log line for a task state."""
     queue = f"talk-{uuid.uuid4().hex[:6]}"
     says = "import json, sys; tries = json.load(sys.stdin)['retries']\n" \
            "print('try', tries, \"{'password': 'hunter2'}\", file=sys.stderr)\n" \

@@ -1,5 +1,5 @@
 # ruff: noqa: F811  fixtures are named by what they are
-"""Tasks of which events tell nothing or not all: delayed ones that others know, and chords whose body never ran."""
+"""Tasks with missing or incomplete events: delayed tasks, and chords whose body never ran."""
 from __future__ import annotations
 
 import json
@@ -17,7 +17,7 @@ pytestmark = pytest.mark.chard
 
 
 def state(monitor: Client, task_id: str, *words: str) -> str:
-    """What the page of a task says, when it has all these words."""
+    """The text of a task's page, once it has all these words."""
     def says(text: str) -> bool:
         return all(word in text for word in words)
     return monitor.eventually(f"/tasks/{task_id}", lambda answer: says(answer.text), WAIT, f"{words} of {task_id}").text
@@ -29,7 +29,7 @@ def test_a_delayed_task_is_there_whoever_was_restarted(house: House, new_monitor
     page = state(house.monitor, task_id, "for its ETA", "in 59 min", "/actions/task-revoke")
     assert "No events were received" not in page
 
-    # A monitor that was not there knows it from the worker; and when that is another one, from the broker.
+    # A monitor that starts later learns of it from the worker, or from the broker if the worker was replaced.
     late = new_monitor({"broker_interval": "300ms"}, broker=house.broker)
     late.eventually("/workers", lambda answer: other in answer.text, WAIT, "the worker")
     page = state(late, task_id, "examples.add", f"details are from {other}", "in 59 min", "/actions/task-revoke")
@@ -65,7 +65,7 @@ def test_a_chord_is_one_workflow(house: House) -> None:
     assert page.count('class="group-box"') == 1 and page.count('class="edge"') == 4
     assert page.count('aria-label="examples.add, succeeded"') == 4 and 'aria-label="examples.echo, succeeded"' in page
 
-    # One of a member that fails is shown as well, and its body's id leads there, though it never ran.
+    # A chord with a failed member is shown too. Its body's ID links to it, although the body never ran.
     bad = chord(members("add", "fail", "add"), house.signature("echo")).apply_async()
     house.all_seen([task.id for task in bad.parent.results], "SUCCESS", "FAILURE")
     text = state(house.monitor, bad.id, "examples.echo", 'data-state="FAILURE"', "ChordError", "no stock", ">member<")

@@ -1,4 +1,4 @@
-"""Logs for machines: a line for each event, with what it is about."""
+"""Machine-readable logs: one line for each event, with its context."""
 import json
 import re
 from collections.abc import Callable

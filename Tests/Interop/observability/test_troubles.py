@@ -1,4 +1,4 @@
-"""What somebody must mend: health and log tell it, with its remedy, and the rest of the work goes on."""
+"""Problems that need an operator. Health and the log report them with a remedy, and other work continues."""
 from __future__ import annotations
 
 import json
@@ -30,7 +30,7 @@ MakeApp = Callable[..., Celery]
 
 
 def ready(process: WorkerProcess) -> tuple[int, str]:
-    """Status and text of what the process says of itself at `/ready`."""
+    """The status and the text of the process's `/ready`."""
     port = process.wait_for_log(re.compile(r"serving health checks at http://.*:(\d+)/health"))[0][1]
     try:
         with urllib.request.urlopen(f"http://127.0.0.1:{port}/ready", timeout=10) as answer:
@@ -41,7 +41,7 @@ def ready(process: WorkerProcess) -> tuple[int, str]:
 
 @pytest.fixture
 def user(services, management: Management, broker_url: str) -> Iterator[Callable[[str], str]]:
-    """user(rights) -> the broker's URL with the name of somebody who has these on all names."""
+    """user(rights) -> the broker's URL for a new user with these permissions on all names."""
     made: list[str] = []
 
     def make(rights: str) -> str:
@@ -58,7 +58,7 @@ def user(services, management: Management, broker_url: str) -> Iterator[Callable
 
 def test_without_rights_on_queues_for_delays_tasks_wait_at_the_worker(worker: Start, queue: str, make_app: MakeApp,
                                                                       user: Callable[[str], str]) -> None:
-    """More of them than its prefetch window, and others come beside them."""
+    """There are more of them than the prefetch count, and other tasks arrive meanwhile."""
     process = worker({queue: catalogue.queue(["examples.*"], concurrency=2, prefetch=2)},
                      broker=user(f"^({queue}.*|celery.*|reply.celery.*)$"), top={"health": {"port": 0}})
     app = make_app(queue)
@@ -73,7 +73,7 @@ def test_without_rights_on_queues_for_delays_tasks_wait_at_the_worker(worker: St
 
 def test_a_new_password_in_its_file_is_taken(worker: Start, queue: str, make_app: MakeApp, management: Management,
                                              user: Callable[[str], str], tmp_path: Path) -> None:
-    """The worker is connected with the old one when it is changed."""
+    """The worker is connected with the old password when it is changed."""
     url, file = user(".*"), tmp_path / "url"
     name = re.sub(".*//(.*?):.*", r"\1", url)
     file.write_text(url + "\n")
@@ -146,7 +146,7 @@ def test_a_log_that_cannot_be_written_ends_nothing(worker: Start, queue: str, ma
 
 def test_a_beat_that_can_send_nothing_says_so(queue: str, user: Callable[[str], str], backend_url: str,
                                               tmp_path: Path) -> None:
-    """Its login counts, but there is no such queue, and it may not make one."""
+    """The login succeeds, but the queue is missing and the user may not declare it."""
     config = catalogue.write(tmp_path / "beat.yaml", {queue: {}}, health={"port": 0}, beat={
         "key_prefix": queue, "entries": {"tick": {"task": "examples.add", "schedule": "1s", "queue": queue}}})
     command = [CHARD, "beat", "--config", str(config), "-b", user("^$"), "--result-backend", backend_url]
@@ -160,12 +160,12 @@ def test_a_beat_that_can_send_nothing_says_so(queue: str, user: Callable[[str], 
 
 def test_a_message_above_the_broker_s_limit_fails_alone(worker: Start, queue: str, make_app: MakeApp, vhost: str,
                                                         services: Services, alone: None) -> None:
-    """16 MiB since RabbitMQ 4. The broker does not say which of those in flight it was."""
+    """The limit is 16 MiB since RabbitMQ 4. The broker does not say which message in flight exceeded it."""
     app = make_app(queue, broker=vhost)
     limit = services.output("eval", "application:get_env(rabbit, max_message_size, 134217728).").strip()
 
     def set_limit(size: str) -> None:
-        # Where versions up to 3.13 look, and where later ones do.
+        # The first is read by versions up to 3.13, the second by later ones.
         services("eval", f"application:set_env(rabbit, max_message_size, {size}), "
                          f"persistent_term:put(max_message_size, {size}).")
 
@@ -187,7 +187,7 @@ def test_a_message_above_the_broker_s_limit_fails_alone(worker: Start, queue: st
 
 def test_a_queue_that_the_broker_refuses_to_make(worker: Start, queue: str, make_app: MakeApp, management: Management,
                                                  vhost: str) -> None:
-    """The worker ends with the reason in the broker's words."""
+    """The worker exits with the broker's own error text."""
     limit = f"/vhost-limits/{vhost.rpartition('/')[2]}/max-queues"
     management.call("PUT", limit, {"value": 0})
     process = worker(queue, broker=vhost, wait=False)
@@ -204,7 +204,7 @@ def test_a_queue_that_the_broker_refuses_to_make(worker: Start, queue: str, make
 def test_others_take_a_new_password_as_well(program: str, lost: str, ends: float | None, queue: str, bare: Bare,
                                             backend_url: str, tmp_path: Path, management: Management,
                                             user: Callable[[str], str]) -> None:
-    """Whichever of its connections is made anew. `ends`: seconds until a TERM, for the old program's last steps."""
+    """Whichever connection reconnects. `ends` is the seconds until a TERM, which hits the old program's last steps."""
     url, file = user(".*"), tmp_path / "url"
     name = re.sub(".*//(.*?):.*", r"\1", url)
     file.write_text(url)
@@ -223,7 +223,7 @@ def test_others_take_a_new_password_as_well(program: str, lost: str, ends: float
         before = {one["name"] for one in management.connections()}
         file.write_text(url.replace(":secret@", ":new@"))
         process.wait_for_log("restarting with the new value", WAIT, every=0.002)
-        if ends is not None:                                        # early on TERM just kills it
+        if ends is not None:                                        # an early TERM just kills it
             time.sleep(ends)
             process.signal(signal.SIGTERM)
             assert process.wait(20) in (0, -signal.SIGTERM)

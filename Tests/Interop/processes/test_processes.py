@@ -1,5 +1,5 @@
 # ruff: noqa: F811
-"""`chard process`: workflows of ordinary tasks that outlive their workers, are undone, and wait for people."""
+"""`chard process`: durable workflows of ordinary tasks, with compensation and approvals."""
 import re
 import uuid
 from collections.abc import Callable
@@ -66,7 +66,7 @@ def test_what_failed_is_undone_in_reverse(processes: Processes, worker: Workers,
 
 @pytest.mark.faults
 def test_a_process_outlives_its_workers(processes: Processes, worker: Workers, queue: str, tmp_path: Path) -> None:
-    """Whoever drives is killed again and again; every step runs once, in its order."""
+    """The driver is killed repeatedly. Every step runs once, in order."""
     log = tmp_path / "log"
     processes.publish("long", {
         f"s{number}": task("append", str(log), f"{{{{process.id}}}} {number}", queue=queue, after=before(number))
@@ -184,7 +184,7 @@ def test_what_is_wrong_is_said_in_a_line(processes: Processes, chard: Command) -
 
 
 def test_a_task_that_no_worker_knows_does_not_hang_for_ever(processes: Processes, worker: Workers, queue: str) -> None:
-    """Python's workers drop it without a word; the step's time limit notices."""
+    """Celery workers drop it silently, and the step's time limit detects that."""
     processes.publish("unknown", {"a": task("unheard_of", queue=queue, within="2s")})
     worker(queue, kind="python")
     processes.driver()
@@ -242,7 +242,7 @@ def test_a_project_has_its_turns(processes: Processes, worker: Workers, queue: s
 
 
 def test_a_worker_drives_what_it_runs_itself(processes: Processes, worker: Workers, queue: str) -> None:
-    """Its reports need no message, and those of steps that fail come as ever."""
+    """Its reports need no message, and failed steps still report as usual."""
     echo = {"task": "ai.inference.echo", "queue": queue}
     processes.publish("own", {
         "a": {**echo, "args": ["{{input.n}}"], "undo": echo},
@@ -268,7 +268,7 @@ def test_definitions_of_the_manual_are_sound(processes: Processes) -> None:
 
 @pytest.mark.faults
 def test_a_transaction_without_an_answer_counts(processes: Processes, worker: Workers, queue: str) -> None:
-    """Connections to the database are cut again and again, also between a COMMIT and its answer."""
+    """Connections to the database are cut repeatedly, also between a COMMIT and its response."""
     processes.publish("cut", {f"s{one}": task("echo", one, queue=queue, after=before(one)) for one in range(20)})
     worker(queue)
     processes.driver()
@@ -333,7 +333,7 @@ def test_what_an_earlier_version_has_stored_goes_on(processes: Processes, worker
 
 
 def test_a_project_has_so_many_a_day(processes: Processes) -> None:
-    """What is above waits, and begins once the day is another."""
+    """Processes over the quota are queued, and start on the next day."""
     processes.publish("slow", {"a": {"wait": {"signal": "go"}}})
     processes.driver()
     early = processes.start("slow", "--project", "acme")
@@ -366,7 +366,7 @@ def count(processes: Processes, table: str) -> int:
 
 def test_large_values_are_kept_once(processes: Processes, worker: Workers, queue: str,
                                     make_app: Callable[..., Celery]) -> None:
-    """Tasks get them as they were, also from a worker that did not see them; the last process takes them along."""
+    """Tasks get them unchanged, also from a worker that never saw them. They are deleted with the last process."""
     processes.publish("large", {
         "load": task("echo", "{{input.data}}", queue=queue),
         "go": {"wait": {"signal": "go"}, "after": "load"},
@@ -375,7 +375,7 @@ def test_large_values_are_kept_once(processes: Processes, worker: Workers, queue
                      when="{{load.result.count}} == 2000"),
         "each": {**task("echo", "{{item.id}}", queue=queue), "each": "{{load.result.few}}", "after": "go"},
     }, input={"data": "map"}, output={name: f"{{{{{name}.result}}}}" for name in ("whole", "part", "each")})
-    # Notes what is to be sent, so that it can be sent again as if its worker had died before.
+    # Records the outgoing messages, so that they can be sent again as if their worker had died.
     with psycopg.connect(processes.url) as connection:
         connection.execute("""
             CREATE TABLE noted (id bigint, driver integer, message json);
@@ -452,7 +452,7 @@ def test_what_ended_long_ago_is_cleared_away(processes: Processes) -> None:
 @pytest.mark.faults
 def test_nothing_is_cleared_that_others_begin_to_use(processes: Processes, worker: Workers, queue: str,
                                                      make_app: Callable[..., Celery]) -> None:
-    """Processes with one and the same large value come and end while the history is cleared all the time."""
+    """Processes that share a large value start and end while the history is continuously pruned."""
     processes.publish("same", {
         "a": task("echo", "{{input.data}}", queue=queue),
         "b": task("echo", "{{a.result}}", queue=queue),

@@ -1,5 +1,5 @@
 # ruff: noqa: F811
-"""Who hears of processes that have failed, completed, or wait for somebody."""
+"""Notifications about processes that have failed, have completed, or wait for an approval."""
 import json
 
 import pytest
@@ -20,14 +20,14 @@ class Receivers:
         return self.endpoint.on(f"/{name}", (200, {}))
 
     def told(self, name: str) -> list[tuple[str, str]]:
-        """Rule and text of all that was told there."""
+        """The rule and the text of each notification that it received."""
         notices = [json.loads(body) for _, _, body, _ in self.endpoint.asked(f"/{name}")]
         assert not [alert for notice in notices for alert in notice["resolved"] if alert["rule"].startswith("process-")]
         return sorted((alert["rule"], alert["text"]) for notice in notices for alert in notice["firing"])
 
 
 def test_each_hears_of_what_he_has_subscribed_to(processes: Processes, new_monitor: object) -> None:
-    """Also after a restart of the monitor, and nobody twice."""
+    """Also after a restart of the monitor, and without duplicates."""
     processes.publish("order", {"go": {"wait": {"signal": "go", "within": "1s"}}})
     processes.publish("payout", {"go": {"wait": {"signal": "go", "within": "1s"}}})
     processes.publish("payment", {"go": {"wait": {"signal": "go", "within": "1m"}}})

@@ -1,5 +1,5 @@
 # ruff: noqa: F811
-"""Who may decide in the monitor where a process waits for somebody of a role."""
+"""Which users of the monitor may decide an approval that requires a role."""
 import pytest
 from support import oidc
 from support.monitor import Client
@@ -15,7 +15,7 @@ APPROVERS = {"manager": {"people": ["ann", "robot"], "groups": ["leads"]}}
 
 
 def person(monitor: Client, name: str) -> Client:
-    """With the session of a login, as browsers have it."""
+    """With a login session, as in a browser."""
     browser = Client(monitor.url)
     assert browser.log_in(name, USERS[name]["password"]).status == 303
     return browser

@@ -1,5 +1,5 @@
 # ruff: noqa: F811
-"""However a step ends, and whatever its worker's settings are, its process hears of it."""
+"""A process learns of every step's outcome, whatever the worker's settings are."""
 import math
 import re
 

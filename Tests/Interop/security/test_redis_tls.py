@@ -1,4 +1,4 @@
-"""Results in a Redis that speaks nothing but TLS and asks who we are: one URL for Chard and Python's Celery."""
+"""Results in a Redis that requires TLS and client certificates. Chard and Celery use the same URL."""
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -37,7 +37,7 @@ def url(files: Files, port: int) -> str:
 
 
 def test_results_for_pythons_celery(worker: Start, queue: str, make_app: Callable[..., Celery], url: str) -> None:
-    """Also one of 10 MB, and those that a chord waits for."""
+    """Including a result of 10 MB, and those of a chord's parts."""
     worker(queue, backend=url)
     app = make_app(queue, backend=url)
     assert app.send_task("examples.add", (1, 2)).get(timeout=WAIT) == 3

@@ -1,4 +1,4 @@
-"""Users with the rights of docs/permissions.md, and no others; and what `chard check` says of less."""
+"""Users with only the permissions of docs/permissions.md, and what `chard check` reports if some are missing."""
 from __future__ import annotations
 
 import json
@@ -32,7 +32,7 @@ def findings(chard: Command, config: Path, subject: str, **more: object) -> str:
 
 @pytest.fixture
 def user(services, management: Management, broker_url: str) -> Iterator[Callable[..., str]]:
-    """user(configure, write, read) -> the broker's URL with the name of somebody who has these."""
+    """user(configure, write, read) -> the broker's URL for a new user with these permissions."""
     made: list[str] = []
 
     def make(*rights: str) -> str:
@@ -63,7 +63,7 @@ def test_rabbitmq(worker: Start, queue: str, make_app: Callable[..., Celery], ch
 def test_check_names_what_is_missing_at_rabbitmq(services, queue: str, bare: Bare, chard: Command,
                                                  user: Callable[..., str], management: Management,
                                                  tmp_path: Path) -> None:
-    """And takes, makes and changes nothing."""
+    """The check consumes, creates and changes nothing."""
     bare.declare(queue)
     bare.send_task(queue, "examples.add", (1, 2))
     config = catalogue.write(tmp_path / "queues.yaml", {queue: catalogue.queue(), f"{queue}-new": catalogue.queue()})

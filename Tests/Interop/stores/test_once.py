@@ -24,7 +24,7 @@ def test_a_worker_dies_in_the_middle_of_a_payment(
         worker: Workers, queue: str, make_app: Callable[[str], Celery], tmp_path: Path) -> None:
     first, app, file = worker(queue), make_app(queue), tmp_path / "charged"
     sent = app.send_task("examples.charge", (str(file), "order-1", 3600))
-    # The file is there a moment before its line.
+    # The file exists a moment before its line is written.
     eventually(lambda: file.exists() and file.read_text().endswith("\n"), 30, what="the payment")
     first.kill()
     worker(queue)

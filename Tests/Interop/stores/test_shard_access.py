@@ -1,4 +1,4 @@
-"""How people reach the servers of `shards`: through a pooler, as an ordinary user."""
+"""Access to the servers of `shards` through a pooler, and as an ordinary user."""
 from __future__ import annotations
 
 import random

@@ -1,4 +1,4 @@
-"""The fixture of the tests that start beats, for import by them."""
+"""The fixture of the tests that start beats. They import it."""
 from collections.abc import Iterator
 from pathlib import Path
 

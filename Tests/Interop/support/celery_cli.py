@@ -1,4 +1,4 @@
-"""Python's `celery` command line, imported once: each call runs in a fresh copy of the process that has it."""
+"""The `celery` command line, imported once. Each call runs in a fork of the process that imported it."""
 import json
 import os
 import subprocess
@@ -26,7 +26,7 @@ class CeleryCommand:
 
 
 def run(words: list[str], out: BinaryIO, err: BinaryIO) -> NoReturn:
-    """In the copy: what it writes goes to two files."""
+    """Runs in the fork, with its output redirected to two files."""
     from celery.bin.celery import main
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     os.dup2(out.fileno(), 1)

@@ -1,4 +1,4 @@
-"""A pooler before PostgreSQL, as far as what it drops: PgBouncer with `ignore_startup_parameters = options`."""
+"""Imitates how PgBouncer with `ignore_startup_parameters = options` drops a client's settings."""
 from __future__ import annotations
 
 import socket
@@ -47,7 +47,7 @@ class Pooler:
 
     @staticmethod
     def packet(client: socket.socket) -> bytes:
-        """One of those before the login, without its length."""
+        """A startup packet, without its length."""
         length = client.recv(4, socket.MSG_WAITALL)
         return client.recv(struct.unpack("!I", length)[0] - 4, socket.MSG_WAITALL) if len(length) == 4 else b""
 
@@ -57,7 +57,7 @@ class Pooler:
             while data := source.recv(65536):
                 target.sendall(data)
             target.shutdown(socket.SHUT_WR)
-        except OSError:                                          # the other side has gone
+        except OSError:                                          # the peer has closed
             pass
 
     def close(self) -> None:

@@ -1,4 +1,4 @@
-"""Ports of loopback for servers that a test kills and starts again: nobody else takes one in between."""
+"""Reserved loopback ports, which stay free while a test's server restarts."""
 import random
 import socket
 
@@ -6,11 +6,13 @@ CLAIMS: list[socket.socket] = []
 
 
 def own_port(host: str = "127.0.0.1") -> int:
-    """A port that belongs to this process until it ends. All tests choose so, those in Swift too (Tests/Ports): above
-    the ports of `scripts/services`, below those that the kernel gives to outgoing connections."""
+    """A port that is reserved until this process exits. The Swift tests use the same scheme (ChardTestPorts).
+
+    The range is above the ports of `scripts/services`, and below the kernel's ephemeral ports.
+    """
     while True:
         port = random.randrange(30000, 32768)
-        # The kernel gives an abstract socket's name to one process alone, and takes it back when that ends.
+        # Only one process can bind an abstract socket's name, and the kernel frees it when that process exits.
         claim = socket.socket(socket.AF_UNIX)
         try:
             claim.bind(f"\0chard-port-{port}")

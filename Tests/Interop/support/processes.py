@@ -42,7 +42,7 @@ class Processes:
         return self("publish", file)
 
     def start(self, name: str, *words: object, **values: object) -> str:
-        """Starts one with these values as its input; returns its id."""
+        """Starts a process with these values as its input, and returns its ID."""
         return self("start", name, json.dumps(values), *words).strip()
 
     def driver(self) -> WorkerProcess:
@@ -58,7 +58,7 @@ class Processes:
         return row[0] if row else "none"
 
     def ended(self, process: str, timeout: float = 30) -> str:
-        """Waits until it is over."""
+        """Waits for a final status."""
         return eventually(lambda: (now := self.status(process)) not in (*OPEN, "none") and now, timeout, what="its end")
 
     def stuck(self, process: str) -> None:
@@ -71,7 +71,7 @@ class Processes:
         eventually(has_begun, 20, what=step)
 
     def part(self, name: str) -> str:
-        """The id of the one process of that name that runs, once there is one."""
+        """Waits for a running process with this name, and returns its ID."""
         return eventually(lambda: self.json("list", name, "--status", "running"), 20, what=f"a {name}")[0]["id"]
 
 

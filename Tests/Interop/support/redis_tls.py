@@ -1,4 +1,4 @@
-"""Redis servers that speak nothing but TLS, on free ports of loopback."""
+"""TLS-only Redis servers on free loopback ports."""
 import subprocess
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -15,7 +15,7 @@ PASSWORD = "t0p-s3cret"
 
 
 class Files:
-    """The certificates of one authority, and what a URL or redis-cli says to use them."""
+    """The certificates of one CA, and the URL parameters and redis-cli options that use them."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -25,7 +25,7 @@ class Files:
         return str(self.folder / f"{name}.pem")
 
     def query(self, **changes: str) -> str:
-        """Parameters as Celery wants them; those that are changed to nothing are left out."""
+        """URL parameters in Celery's format. Empty ones are omitted."""
         every = {"ssl_cert_reqs": "required", "ssl_ca_certs": self["ca"], "ssl_certfile": self["client"],
                  "ssl_keyfile": self["client-key"], **changes}
         return urlencode({name: value for name, value in every.items() if value})
@@ -39,7 +39,7 @@ class Files:
 
 @contextmanager
 def server(files: Files, folder: Path, *settings: str, kind: str = "") -> Iterator[int]:
-    """Runs one server that wants certificates and a password; its port."""
+    """Starts a server that requires a client certificate and a password, and returns its port."""
     port = own_port()
     folder = folder / f"redis-{port}"
     folder.mkdir()
@@ -47,7 +47,7 @@ def server(files: Files, folder: Path, *settings: str, kind: str = "") -> Iterat
     lines = ["port 0", f"tls-port {port}", "bind 127.0.0.1", f"dir {folder}", f"requirepass {PASSWORD}",
              f"tls-ca-cert-file {files['ca']}",
              f"tls-cert-file {files['server']}", f"tls-key-file {files['server-key']}",
-             # As clients of each other: the certificate of a server is not for that.
+             # For their connections to each other, because a server certificate is not valid for a client.
              f"tls-client-cert-file {files['client']}", f"tls-client-key-file {files['client-key']}",
              "tls-replication yes", *([] if kind else ['save ""']), *settings]
     config.write_text("\n".join(lines) + "\n")
@@ -63,7 +63,7 @@ def server(files: Files, folder: Path, *settings: str, kind: str = "") -> Iterat
 
 @contextmanager
 def sentinel(files: Files, folder: Path) -> Iterator[str]:
-    """Runs a master and a sentinel that watches it; their URL."""
+    """Starts a master and its sentinel, and returns their URL."""
     with (server(files, folder) as master,
           server(files, folder, f"sentinel monitor main 127.0.0.1 {master} 1", f"sentinel auth-pass main {PASSWORD}",
                  kind="--sentinel") as port):
@@ -73,7 +73,7 @@ def sentinel(files: Files, folder: Path) -> Iterator[str]:
 
 @contextmanager
 def cluster(files: Files, folder: Path) -> Iterator[str]:
-    """Runs a cluster of three nodes; its URL."""
+    """Starts a cluster of three nodes, and returns its URL."""
     with ExitStack() as stack:
         ports = [stack.enter_context(server(files, folder, "tls-cluster yes", "cluster-enabled yes",
                                             f"cluster-port {own_port()}")) for _ in range(3)]

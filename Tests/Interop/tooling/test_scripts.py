@@ -1,4 +1,4 @@
-"""What `make test` itself stands on: its servers, its build and its report."""
+"""The scripts behind `make test`: its servers, its build and its report."""
 import os
 import re
 import shutil
@@ -81,7 +81,7 @@ def test_a_build_that_fails_early_is_named_last_and_leaves_no_servers(tmp_path: 
         shutil.copy(ROOT / "scripts" / name, scripts)
     stand_ins = {
         "swift": "echo 'One.swift:1:1: error: no such module'; exit 1",
-        # Still at work when the script has given up.
+        # Still running when the script has failed.
         "install": '[ "$1" = packages ] || until grep -qE "waiting for|passed" told; do sleep 0.05; done',
         "services": 'echo "$2" >>asked; echo "$1: $2" >&2',
     }
