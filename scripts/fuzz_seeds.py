@@ -98,7 +98,8 @@ def url_seeds() -> Iterator[bytes]:
 
 
 def expression_seeds() -> Iterator[bytes]:
-    sources = [case["source"] for case in fixture("Features/ChardDurableProcessesTests/Fixtures/expressions.json")["cases"]]
+    cases = fixture("Features/ChardDurableProcessesTests/Fixtures/expressions.json")["cases"]
+    sources = [case["source"] for case in cases]
     sources += ["huge * max // min", "[nan, inf, raw] | max", "day < noon or opens < '10:00'", "n }} > 1 and {{ half"]
     return (("{{ " + source + " }}").encode() for source in sources)
 

@@ -56,8 +56,8 @@ def page(name: str, command: Command, version: str, others: list[str]) -> str:
 
 
 def main(program: str, version: str, folder: str) -> None:
-    told = subprocess.run([program, "--experimental-dump-help"], capture_output=True, text=True, check=True).stdout
-    root = json.loads(told)["command"]
+    output = subprocess.run([program, "--experimental-dump-help"], capture_output=True, text=True, check=True).stdout
+    root = json.loads(output)["command"]
     commands = shown(root["subcommands"])
     names = ["chard", *(f"chard-{one['commandName']}" for one in commands)]
     pages = [("chard", root), *((f"chard {one['commandName']}", one) for one in commands)]

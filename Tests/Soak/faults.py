@@ -12,12 +12,12 @@ from support.management import Management, quoted
 from support.services import Services
 
 
-class Troubles(threading.Thread):
+class Faults(threading.Thread):
     def __init__(self, workers: list[Worker], services: Services, seed: int, pause: float) -> None:
         super().__init__(daemon=True)
         self.workers, self.services, self.pause = workers, services, pause
         self.management = Management(services.management)
-        self.dice = random.Random(f"{seed}.troubles")
+        self.rng = random.Random(f"{seed}.troubles")
         self.kinds: dict[Callable[[], None], int] = {
             self.kill_worker: 5, self.restart_worker: 4, self.freeze_worker: 3, self.hang_up: 2, self.end_log_reader: 2,
             self.cut_connections: 4, self.restart_broker: 1, self.kill_broker: 1, self.restart_redis: 1,
@@ -28,24 +28,24 @@ class Troubles(threading.Thread):
             self.kinds |= {self.kill_child: 4, self.kill_all_children: 3, self.kill_loader: 4, self.reload_app: 4}
         self.done = Counter[str]()
         self.error: Exception | None = None
-        self.calm = threading.Lock()
+        self.between_faults = threading.Lock()
         self.ending = threading.Event()
 
     def run(self) -> None:
-        while not self.ending.wait(self.dice.uniform(0.5, 1.5) * self.pause):
-            trouble = self.dice.choices(list(self.kinds), list(self.kinds.values()))[0]
-            with self.calm:
-                name = trouble.__name__.replace("_", " ")
+        while not self.ending.wait(self.rng.uniform(0.5, 1.5) * self.pause):
+            fault = self.rng.choices(list(self.kinds), list(self.kinds.values()))[0]
+            with self.between_faults:
+                name = fault.__name__.replace("_", " ")
                 print(f"  {time.strftime('%H:%M:%S')} {name}", flush=True)
                 self.done[name] += 1
                 try:
-                    trouble()
+                    fault()
                 except (AssertionError, OSError) as error:       # a server that did not come back
                     self.error = error
                     return
 
     def worker(self) -> Worker:
-        return self.dice.choice(self.workers)
+        return self.rng.choice(self.workers)
 
     def kill_worker(self) -> None:
         worker = self.worker()
@@ -59,7 +59,7 @@ class Troubles(threading.Thread):
         worker.start()
 
     def freeze_worker(self) -> None:
-        worker, seconds = self.worker(), self.dice.choice([1, 8, 20])
+        worker, seconds = self.worker(), self.rng.choice([1, 8, 20])
         worker.signal(signal.SIGSTOP)
         time.sleep(seconds)
         worker.signal(signal.SIGCONT)
@@ -72,20 +72,20 @@ class Troubles(threading.Thread):
 
     def kill_child(self) -> None:
         # Drawn even if there is no child, so that the seed repeats the later faults.
-        position, children = self.dice.random(), self.python_children()
+        position, children = self.rng.random(), self.python_children()
         kill(children[int(position * len(children)):][:1])
 
     def kill_all_children(self) -> None:
         kill(self.python_children())
 
     def kill_loader(self) -> None:
-        worker = self.dice.choice(self.python_workers)
+        worker = self.rng.choice(self.python_workers)
         loaders = worker.loaders()
         if worker.has_started():
             kill(loaders)
 
     def reload_app(self) -> None:
-        self.dice.choice(self.python_workers).signal(signal.SIGHUP)
+        self.rng.choice(self.python_workers).signal(signal.SIGHUP)
 
     def end_log_reader(self) -> None:
         self.worker().end_reader()
@@ -109,12 +109,12 @@ class Troubles(threading.Thread):
 
     def freeze_redis(self) -> None:
         self.services("freeze", "redis")
-        time.sleep(self.dice.choice([1, 5, 12]))
+        time.sleep(self.rng.choice([1, 5, 12]))
         self.services("thaw", "redis")
 
     def raise_alarm(self) -> None:
         with self.services.alarm("memory"):
-            time.sleep(self.dice.choice([2, 6]))
+            time.sleep(self.rng.choice([2, 6]))
 
     def end(self) -> None:
         self.ending.set()

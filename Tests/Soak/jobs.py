@@ -37,7 +37,7 @@ class Job:
 class Jobs:
     def __init__(self, seed: str, prepare_chord: Callable[[str, int], None], has_python: bool) -> None:
         """`prepare_chord` notes how many parts a group has, as Celery's client does."""
-        self.dice, self.prepare_chord = random.Random(seed), prepare_chord
+        self.rng, self.prepare_chord = random.Random(seed), prepare_chord
         self.kinds: dict[Callable[[], Job], int] = {
             self.plain: 60, self.slow: 6, self.retry: 5, self.later: 8, self.chain: 5, self.chord: 4, self.leased: 4,
             self.limited: 3, self.at_most_once: 4, self.rejected: 1,
@@ -50,7 +50,7 @@ class Jobs:
             }
 
     def next(self) -> Job:
-        return self.dice.choices(list(self.kinds), list(self.kinds.values()))[0]()
+        return self.rng.choices(list(self.kinds), list(self.kinds.values()))[0]()
 
     def message(self, task: str, args: tuple[Any, ...], queue: str = MAIN, embed: dict[str, Any] | None = None,
                 **headers: str | int) -> Message:
@@ -67,16 +67,16 @@ class Jobs:
                 "immutable": False}
 
     def plain(self) -> Job:
-        return self.single("plain", self.message("examples.add", (self.dice.randrange(1000), 1)))
+        return self.single("plain", self.message("examples.add", (self.rng.randrange(1000), 1)))
 
     def slow(self) -> Job:
-        return self.single("slow", self.message("examples.sleep", (self.dice.choice([0.01, 0.05, 0.2]),)))
+        return self.single("slow", self.message("examples.sleep", (self.rng.choice([0.01, 0.05, 0.2]),)))
 
     def retry(self) -> Job:
-        return self.single("retry", self.message("examples.retry", (2, self.dice.choice([0, 1, 5]))))
+        return self.single("retry", self.message("examples.retry", (2, self.rng.choice([0, 1, 5]))))
 
     def later(self) -> Job:
-        eta = datetime.now(UTC) + timedelta(seconds=self.dice.choice([1, 4, 20, 60]))
+        eta = datetime.now(UTC) + timedelta(seconds=self.rng.choice([1, 4, 20, 60]))
         return self.single("countdown", self.message("examples.add", (1, 2), eta=eta.isoformat()))
 
     def chain(self) -> Job:
@@ -85,7 +85,7 @@ class Jobs:
         return Job("chain", rest[-1]["options"]["task_id"], [first])
 
     def chord(self) -> Job:
-        body, group, parts = self.signature("examples.pair", ("end",)), messages.new_id(), self.dice.randrange(2, 8)
+        body, group, parts = self.signature("examples.pair", ("end",)), messages.new_id(), self.rng.randrange(2, 8)
         self.prepare_chord(group, parts)
         sent = [self.message("examples.add", (1, index), embed={"chord": body}, group=group, group_index=index)
                 for index in range(parts)]
@@ -105,7 +105,7 @@ class Jobs:
 
     def either(self, name: str) -> str:
         """The synchronous or the `async def` form of a task of soak_app.py."""
-        return self.dice.choice([f"python.{name}", f"python.async_{name}"])
+        return self.rng.choice([f"python.{name}", f"python.async_{name}"])
 
     def python(self, kind: str, name: str, args: tuple[Any, ...], **headers: str) -> Job:
         task = self.either(name)
@@ -113,20 +113,20 @@ class Jobs:
         return self.single(kind, self.message(task, args, PYTHON, **headers))
 
     def python_plain(self) -> Job:
-        return self.python("plain", "add", (self.dice.randrange(1000), 1))
+        return self.python("plain", "add", (self.rng.randrange(1000), 1))
 
     def python_slow(self) -> Job:
-        return self.python("slow", "sleep", (self.dice.choice([0.01, 0.1, 0.5]),))
+        return self.python("slow", "sleep", (self.rng.choice([0.01, 0.1, 0.5]),))
 
     def python_early(self) -> Job:
-        kind, task = self.dice.choice(list(zip(PYTHON_EARLY, ["early_sleep", "early_async_sleep"], strict=True)))
-        return self.single(kind, self.message(f"python.{task}", (self.dice.choice([0, 0.1, 0.5]),), PYTHON))
+        kind, task = self.rng.choice(list(zip(PYTHON_EARLY, ["early_sleep", "early_async_sleep"], strict=True)))
+        return self.single(kind, self.message(f"python.{task}", (self.rng.choice([0, 0.1, 0.5]),), PYTHON))
 
     def python_retry(self) -> Job:
-        return self.python("retry", "retry", (2, self.dice.choice([0, 1, 5])))
+        return self.python("retry", "retry", (2, self.rng.choice([0, 1, 5])))
 
     def python_later(self) -> Job:
-        eta = datetime.now(UTC) + timedelta(seconds=self.dice.choice([1, 4, 20, 60]))
+        eta = datetime.now(UTC) + timedelta(seconds=self.rng.choice([1, 4, 20, 60]))
         return self.python("countdown", "add", (1, 2), eta=eta.isoformat())
 
     def python_chain(self) -> Job:
@@ -137,7 +137,7 @@ class Jobs:
         return Job("python chain", rest[-1]["options"]["task_id"], [first])
 
     def python_chord(self) -> Job:
-        group, parts = messages.new_id(), self.dice.randrange(2, 8)
+        group, parts = messages.new_id(), self.rng.randrange(2, 8)
         body = self.signature("python.expect", (list(range(1, parts + 1)),), PYTHON)
         self.prepare_chord(group, parts)
         sent = [self.message(self.either("add"), (1, index), PYTHON, {"chord": body}, group=group, group_index=index)

@@ -76,7 +76,7 @@ class Open:
     since: float
 
 
-class Books(threading.Thread):
+class Ledger(threading.Thread):
     """Sends until it is stopped, and removes the tasks that have finished."""
 
     #: The most unfinished tasks. Above that, sending pauses.
@@ -133,7 +133,7 @@ class Books(threading.Thread):
             else:
                 self.unknown += 1
 
-    def strike_off(self) -> None:
+    def remove_finished(self) -> None:
         """Raises RedisError or an AMQP error while a server is unavailable, and keeps what it has read until then."""
         ids = list(self.open)
         for start in range(0, len(ids), 1000):

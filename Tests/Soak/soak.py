@@ -16,14 +16,14 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "Tests" / "Interop"))
 
 import pika  # noqa: E402
-from books import Books  # noqa: E402
+from faults import Faults  # noqa: E402
 from fleet import PythonWorker, Worker  # noqa: E402
 from jobs import EARLY, MAIN, ONCE, PYTHON, PYTHON_EARLY  # noqa: E402
+from ledger import Ledger  # noqa: E402
 from redis.exceptions import RedisError  # noqa: E402
 from support import catalogue  # noqa: E402
 from support.services import Services  # noqa: E402
 from support.waiting import eventually  # noqa: E402
-from troubles import Troubles  # noqa: E402
 
 #: Seconds for the last tasks after the faults have ended. It covers the longest countdown and a frozen worker's tasks.
 LAST = 300
@@ -61,30 +61,30 @@ def broker_holds(services: Services) -> int:
         re:run(Name, "^celeryev|[.](dead|pidbox)$") =:= nomatch])."""))
 
 
-def look(books: Books) -> bool:
+def look(ledger: Ledger) -> bool:
     try:
-        books.strike_off()
+        ledger.remove_finished()
         return True
     except (RedisError, pika.exceptions.AMQPError, OSError):
-        books.bare.forget()
+        ledger.bare.forget()
         return False
 
 
-def balance(books: Books, troubles: Troubles, services: Services) -> str:
+def balance(ledger: Ledger, faults: Faults, services: Services) -> str:
     """One line of the ledger. Every accepted task that has not finished must be in the broker or leased."""
     missing = 0
-    with troubles.calm:
+    with faults.between_faults:
         # A broker that has just started does not know all its queues yet.
         for _ in range(20):
-            look(books)
-            earlier = {one for one, task in list(books.open.items()) if task.kind not in EARLY}
+            look(ledger)
+            earlier = {one for one, task in list(ledger.open.items()) if task.kind not in EARLY}
             held = broker_holds(services)
-            leased = sum(books.redis.zcard(name) for name in books.redis.scan_iter("chard-leases-*", count=10_000))
-            missing = len(earlier & books.open.keys()) - held - leased if look(books) else 0
+            leased = sum(ledger.redis.zcard(name) for name in ledger.redis.scan_iter("chard-leases-*", count=10_000))
+            missing = len(earlier & ledger.open.keys()) - held - leased if look(ledger) else 0
             if missing <= 0:
-                return books.line()
+                return ledger.line()
             time.sleep(1)
-    return f"{books.line()}; {missing} OF THESE ARE NOWHERE"
+    return f"{ledger.line()}; {missing} OF THESE ARE NOWHERE"
 
 
 def start_workers(folder: Path, services: Services, kind: str, count: int) -> list[Worker]:
@@ -103,19 +103,19 @@ def start_python_workers(folder: Path, services: Services, kind: str, count: int
             for number, pool in zip(range(1, count + 1), itertools.cycle(["prefork", "threads"]))]
 
 
-def wait_for_consumers(books: Books, workers: list[Worker], queues: list[str]) -> None:
+def wait_for_consumers(ledger: Ledger, workers: list[Worker], queues: list[str]) -> None:
     def are_consumed() -> bool:
         for worker in workers:
             assert worker.process.poll() is None, f"a worker did not start; its log is {worker.log}"
-        return all(books.bare.consumers(queue) for queue in queues)
+        return all(ledger.bare.consumers(queue) for queue in queues)
     eventually(are_consumed, 120, 0.1, what=f"a consumer for each of {queues}")
 
 
-def wait_for_the_last(books: Books, services: Services) -> None:
+def wait_for_the_last(ledger: Ledger, services: Services) -> None:
     end = time.monotonic() + LAST
     while time.monotonic() < end:
         # A task that is acknowledged early must not be written off while it is still in the broker.
-        if look(books) and all(task.kind in EARLY for task in books.open.values()) and not broker_holds(services):
+        if look(ledger) and all(task.kind in EARLY for task in ledger.open.values()) and not broker_holds(services):
             return
         time.sleep(1)
 
@@ -140,51 +140,51 @@ def main() -> int:
 
 def soak(options: argparse.Namespace, rate: float, workers: list[Worker], services: Services, folder: Path) -> int:
     has_python = options.python_workers > 0
-    books = Books(services.broker, services.backend, options.seed, rate, has_python)
-    troubles = Troubles(workers, services, options.seed, options.pause)
-    wait_for_consumers(books, workers, [MAIN, ONCE, PYTHON] if has_python else [MAIN, ONCE])
-    books.start()
-    troubles.start()
+    ledger = Ledger(services.broker, services.backend, options.seed, rate, has_python)
+    faults = Faults(workers, services, options.seed, options.pause)
+    wait_for_consumers(ledger, workers, [MAIN, ONCE, PYTHON] if has_python else [MAIN, ONCE])
+    ledger.start()
+    faults.start()
     end, minute = time.monotonic() + options.minutes * 60, 0
-    while time.monotonic() < end or books.accepted.total() < (options.tasks or 0):
-        if troubles.error is not None:
+    while time.monotonic() < end or ledger.accepted.total() < (options.tasks or 0):
+        if faults.error is not None:
             break
         left = end - time.monotonic()
         time.sleep(min(60, left if left > 0 else 10))
         minute += 1
         memory = max(worker.memory() for worker in workers)
-        print(f"minute {minute}: {balance(books, troubles, services)}; largest worker {memory} MB", flush=True)
-        books.write_off(LAST)
-    troubles.end()
-    books.ending.set()
-    books.join()
-    wait_for_the_last(books, services)
+        print(f"minute {minute}: {balance(ledger, faults, services)}; largest worker {memory} MB", flush=True)
+        ledger.write_off(LAST)
+    faults.end()
+    ledger.ending.set()
+    ledger.join()
+    wait_for_the_last(ledger, services)
     disorderly = [str(worker.log) for worker in workers if worker.stop() != 0]
-    look(books)
-    books.write_off(0)
-    status = verdict(books, troubles, folder)
+    look(ledger)
+    ledger.write_off(0)
+    status = verdict(ledger, faults, folder)
     assert not disorderly, f"a worker did not stop in order; see {', '.join(disorderly)}"
     return status
 
 
-def verdict(books: Books, troubles: Troubles, folder: Path) -> int:
-    print(f"in the end: {books.line()}; "
-          f"of {books.unknown} more the sender does not know whether they were accepted")
-    counts = {"troubles": troubles.done, "failed": books.failed, "dead-lettered": books.dead,
-              "failed by Celery's backend while Redis was unavailable": books.failed_by_celery,
-              "failed with their child": books.killed, "gone with their worker": books.gone,
-              "finished in Python": {kind: n for kind, n in books.finished.items() if kind.startswith("python")}}
+def verdict(ledger: Ledger, faults: Faults, folder: Path) -> int:
+    print(f"in the end: {ledger.line()}; "
+          f"of {ledger.unknown} more the sender does not know whether they were accepted")
+    counts = {"troubles": faults.done, "failed": ledger.failed, "dead-lettered": ledger.dead,
+              "failed by Celery's backend while Redis was unavailable": ledger.failed_by_celery,
+              "failed with their child": ledger.killed, "gone with their worker": ledger.gone,
+              "finished in Python": {kind: n for kind, n in ledger.finished.items() if kind.startswith("python")}}
     for name, counter in counts.items():
         if counter:
             print(f"{name}: " + ", ".join(f"{kind} {count}" for kind, count in sorted(counter.items())))
-    for one, task in list(books.open.items())[:20]:
+    for one, task in list(ledger.open.items())[:20]:
         print(f"LOST: {one}, {task.kind}, accepted at {time.strftime('%H:%M:%S', time.localtime(task.since))}")
-    gone = sum(books.gone[kind] for kind in PYTHON_EARLY)
+    gone = sum(ledger.gone[kind] for kind in PYTHON_EARLY)
     slots = PythonWorker.CONCURRENCY + PythonWorker.ASYNC_CONCURRENCY
-    most = slots * sum(worker.kills for worker in troubles.python_workers)
+    most = slots * sum(worker.kills for worker in faults.python_workers)
     if gone > most:
         print(f"LOST: {gone} Python tasks with early acks, but the killed workers were running at most {most}")
-    good = not books.open and not books.failed and gone <= most
+    good = not ledger.open and not ledger.failed and gone <= most
     print(f"{'the books balance' if good else 'THE BOOKS DO NOT BALANCE'}; the workers' logs are in {folder}")
     return 0 if good else 1
 

@@ -166,8 +166,8 @@ def commands(line: str) -> list[list[str]]:
 @pytest.fixture(scope="module")
 def program() -> dict[str, Any]:
     """The description that `chard` gives of its command line."""
-    told = subprocess.run([CHARD, "--experimental-dump-help"], capture_output=True, text=True, check=True).stdout
-    return json.loads(told)["command"]
+    output = subprocess.run([CHARD, "--experimental-dump-help"], capture_output=True, text=True, check=True).stdout
+    return json.loads(output)["command"]
 
 
 def arguments(command: dict[str, Any]) -> dict[str, dict[str, Any]]:

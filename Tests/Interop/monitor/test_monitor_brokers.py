@@ -30,8 +30,8 @@ def brokers(eu: str, services: Services) -> dict[str, dict[str, str]]:
 
 def test_what_is_wrong_at_another_broker(eu: str, vhost: str, new_monitor: Callable[..., Monitor], services: Services,
                                          make_app: Callable[..., Celery], worker: Callable[..., WorkerProcess]) -> None:
-    told = Endpoint()
-    alerts = {"interval": "200ms", "link": "https://chard.example", "webhook": {"url": told.on("/hook", (200, {}))},
+    endpoint = Endpoint()
+    alerts = {"interval": "200ms", "link": "https://chard.example", "webhook": {"url": endpoint.on("/hook", (200, {}))},
               "rules": {"no-consumer": {"for": 0}}}
     settings = {"brokers": brokers(eu, services), "broker_interval": "300ms", "alerts": alerts}
     monitor = new_monitor(settings, broker=vhost, env={"FLOWER_UNAUTHENTICATED_API": "true"})
@@ -40,11 +40,11 @@ def test_what_is_wrong_at_another_broker(eu: str, vhost: str, new_monitor: Calla
         page = monitor.eventually("/", lambda answer: re.search('<h1>eu: [^<]*orders', answer.text))
         assert 'class="button" href="/brokers/eu/queues' in page.text
         assert 'aria-label="Brokers"' in page.text and "eu: " not in monitor.get("/brokers/eu/").text
-        notice = json.loads(eventually(lambda: told.asked("/hook"), what="the notification")[0][2])
+        notice = json.loads(eventually(lambda: endpoint.asked("/hook"), what="the notification")[0][2])
         assert notice["broker"] == "eu" and notice["title"].startswith("Chard, eu: ")
         assert notice["link"] == "https://chard.example/brokers/eu/alerts"
     finally:
-        told.close()
+        endpoint.close()
 
     worker("work", broker=eu, options=["-E"])
     task_id = make_app("work", broker=eu).send_task("examples.add", (1, 2)).id

@@ -76,8 +76,8 @@ def test_deep_arguments_are_whole(house: House, page: Reader) -> None:
     value = {"a": [{"b": [{"c": ["deep down", {"password": "hunter2"}]}]}]}
     task_id = house.seen(house.send("echo", value, queue=queue), "SUCCESS")
     page.open(f"{house.url}/tasks/{task_id}")
-    told = page.text("section:has(h2:text-is('Input')) .values")
-    assert "deep down" in told and "hunter2" not in told
+    shown = page.text("section:has(h2:text-is('Input')) .values")
+    assert "deep down" in shown and "hunter2" not in shown
 
 
 def test_what_a_task_logs_is_on_its_page(house: House, page: Reader) -> None:

@@ -19,7 +19,7 @@ def test_each_line_says_which_task_and_where(worker: Workers, new_queue: Callabl
     failing = make_app(queue).send_task("examples.fail", ("two\nlines",))
     failing.get(timeout=30, propagate=False)
 
-    def told() -> dict[str, str] | None:
+    def logged() -> dict[str, str] | None:
         for line in process.log().splitlines():
             if "raised unexpected" not in line:
                 continue
@@ -30,7 +30,7 @@ def test_each_line_says_which_task_and_where(worker: Workers, new_queue: Callabl
             return {key: value.strip('"') for key, value in pairs}
         return None
 
-    line = eventually(told, 20, what="the line of the failure")
+    line = eventually(logged, 20, what="the line of the failure")
     assert line["task_id"] == failing.id and line["task_name"] == "examples.fail" and line["level"] == "ERROR"
     assert line["attempt"] == "1" and line["queue"] == queue and line["worker"].startswith("node1@")
     assert "Traceback" in line["message"]

@@ -19,7 +19,7 @@ class Receivers:
     def url(self, name: str) -> str:
         return self.endpoint.on(f"/{name}", (200, {}))
 
-    def told(self, name: str) -> list[tuple[str, str]]:
+    def sent(self, name: str) -> list[tuple[str, str]]:
         """The rule and the text of each notification that it received."""
         notices = [json.loads(body) for _, _, body, _ in self.endpoint.asked(f"/{name}")]
         assert not [alert for notice in notices for alert in notice["resolved"] if alert["rule"].startswith("process-")]
@@ -49,18 +49,18 @@ def test_each_hears_of_what_he_has_subscribed_to(processes: Processes, new_monit
     processes("signal", paid, "go")
     processes.start("order", "--project", "acme")
     processes.start("order", "--project", "b")
-    eventually(lambda: receivers.told("acme"), 20, what="a failure of acme's")
-    eventually(lambda: receivers.told("money"), 20, what="a payout")
+    eventually(lambda: receivers.sent("acme"), 20, what="a failure of acme's")
+    eventually(lambda: receivers.sent("money"), 20, what="a payout")
     page = monitor.get("/alerts").text
     assert "webhook of acme" in page and "webhook of money" in page and "No alerts firing" in page
     monitor.process.kill()
     monitor = new_monitor({**settings, "history": monitor.settings["history"]}, top=top)
     processes.start("payout", "--project", "acme")
-    eventually(lambda: len(receivers.told("acme")) == len(receivers.told("money")) == 2, 20, what="another failure")
-    stays(lambda: len(receivers.told("acme")) == len(receivers.told("money")) == 2, 1, what="one notification of each")
-    assert receivers.told("acme") == [("process-failed", f"order 1.0.0 {late}"),
+    eventually(lambda: len(receivers.sent("acme")) == len(receivers.sent("money")) == 2, 20, what="another failure")
+    stays(lambda: len(receivers.sent("acme")) == len(receivers.sent("money")) == 2, 1, what="one notification of each")
+    assert receivers.sent("acme") == [("process-failed", f"order 1.0.0 {late}"),
                                       ("process-failed", f"payout 1.0.0 {late}")]
-    assert receivers.told("money") == [("process-completed", "payment 1.0.0 has completed"),
+    assert receivers.sent("money") == [("process-completed", "payment 1.0.0 has completed"),
                                        ("process-failed", f"payout 1.0.0 {late}")]
-    assert receivers.told("all") == []
+    assert receivers.sent("all") == []
     receivers.endpoint.close()

@@ -89,10 +89,11 @@ def test_a_build_that_fails_early_is_named_last_and_leaves_no_servers(tmp_path: 
         (scripts / name).write_text(f"#!/bin/sh\n{text}\n")
         (scripts / name).chmod(0o755)
     # The pipe ends with the last process that the script has started.
-    told = subprocess.check_output(f"scripts/test {part} 2>&1 | tee told", shell=True, cwd=tmp_path, text=True,
+    output = subprocess.check_output(f"scripts/test {part} 2>&1 | tee told", shell=True, cwd=tmp_path, text=True,
                                    env={"PATH": f"{scripts}:{os.environ['PATH']}", "HOME": str(tmp_path)}, timeout=60)
     assert (tmp_path / "asked").read_text().split()[-1] == "down"
-    assert told.splitlines()[-2:] == ["failed: swift-build: One.swift:1:1: error: no such module", "0 passed, 1 failed"]
+    assert output.splitlines()[-2:] == [
+        "failed: swift-build: One.swift:1:1: error: no such module", "0 passed, 1 failed"]
 
 
 def test_swift_tests_that_crash_end_the_step_although_their_server_lives_on(tmp_path: Path) -> None:
@@ -122,7 +123,7 @@ def test_swift_tests_that_waited_for_their_turn_are_not_the_slowest(tmp_path: Pa
     for step, least in (("swift", 80), ("interop", 1)):
         cases = "".join(f'<testcase classname="{step}" name="t{n}" time="{least + n}"/>' for n in range(12))
         (tmp_path / f"{step}.xml").write_text(f'<testsuites><testsuite time="95">{cases}</testsuite></testsuites>')
-    told = subprocess.check_output([sys.executable, ROOT / "scripts" / "count_tests.py", tmp_path], text=True)
-    lines = [line.strip() for line in told.splitlines()]
+    output = subprocess.check_output([sys.executable, ROOT / "scripts" / "count_tests.py", tmp_path], text=True)
+    lines = [line.strip() for line in output.splitlines()]
     assert lines[1:3] == ["95.0 s  the 12 Swift tests together", "12.0 s  interop.t11"]
     assert lines[-1] == "24 passed, 0 failed"
