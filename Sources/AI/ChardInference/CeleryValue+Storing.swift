@@ -1,25 +1,36 @@
-import ChardAIClients
+import CeleryProtocol
+import OrderedCollections
 
-extension OrderedJSON {
+extension CeleryValue {
     /// Leaves room for the levels of a session or a result around a message.
     private static let maxDepth = 80
+
+    /// False if it contains NaN or an infinity, which JSON cannot represent.
+    var hasOnlyFiniteNumbers: Bool {
+        switch self {
+        case .double(let number): number.isFinite
+        case .array(let items): items.allSatisfy(\.hasOnlyFiniteNumbers)
+        case .map(let map): map.values.allSatisfy(\.hasOnlyFiniteNumbers)
+        default: true
+        }
+    }
 
     /// What in it would make a result or a stored conversation unusable; nil if nothing would.
     func unstorablePart(depth: Int = 0) -> String? {
         guard depth <= Self.maxDepth else { return "more than \(Self.maxDepth) levels of lists and maps" }
         switch self {
-        case .number(let number): return number.isFinite ? nil : "a number that is not finite"
+        case .double(let number): return number.isFinite ? nil : "a number that is not finite"
         case .array(let items): return Self.unstorablePart(of: items, depth: depth + 1)
-        case .object(let members):
-            if Set(members.map(\.name)) == ["__type__", "__value__"] {
+        case .map(let map):
+            if Set(map.keys) == ["__type__", "__value__"] {
                 return "a map with only the keys __type__ and __value__, which Celery reserves"
             }
-            return Self.unstorablePart(of: members.map(\.value), depth: depth + 1)
+            return Self.unstorablePart(of: Array(map.values), depth: depth + 1)
         default: return nil
         }
     }
 
-    private static func unstorablePart(of values: [OrderedJSON], depth: Int) -> String? {
+    private static func unstorablePart(of values: [CeleryValue], depth: Int) -> String? {
         for value in values {
             if let part = value.unstorablePart(depth: depth) { return part }
         }

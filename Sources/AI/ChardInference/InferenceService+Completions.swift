@@ -1,3 +1,4 @@
+import CeleryProtocol
 import ChardAIClients
 import ChardHTTP
 import ChardIO
@@ -93,18 +94,18 @@ extension InferenceService {
         }
     }
 
-    private static func check(format: OrderedJSON?) throws {
+    private static func check(format: CeleryValue?) throws {
         switch format {
         case nil, .string("json")?: return
-        case .object?: _ = try size(of: format ?? .null, "format")
+        case .map?: _ = try size(of: format ?? .null, "format")
         default: throw InferenceError.invalid("format must be \"json\" or a JSON schema")
         }
     }
 
     /// Bytes of JSON text, which has no word for what is not finite.
-    private static func size(of value: OrderedJSON, _ name: String) throws -> Int {
-        guard value.isFinite else { throw InferenceError.invalid("\(name) must contain only finite numbers") }
-        return value.bytes.count
+    private static func size(of value: CeleryValue, _ name: String) throws -> Int {
+        guard value.hasOnlyFiniteNumbers else { throw InferenceError.invalid("\(name) must contain only finite numbers") }
+        return value.plainJSON.count
     }
 
     private static func decode(_ bytes: [UInt8]?, _ level: CacheLevel) -> KeptCompletion? {

@@ -1,3 +1,4 @@
+import CeleryProtocol
 import ChardAIClients
 import ChardHTTP
 
@@ -37,7 +38,7 @@ extension ModelRequest {
                 ? "the model reached its token limit in the middle of a tool call; raise num_predict"
                 : "the model wrote a tool call that the server could not parse; describe the tools more clearly"
         }
-        if format != nil, !isCutOff, (try? OrderedJSON(parsing: Array(completion.text.utf8))) == nil {
+        if format != nil, !isCutOff, (try? CeleryValue(plainJSON: Array(completion.text.utf8))) == nil {
             return "the answer is not JSON; \(adviceOnFormat)"
         }
         return nil
@@ -48,7 +49,7 @@ extension ModelRequest {
             return "the option stop may have cut it short, so remove that option"
         }
         if !tools.isEmpty { return "the server did not apply format, so pass no tools" }
-        if format?.members != nil { return "the server did not apply format, so simplify the schema" }
+        if format?.mapValue != nil { return "the server did not apply format, so simplify the schema" }
         return "check that the server supports format for this model"
     }
 }

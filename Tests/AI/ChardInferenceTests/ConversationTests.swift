@@ -1,3 +1,4 @@
+import CeleryProtocol
 import ChardAIClients
 import Testing
 
@@ -135,18 +136,18 @@ import Testing
     ])
     func toolCallsThatCeleryCannotCarryAreRejected(text: String) async throws {
         var completion = ModelCompletion(text: "", finishReason: "tool_calls")
-        completion.toolCalls = [ToolCall(id: "c", name: "f", arguments: try OrderedJSON(parsing: Array(text.utf8)))]
+        completion.toolCalls = [ToolCall(id: "c", name: "f", arguments: try CeleryValue(plainJSON: Array(text.utf8)))]
         let request = ModelRequest(model: "m", input: .messages(user("a")))
         #expect(request.problem(with: completion)?.contains("Celery reserves") == true)
         var conversation = Conversation()
         await #expect(throws: InferenceError.self) { try await say([completion.message], in: &conversation) }
-        #expect(OrderedJSON.array([.number(.infinity)]).unstorablePart() != nil)
+        #expect(CeleryValue.array([.double(.infinity)]).unstorablePart() != nil)
     }
 
     @Test func itSurvivesStorage() async throws {
         var conversation = Conversation()
         try await say([ChatMessage(.system, "s")] + user("a"), in: &conversation, callsTool: true)
-        let stored = try Conversation(OrderedJSON(parsing: conversation.json.bytes))
+        let stored = try Conversation(CeleryValue(plainJSON: conversation.json.plainJSON))
         #expect(stored == conversation)
         #expect(stored.answer(at: 0, model: "m").completion.message == conversation.messages.last)
     }
@@ -155,7 +156,7 @@ import Testing
         "1", "{}", #"{"exchanges": [1]}"#, #"{"exchanges": [{"tokens": 9223372036854775807, "messages": []}]}"#,
     ])
     func otherDataIsRejected(text: String) {
-        #expect(throws: InferenceError.self) { try Conversation(OrderedJSON(parsing: Array(text.utf8))) }
+        #expect(throws: InferenceError.self) { try Conversation(CeleryValue(plainJSON: Array(text.utf8))) }
     }
 
     @Test(arguments: [(4, true, 1), (5, true, 0), (0, false, 0)])

@@ -1,3 +1,4 @@
+import CeleryProtocol
 import ChardAIClients
 import ChardHTTP
 import Logging
@@ -41,7 +42,7 @@ private final class ScriptedServer: ModelServer {
 
     private func error(
         model: String = "org/model",
-        format: OrderedJSON? = nil,
+        format: CeleryValue? = nil,
         loadTimeout: Duration = .seconds(300)
     ) async -> ModelServerError? {
         let breaker = SharedBreaker(name: "b", store: nil, settings: BreakerSettings(), logger: Logger(label: "test"))

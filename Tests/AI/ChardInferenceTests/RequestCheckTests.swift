@@ -1,3 +1,4 @@
+import CeleryProtocol
 import ChardAIClients
 import ChardHTTP
 import Logging
@@ -16,7 +17,7 @@ import Testing
         return InferenceService(configuration, redis: nil, logger: Logger(label: "test"))
     }()
 
-    private func prompt(_ text: String, options: [String: JSONValue] = [:], format: OrderedJSON? = nil) -> ModelRequest
+    private func prompt(_ text: String, options: [String: JSONValue] = [:], format: CeleryValue? = nil) -> ModelRequest
     {
         ModelRequest(model: "llama3:8b", input: .prompt(text, system: nil), options: options, format: format)
     }
@@ -57,9 +58,9 @@ import Testing
     }
 
     @Test func formats() async {
-        #expect(await problem(prompt("x", format: .integer(1))) == "format must be \"json\" or a JSON schema")
+        #expect(await problem(prompt("x", format: .int(1))) == "format must be \"json\" or a JSON schema")
         #expect(
-            await problem(prompt("x", format: ["a": .number(.infinity)]))
+            await problem(prompt("x", format: ["a": .double(.infinity)]))
                 == "format must contain only finite numbers"
         )
     }

@@ -1,73 +1,42 @@
+import CeleryProtocol
 import ChardHTTP
+import OrderedCollections
 
-/// A JSON value whose objects keep the order of their members.
-///
-/// A model writes the properties of a schema in the order in which they are declared, so the order affects its answer.
-package enum OrderedJSON: Sendable, Hashable {
-    package struct Member: Sendable, Hashable {
-        package var name: String
-        package var value: OrderedJSON
-
-        package init(_ name: String, _ value: OrderedJSON) {
-            self.name = name
-            self.value = value
+/// The objects of model servers' APIs, where `null` means absent. The order of a schema's keys affects the answer.
+extension CeleryValue {
+    /// A map without the members that are nil or `null`, followed by `others` unchanged.
+    package static func compacting(_ members: KeyValuePairs<String, CeleryValue?>, others: CeleryMap = [:]) -> Self {
+        var map = CeleryMap()
+        for (name, value) in members {
+            if let value, !value.isNull { map[name] = value }
         }
+        return .map(map.merging(others) { $1 })
     }
 
-    case null
-    case bool(Bool)
-    case integer(Int)
-    case number(Double)
-    case string(String)
-    case array([OrderedJSON])
-    case object([Member])
-
-    /// The members of an object are sorted by name.
-    package init(_ value: JSONValue) {
+    /// The keys of each object are sorted.
+    package init(sorting value: JSONValue) {
         switch value {
         case .null: self = .null
         case .bool(let flag): self = .bool(flag)
-        case .integer(let number): self = .integer(number)
-        case .number(let number): self = .number(number)
+        case .integer(let number): self = .int(number)
+        case .number(let number): self = .double(number)
         case .string(let text): self = .string(text)
-        case .array(let items): self = .array(items.map(Self.init))
+        case .array(let items): self = .array(items.map(Self.init(sorting:)))
         case .object(let members):
-            self = .object(members.sorted { $0.key < $1.key }.map { Member($0.key, Self($0.value)) })
+            var map = CeleryMap(uniqueKeysWithValues: members.mapValues(Self.init(sorting:)))
+            map.sort()
+            self = .map(map)
         }
     }
 
-    package var string: String? { if case .string(let text) = self { text } else { nil } }
-    package var integer: Int? { if case .integer(let number) = self { number } else { nil } }
-    package var array: [OrderedJSON]? { if case .array(let items) = self { items } else { nil } }
-    package var members: [Member]? { if case .object(let members) = self { members } else { nil } }
-
-    /// A member of an object. A member that is `null` reads as nil, and assigning nil removes the member.
-    package subscript(name: String) -> OrderedJSON? {
-        get { members?.first { $0.name == name && $0.value != .null }?.value }
+    /// A member that is `null` reads as nil. Assigning a value moves the member to the end, and nil removes it.
+    package subscript(member name: String) -> CeleryValue? {
+        get { self[name]?.isNull == false ? self[name] : Optional.none }
         set {
-            guard var members else { return }
-            members.removeAll { $0.name == name }
-            if let newValue { members.append(Member(name, newValue)) }
-            self = .object(members)
+            guard var map = mapValue else { return }
+            map.removeValue(forKey: name)
+            map[name] = newValue
+            self = .map(map)
         }
     }
-
-    /// False if it contains NaN or an infinity, which JSON cannot represent.
-    package var isFinite: Bool {
-        switch self {
-        case .number(let number): number.isFinite
-        case .array(let items): items.allSatisfy(\.isFinite)
-        case .object(let members): members.allSatisfy(\.value.isFinite)
-        default: true
-        }
-    }
-}
-
-extension OrderedJSON: ExpressibleByDictionaryLiteral, ExpressibleByStringLiteral {
-    /// Members whose value is nil are left out.
-    package init(dictionaryLiteral members: (String, OrderedJSON?)...) {
-        self = .object(members.compactMap { name, value in value.map { Member(name, $0) } })
-    }
-
-    package init(stringLiteral text: String) { self = .string(text) }
 }

@@ -1,6 +1,11 @@
-extension OrderedJSON {
+import CeleryProtocol
+import OrderedCollections
+
+/// JSON for model servers. `JSONParser` and `JSONWriter` do not fit: they follow kombu, which interprets `__type__`,
+/// accepts NaN, and writes spaces and ASCII escapes. Cache keys, size limits and token budgets depend on these bytes.
+extension CeleryValue {
     /// - Throws: `JSONInputError` unless the bytes are exactly one JSON value.
-    package init(parsing bytes: [UInt8]) throws {
+    package init(plainJSON bytes: [UInt8]) throws {
         var input = JSONInput(bytes)
         try self.init(reading: &input)
         input.skipSpace()
@@ -11,57 +16,54 @@ extension OrderedJSON {
         input.skipSpace()
         switch input.byte {
         case UInt8(ascii: "{"):
-            var members: [Member] = []
-            try input.object { name, input in members.append(Member(name, try Self(reading: &input))) }
-            self = .object(members)
+            var map = CeleryMap()
+            try input.object { name, input in map[name] = try Self(reading: &input) }
+            self = .map(map)
         case UInt8(ascii: "["):
-            var items: [OrderedJSON] = []
+            var items: [CeleryValue] = []
             try input.array { items.append(try Self(reading: &$0)) }
             self = .array(items)
-        default:
-            switch try input.scalar() {
-            case nil: self = .null
-            case .bool(let flag)?: self = .bool(flag)
-            case .int(let number)?: self = .integer(number)
-            case .double(let number)?: self = .number(number)
-            case .string(let text)?: self = .string(text)
-            }
+        default: self = try input.scalar()?.celeryValue ?? .null
         }
     }
 
-    /// Compact JSON text.
-    package var bytes: [UInt8] {
+    /// Compact UTF-8. A value that JSON has no type for is written as `null`.
+    package var plainJSON: [UInt8] {
         var output = JSONOutput()
         write(to: &output)
         return output.bytes
     }
 
-    package var text: String { String(decoding: bytes, as: UTF8.self) }
+    var plainJSONText: String { String(decoding: plainJSON, as: UTF8.self) }
 
     private func write(to output: inout JSONOutput) {
         switch self {
-        case .null: output.raw("null")
         case .bool(let flag): output.value(flag)
-        case .integer(let number): output.value(number)
-        case .number(let number): output.value(number)
+        case .int(let number): output.value(number)
+        case .double(let number): output.value(number)
         case .string(let text): output.value(text)
         case .array(let items): output.array(items) { $1.write(to: &$0) }
-        case .object(let members):
+        case .map(let map):
             output.raw("{")
-            for (index, member) in members.enumerated() {
+            for (index, member) in map.enumerated() {
                 if index > 0 { output.raw(",") }
-                output.value(member.name)
+                output.value(member.key)
                 output.raw(":")
                 member.value.write(to: &output)
             }
             output.raw("}")
+        default: output.raw("null")
         }
     }
 }
 
-/// Coded as one string of JSON text, because keyed containers do not keep the order.
-extension OrderedJSON: Codable {
-    package init(from decoder: any Decoder) throws { try self.init(parsing: Array(String(from: decoder).utf8)) }
-
-    package func encode(to encoder: any Encoder) throws { try text.encode(to: encoder) }
+extension MetadataValue {
+    package var celeryValue: CeleryValue {
+        switch self {
+        case .string(let text): .string(text)
+        case .int(let number): .int(number)
+        case .double(let number): .double(number)
+        case .bool(let flag): .bool(flag)
+        }
+    }
 }

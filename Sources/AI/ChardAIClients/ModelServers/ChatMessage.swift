@@ -1,3 +1,6 @@
+import CeleryProtocol
+import OrderedCollections
+
 /// One message of a conversation, independent of the server's API.
 package struct ChatMessage: Sendable, Hashable {
     package enum Role: String, Sendable, CaseIterable {
@@ -15,7 +18,7 @@ package struct ChatMessage: Sendable, Hashable {
     /// In Base64.
     package var images: [String] = []
     /// Members that Chard does not know. The server gets them unchanged.
-    package var others: [OrderedJSON.Member] = []
+    package var others = CeleryMap()
 
     package init(_ role: Role, _ content: String) {
         self.role = role
@@ -23,15 +26,15 @@ package struct ChatMessage: Sendable, Hashable {
     }
 
     /// The form of Chard's results and stored conversations, which is also Ollama's.
-    package var json: OrderedJSON {
-        let known: OrderedJSON = [
+    package var json: CeleryValue {
+        let known: KeyValuePairs<String, CeleryValue?> = [
             "role": .string(role.rawValue), "content": .string(content),
             "thinking": thinking.isEmpty ? nil : .string(thinking),
             "tool_calls": toolCalls.isEmpty ? nil : .array(toolCalls.map(\.json)),
-            "tool_call_id": toolCallID.map(OrderedJSON.string), "tool_name": toolName.map(OrderedJSON.string),
-            "images": images.isEmpty ? nil : .array(images.map(OrderedJSON.string)),
+            "tool_call_id": toolCallID.map(CeleryValue.string), "tool_name": toolName.map(CeleryValue.string),
+            "images": images.isEmpty ? nil : .array(images.map(CeleryValue.string)),
         ]
-        return .object((known.members ?? []) + others)
+        return .compacting(known, others: others)
     }
 }
 

@@ -1,3 +1,5 @@
+import CeleryProtocol
+
 /// What has come of a streamed answer.
 struct CompletionReading {
     /// A tool call whose arguments may arrive in several parts.
@@ -40,7 +42,7 @@ struct CompletionReading {
 
     private func toolCall(_ partial: PartialCall) throws -> ToolCall {
         let id = partial.id.isEmpty ? "call_\(String(UInt64.random(in: 0 ... .max), radix: 36))" : partial.id
-        let function: OrderedJSON = ["name": .string(partial.name), "arguments": .string(partial.arguments)]
+        let function: CeleryValue = ["name": .string(partial.name), "arguments": .string(partial.arguments)]
         let isCutOff = finishReason == "length"
         guard let call = ToolCall(["id": .string(id), "function": function]), !(isCutOff && partial.arguments.isEmpty)
         else {

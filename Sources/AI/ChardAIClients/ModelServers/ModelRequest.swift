@@ -1,3 +1,4 @@
+import CeleryProtocol
 import ChardHTTP
 
 /// What a model is asked to answer.
@@ -20,15 +21,15 @@ package struct ModelRequest: Sendable, Hashable {
     /// By Ollama's names (`num_predict`, `temperature`, …).
     package var options: [String: JSONValue]
     /// `"json"`, or a JSON schema that the answer must follow; nil for free text.
-    package var format: OrderedJSON?
+    package var format: CeleryValue?
     /// The functions that the model may call, in the form that both APIs share.
-    package var tools: [OrderedJSON] = []
+    package var tools: [CeleryValue] = []
     /// nil: the model's default.
     package var think: Thinking?
     /// The address of the instance that probably has the start of the prompt in its cache.
     package var preferredInstance: String?
 
-    package init(model: String, input: Input, options: [String: JSONValue] = [:], format: OrderedJSON? = nil) {
+    package init(model: String, input: Input, options: [String: JSONValue] = [:], format: CeleryValue? = nil) {
         self.model = model
         self.input = input
         self.options = options

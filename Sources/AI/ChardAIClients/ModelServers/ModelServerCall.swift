@@ -1,3 +1,4 @@
+import CeleryProtocol
 import ChardHTTP
 import Foundation
 import Synchronization
@@ -13,16 +14,16 @@ struct ModelServerCall: Sendable {
 
     func get() async throws -> [UInt8] { try await whole("GET", [], within: limits.silence) }
 
-    func post(_ body: OrderedJSON) async throws -> [UInt8] {
-        try await whole("POST", body.bytes, within: limits.beginning)
+    func post(_ body: CeleryValue) async throws -> [UInt8] {
+        try await whole("POST", body.plainJSON, within: limits.beginning)
     }
 
     /// Posts, and hands over the answer line by line.
-    func stream(_ body: OrderedJSON, onLine: @escaping @Sendable ([UInt8]) throws -> Void) async throws {
-        let call = self.call("POST", body.bytes)
+    func stream(_ body: CeleryValue, onLine: @escaping @Sendable ([UInt8]) throws -> Void) async throws {
+        let call = self.call("POST", body.plainJSON)
         let beginning = min(limits.beginning, limits.total)
         // Ollama and some other servers send nothing while the model writes a tool call.
-        let silence = body["tools"] == nil ? limits.silence : max(limits.silence, beginning)
+        let silence = body[member: "tools"] == nil ? limits.silence : max(limits.silence, beginning)
         let stream = HTTPCall.StreamLimits(silence: silence, beginning: beginning, maxLine: limits.maxLine)
         let hasBegun = Mutex(false)
         let answer = try await explaining(hasBegun.withLock { $0 } ? silence : beginning) {

@@ -1,3 +1,4 @@
+import CeleryProtocol
 import ChardHTTP
 import Synchronization
 
@@ -29,21 +30,23 @@ package struct OllamaServer: ModelServer {
         onPiece: @escaping @Sendable (ModelPiece) -> Void
     ) async throws -> ModelCompletion {
         // By default Ollama silently cuts a long prompt (`truncate`), and forgets its start to make room (`shift`).
-        var body: OrderedJSON = [
-            "model": .string(request.model), "options": OrderedJSON(.object(request.options)), "stream": .bool(true),
-            "truncate": .bool(false), "shift": .bool(false), "format": request.format,
+        var body = CeleryValue.compacting([
+            "model": .string(request.model), "options": CeleryValue(sorting: .object(request.options)),
+            "stream": .bool(true), "truncate": .bool(false), "shift": .bool(false), "format": request.format,
             "tools": request.tools.isEmpty ? nil : .array(request.tools),
-        ]
-        if let think = request.think { body["think"] = think.effort.map(OrderedJSON.string) ?? .bool(think == .on) }
+        ])
+        if let think = request.think {
+            body[member: "think"] = think.effort.map(CeleryValue.string) ?? .bool(think == .on)
+        }
         let path: String
         switch request.input {
         case .prompt(let prompt, let system):
             path = "/api/generate"
-            body["prompt"] = .string(prompt)
-            body["system"] = system.map(OrderedJSON.string)
+            body[member: "prompt"] = .string(prompt)
+            body[member: "system"] = system.map(CeleryValue.string)
         case .messages(let messages):
             path = "/api/chat"
-            body["messages"] = .array(messages.linkingToolResults().map(\.json))
+            body[member: "messages"] = .array(messages.linkingToolResults().map(\.json))
         }
         let reading = Mutex(CompletionReading())
         try await call(path).stream(body) { bytes in
@@ -63,22 +66,22 @@ package struct OllamaServer: ModelServer {
 
     /// Parses the line again, because `Decodable` loses the order of the arguments.
     private static func toolCalls(in line: [UInt8]) throws -> [CompletionReading.PartialCall] {
-        guard let calls = try? OrderedJSON(parsing: line)["message"]?["tool_calls"]?.array else {
+        guard let calls = try? CeleryValue(plainJSON: line)["message"]?["tool_calls"]?.arrayValue else {
             throw ModelServerError.garbage(ModelServerCall.excerpt(line))
         }
         return calls.map { call in
             CompletionReading.PartialCall(
-                id: call["id"]?.string ?? "",
-                name: call["function"]?["name"]?.string ?? "",
-                arguments: call["function"]?["arguments"]?.text ?? "{}"
+                id: call["id"]?.stringValue ?? "",
+                name: call["function"]?["name"]?.stringValue ?? "",
+                arguments: call["function"]?[member: "arguments"]?.plainJSONText ?? "{}"
             )
         }
     }
 
     package func embed(_ texts: [String], model: String) async throws -> ModelEmbeddings {
         // Otherwise it cuts off what is too long, and says nothing.
-        let body: OrderedJSON = [
-            "model": .string(model), "input": .array(texts.map(OrderedJSON.string)), "truncate": .bool(false),
+        let body: CeleryValue = [
+            "model": .string(model), "input": .array(texts.map(CeleryValue.string)), "truncate": .bool(false),
         ]
         let answer = try ModelServerCall.decode(Embeddings.self, try await call("/api/embed").post(body))
         guard answer.embeddings.count == texts.count else {

@@ -1,3 +1,4 @@
+import CeleryProtocol
 import ChardHTTP
 import Synchronization
 
@@ -50,8 +51,8 @@ package struct OpenAIServer: ModelServer {
     }
 
     package func embed(_ texts: [String], model: String) async throws -> ModelEmbeddings {
-        let body: OrderedJSON = [
-            "model": .string(model), "input": .array(texts.map(OrderedJSON.string)), "encoding_format": "float",
+        let body: CeleryValue = [
+            "model": .string(model), "input": .array(texts.map(CeleryValue.string)), "encoding_format": "float",
         ]
         let answer = try ModelServerCall.decode(Embeddings.self, try await call("/embeddings").post(body))
         let vectors = answer.data.sorted { $0.index < $1.index }

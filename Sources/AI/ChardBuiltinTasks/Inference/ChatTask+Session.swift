@@ -60,7 +60,7 @@ extension ChatTask {
                 guard step.apply(to: &conversation) else { throw ConversationDeleted() }
                 let count = conversation.messages.count
                 repeat {
-                    data = data.setting(key, to: conversation.json.celeryValue)
+                    data = data.setting(key, to: conversation.json)
                 } while data.bytes.count > limit && conversation.dropOlderHalf()
                 trimmed = count - conversation.messages.count
             }
@@ -78,7 +78,7 @@ extension ChatTask {
         }
         do {
             guard let stored = try data.member(key), !stored.isNull else { return Conversation() }
-            return try Conversation(OrderedJSON(stored, name: key))
+            return try Conversation(stored.forModel(name: key))
         } catch {
             throw InferenceError.invalid(
                 "the key \"\(key)\" of session \"\(id)\" is not a conversation (\(error)); remove it or use another session"

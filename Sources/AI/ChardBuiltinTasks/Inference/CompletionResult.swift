@@ -64,7 +64,7 @@ struct CompletionResult: Codable, Sendable {
         model = answer.model
         text = isChat ? nil : answer.completion.text
         thinking = isChat || answer.completion.thinking.isEmpty ? nil : answer.completion.thinking
-        if isChat { message = answer.completion.message.json.celeryValue }
+        if isChat { message = answer.completion.message.json }
         finishReason = answer.completion.finishReason
         tokens = Tokens(prompt: answer.completion.promptTokens, answer: answer.completion.answerTokens)
         instance = answer.instance

@@ -49,7 +49,7 @@ extension CompletionTask {
     /// A request with the arguments that both tasks have.
     func request(_ input: ModelRequest.Input) throws -> ModelRequest {
         var request = ModelRequest(model: model, input: input, options: try optionMap())
-        if let format, !format.isNull { request.format = try OrderedJSON(format, name: "format") }
+        if let format, !format.isNull { request.format = try format.forModel(name: "format") }
         switch think ?? .null {
         case .null: break
         case .bool(let isOn): request.think = isOn ? .on : .off

@@ -77,13 +77,4 @@ extension VectorValue {
         default: return nil
         }
     }
-
-    var celeryValue: CeleryValue {
-        switch self {
-        case .string(let text): .string(text)
-        case .int(let number): .int(number)
-        case .double(let number): .double(number)
-        case .bool(let flag): .bool(flag)
-        }
-    }
 }

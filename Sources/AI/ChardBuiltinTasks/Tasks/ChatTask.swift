@@ -42,9 +42,9 @@ struct ChatTask: CompletionTask {
     }
 
     func request() throws -> ModelRequest {
-        var request = try request(.messages(ChatMessages.read(OrderedJSON(messages, name: "messages"))))
+        var request = try request(.messages(ChatMessages.read(messages.forModel(name: "messages"))))
         if let tools, !tools.isNull {
-            guard let list = try OrderedJSON(tools, name: "tools").array else {
+            guard let list = try tools.forModel(name: "tools").arrayValue else {
                 throw InferenceError.invalid("tools must be a list")
             }
             request.tools = list

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardAIClients
 import ChardTenantStore
 
 /// `data.processing.search(tenant_id, collection, text=None, vector=None, limit=10, where=None, model=None)` finds what

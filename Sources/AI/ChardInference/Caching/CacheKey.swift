@@ -1,3 +1,4 @@
+import CeleryProtocol
 import ChardAIClients
 import ChardHTTP
 import ChardIO
@@ -7,26 +8,27 @@ import Foundation
 enum CacheKey {
     /// Of a generation or a chat.
     static func completion(_ request: ModelRequest) -> String {
-        let settings: [OrderedJSON] = [
-            .string(ModelName.key(request.model)), OrderedJSON(.object(request.options)), request.format ?? .null,
-            .array(request.tools), .string(request.think?.rawValue ?? ""),
+        let settings: [CeleryValue] = [
+            .string(ModelName.key(request.model)), CeleryValue(sorting: .object(request.options)),
+            request.format ?? .null, .array(request.tools), .string(request.think?.rawValue ?? ""),
         ]
-        return hash(OrderedJSON.array(settings + input(of: request)).bytes)
+        return hash(CeleryValue.array(settings + input(of: request)).plainJSON)
     }
 
     /// The key in the releases before tools and thinking; nil for a request that uses either.
     static func formerCompletion(_ request: ModelRequest) -> String? {
         guard request.tools.isEmpty, request.think == nil else { return nil }
-        let settings: [OrderedJSON] = [
-            .string(ModelName.full(request.model)), OrderedJSON(.object(request.options)), request.format ?? .null,
+        let settings: [CeleryValue] = [
+            .string(ModelName.full(request.model)), CeleryValue(sorting: .object(request.options)),
+            request.format ?? .null,
         ]
-        let text = Data(OrderedJSON.array(settings + input(of: request)).bytes)
+        let text = Data(CeleryValue.array(settings + input(of: request)).plainJSON)
         return try? hash(JSONDecoder().decode(JSONValue.self, from: text).sortedBytes())
     }
 
-    private static func input(of request: ModelRequest) -> [OrderedJSON] {
+    private static func input(of request: ModelRequest) -> [CeleryValue] {
         switch request.input {
-        case .prompt(let prompt, let system): ["prompt", .string(prompt), system.map(OrderedJSON.string) ?? .null]
+        case .prompt(let prompt, let system): ["prompt", .string(prompt), system.map(CeleryValue.string) ?? .null]
         case .messages(let messages): ["messages", .array(messages.map(\.json))]
         }
     }

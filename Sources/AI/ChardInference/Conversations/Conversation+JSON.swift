@@ -1,37 +1,40 @@
+import CeleryProtocol
 import ChardAIClients
 
 /// The stored form, which docs/agents.md describes.
 extension Conversation {
     /// - Throws: `InferenceError.invalid` if it is not a conversation.
-    package init(_ json: OrderedJSON) throws {
-        guard let exchanges = json["exchanges"]?.array else { throw InferenceError.invalid("exchanges must be a list") }
+    package init(_ json: CeleryValue) throws {
+        guard let exchanges = json["exchanges"]?.arrayValue else {
+            throw InferenceError.invalid("exchanges must be a list")
+        }
         self.init()
-        id = json["id"]?.string
-        system = try ChatMessages.read(json["system"] ?? .array([]))
-        instance = json["instance"]?.string
+        id = json["id"]?.stringValue
+        system = try ChatMessages.read(json[member: "system"] ?? .array([]))
+        instance = json["instance"]?.stringValue
         self.exchanges = try exchanges.map { exchange in
-            guard let tokens = exchange["tokens"]?.integer, (0...Int(Int32.max)).contains(tokens) else {
+            guard let tokens = exchange["tokens"]?.intValue, (0...Int(Int32.max)).contains(tokens) else {
                 throw InferenceError.invalid("each exchange must have a number of tokens")
             }
             return Exchange(
-                taskID: exchange["task_id"]?.string ?? "",
+                taskID: exchange["task_id"]?.stringValue ?? "",
                 messages: try ChatMessages.read(exchange["messages"] ?? .null),
                 tokens: tokens,
-                finishReason: exchange["finish_reason"]?.string ?? ""
+                finishReason: exchange["finish_reason"]?.stringValue ?? ""
             )
         }
     }
 
-    package var json: OrderedJSON {
-        let exchanges = exchanges.map { exchange -> OrderedJSON in
+    package var json: CeleryValue {
+        let exchanges = exchanges.map { exchange -> CeleryValue in
             [
                 "task_id": .string(exchange.taskID), "messages": .array(exchange.messages.map(\.json)),
-                "tokens": .integer(exchange.tokens), "finish_reason": .string(exchange.finishReason),
+                "tokens": .int(exchange.tokens), "finish_reason": .string(exchange.finishReason),
             ]
         }
-        return [
+        return .compacting([
             "system": .array(system.map(\.json)), "exchanges": .array(exchanges),
-            "instance": instance.map(OrderedJSON.string), "id": id.map(OrderedJSON.string),
-        ]
+            "instance": instance.map(CeleryValue.string), "id": id.map(CeleryValue.string),
+        ])
     }
 }

@@ -1,3 +1,4 @@
+import CeleryProtocol
 import ChardAIClients
 
 /// The history of a chat, which is kept between tasks and trimmed to a token budget.
@@ -14,7 +15,7 @@ package struct Conversation: Sendable, Hashable {
         var startsTurn: Bool { messages.first?.role != .tool }
     }
 
-    /// Tells it from a conversation that was started after it was deleted. Nil until the first exchange is recorded.
+    /// Distinguishes it from a conversation that was started after it was deleted. Nil until the first exchange is recorded.
     package var id: String?
     /// The instructions, which are sent first and never dropped.
     package var system: [ChatMessage] = []
@@ -74,14 +75,14 @@ package struct Conversation: Sendable, Hashable {
     func exchange(
         taskID: String,
         new: [ChatMessage],
-        tools: [OrderedJSON],
+        tools: [CeleryValue],
         completion: ModelCompletion
     ) -> Exchange {
         var reply = completion.message
         // A model needs its reasoning again only to continue after a tool call.
         if reply.toolCalls.isEmpty { reply.thinking = "" }
         let newSize = Self.size(of: new)
-        let fixedSize = Self.size(of: system) + tools.reduce(0) { $0 + $1.bytes.count }
+        let fixedSize = Self.size(of: system) + tools.reduce(0) { $0 + $1.plainJSON.count }
         let asked = Self.share(of: completion.promptTokens.map { $0 - tokens }, newSize, in: newSize + fixedSize)
         let answered = Self.share(
             of: completion.answerTokens,
@@ -103,7 +104,7 @@ package struct Conversation: Sendable, Hashable {
     }
 
     /// In bytes. The JSON around a message stands for the markers of the chat template.
-    private static func size(of messages: [ChatMessage]) -> Int { messages.reduce(0) { $0 + $1.json.bytes.count } }
+    private static func size(of messages: [ChatMessage]) -> Int { messages.reduce(0) { $0 + $1.json.plainJSON.count } }
 }
 
 extension Conversation {

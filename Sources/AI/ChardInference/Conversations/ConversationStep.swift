@@ -1,3 +1,4 @@
+import CeleryProtocol
 import ChardAIClients
 
 /// One task's part in a conversation: the model's answer, and the change to the history.
@@ -23,7 +24,7 @@ package struct ConversationStep: Sendable {
         var sent = history
         guard case .messages(let given) = request.input, case let new = sent.takeInstructions(from: given), !new.isEmpty
         else { throw InferenceError.invalid("messages must contain a new message after the system messages") }
-        if let part = OrderedJSON.array(given.map(\.json)).unstorablePart() {
+        if let part = CeleryValue.array(given.map(\.json)).unstorablePart() {
             throw InferenceError.invalid("messages in a session must not contain \(part)")
         }
         hasNewInstructions = new.count < given.count

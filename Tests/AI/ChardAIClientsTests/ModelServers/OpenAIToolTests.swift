@@ -1,3 +1,4 @@
+import CeleryProtocol
 import Testing
 
 @testable import ChardAIClients
@@ -24,7 +25,7 @@ import Testing
             finish: "stop"
         )
         #expect(found.thinking == "ab" && found.finishReason == "tool_calls")
-        #expect(found.toolCalls.map { $0.name + $0.arguments.text } == [#"f{"b":1,"a":2}"#, "g{}"])
+        #expect(found.toolCalls.map { $0.name + $0.arguments.plainJSONText } == [#"f{"b":1,"a":2}"#, "g{}"])
         #expect(found.toolCalls.allSatisfy { !$0.id.isEmpty })
     }
 
@@ -51,8 +52,8 @@ import Testing
             let attempts = [request.adapt(to: message), request.adapt(to: message)]
             #expect(attempts == [true, false])
         }
-        #expect(request.body["reasoning_effort"]?.string == "none")
-        #expect(request.body["response_format"]?.text == #"{"type":"json_object"}"#)
+        #expect(request.body["reasoning_effort"]?.stringValue == "none")
+        #expect(request.body["response_format"]?.plainJSONText == #"{"type":"json_object"}"#)
     }
 
     @Test(arguments: [
