@@ -41,7 +41,7 @@ final class WorkerCore: WorkerPart {
     var pool: WorkerPool { pipeline.pool }
     var intake: Intake { pipeline.intake }
     var runs: Runs { pipeline.runs }
-    var outbox: Outbox { pipeline.outbox }
+    var outbox: Outbox { pipeline.resources.outbox }
     var settlement: Settlement { pipeline.settlement }
     var revocations: Revocations { pipeline.revocations }
     var overrides: TaskOverrides { pipeline.overrides }

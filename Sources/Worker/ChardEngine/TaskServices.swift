@@ -3,10 +3,9 @@ import Logging
 import Synchronization
 
 /// What a task that runs can do to the outside; ``TaskContext`` is its face.
-package final class TaskServices: WorkerPart {
+package final class TaskServices: EngineComponent {
+    package let resources: EngineResources
     package let site: WorkerSite
-    let log: RunLog
-    let events: EventSink
     let results: (any ResultStore)?
     let leases: (any LeaseLedger)?
     let documents: ResultDocuments
@@ -16,37 +15,17 @@ package final class TaskServices: WorkerPart {
     /// Nil unless the program uses middleware.
     let middleware: RunMiddleware?
     let roster: Roster
-    let broker: BrokerSide
-    let repeater: Repeater
     /// Where states go as messages; nil unless the backend is `rpc://`.
     let rpc: RPCResults?
-    /// Nil unless the worker runs a Python app.
-    let python: PythonHelper?
-    private let runs: Runs
+    let runs: Runs
 
-    init(
-        _ site: WorkerSite,
-        log: RunLog,
-        events: EventSink,
-        roster: Roster,
-        leases: (any LeaseLedger)?,
-        rpc: RPCResults?,
-        runs: Runs,
-        broker: BrokerSide,
-        repeater: Repeater,
-        python: PythonHelper?
-    ) {
-        self.python = python
-        self.site = site
-        self.log = log
-        self.events = events
-        self.leases = leases
-        self.rpc = rpc
-        self.runs = runs
-        self.roster = roster
-        self.broker = broker
-        self.repeater = repeater
+    init(_ runs: Runs, roster: Roster) {
+        (self.runs, self.roster) = (runs, roster)
+        (resources, site) = (runs.resources, runs.site)
+        let settings = site.configuration.resultBackend
+        rpc = settings.isRPC ? RPCResults(site.celery, settings) : nil
         results = site.celery.resultStore
+        leases = results?.leases(site.configuration)
         middleware = RunMiddleware(site.celery)
         backend = results ?? rpc
         documents = ResultDocuments(site: site)
@@ -77,7 +56,7 @@ package final class TaskServices: WorkerPart {
             try await store(documents.document(run, status: .started, result: JSONWriter.bytes(meta)), of: run)
         } catch is LeaseLost {
         } catch {
-            repeater.troubles.note("storing the state STARTED", error, isBypassed: true)
+            troubles.note("storing the state STARTED", error, isBypassed: true)
         }
     }
 

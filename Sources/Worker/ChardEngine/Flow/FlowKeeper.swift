@@ -6,31 +6,14 @@ import Synchronization
 
 /// What a worker does for the flow of tasks beside running them: it learns what is paused, keeps its slots, and looks whether somebody
 /// waits whom nobody has called.
-package final class FlowKeeper: WorkerPart {
-    package let site: WorkerSite
+package final class FlowKeeper: EngineComponent {
+    package let resources: EngineResources
     private let parts: FlowParts
-    private let pool: WorkerPool
-    private let broker: BrokerSide
     private let runs: Runs
-    private let release: HoldRelease
     /// Since when leases have been renewed without a failure; before that, live runs may seem dead.
     private let healthySince = Mutex<MonotonicTime?>(nil)
 
-    init(
-        _ site: WorkerSite,
-        _ parts: FlowParts,
-        _ pool: WorkerPool,
-        _ broker: BrokerSide,
-        _ runs: Runs,
-        _ release: HoldRelease
-    ) {
-        self.site = site
-        self.parts = parts
-        self.pool = pool
-        self.broker = broker
-        self.runs = runs
-        self.release = release
-    }
+    init(_ runs: Runs, _ parts: FlowParts) { (resources, self.runs, self.parts) = (runs.resources, runs, parts) }
 
     private var gate: FlowState { parts.state }
 
@@ -150,7 +133,7 @@ package final class FlowKeeper: WorkerPart {
         // If the run has ended meanwhile, the renewal has brought back what was released.
         defer {
             let now = holds.current
-            release.release(
+            runs.release.release(
                 Holds.State(slot: now.slot == nil ? held.slot : nil, watch: now.watch == nil ? held.watch : nil),
                 lane
             )

@@ -6,20 +6,13 @@ struct FlowParts: Sendable {
     let parking: Parking
     let followers: Followers
 
-    init(
-        _ site: WorkerSite,
-        _ pool: WorkerPool,
-        _ broker: BrokerSide,
-        outbox: Outbox,
-        events: EventSink,
-        troubles: Troubles,
-        python: (any PythonHost)?
-    ) {
+    init(_ resources: EngineResources) {
+        let site = resources.site
         state = FlowState(site.celery)
-        keys = FlowKeys(site, python: python)
-        slots = FlowSlots(site, state, pool, broker, troubles)
-        parking = Parking(site, state, slots, pool, broker, outbox: outbox, events: events, troubles: troubles)
-        followers = Followers(site, state, python: python)
+        keys = FlowKeys(site, python: resources.pythonHost)
+        slots = FlowSlots(site, state, resources.pool, resources.broker, site.celery.troubles)
+        parking = Parking(resources, state, slots)
+        followers = Followers(site, state, python: resources.pythonHost)
     }
 
     func gates(_ revocations: Revocations, _ broker: BrokerSide, _ clock: any EngineClock) -> [any Gate] {

@@ -6,7 +6,7 @@ import OrderedCollections
 import Synchronization
 
 /// Letting messages wait in the broker until their line moves. They go there in batches, in the order in which they came.
-final class Parking: WorkerPart {
+final class Parking: EngineComponent {
     /// One on its way to a waiting room.
     struct Message: Sendable {
         var delivery: Delivery
@@ -24,33 +24,12 @@ final class Parking: WorkerPart {
 
     private static let perStep = 500
 
-    let site: WorkerSite
+    let resources: EngineResources
     private let flow: FlowState
     private let slots: FlowSlots
-    private let pool: WorkerPool
-    private let broker: BrokerSide
-    private let outbox: Outbox
-    private let events: EventSink
-    private let troubles: Troubles
 
-    init(
-        _ site: WorkerSite,
-        _ flow: FlowState,
-        _ slots: FlowSlots,
-        _ pool: WorkerPool,
-        _ broker: BrokerSide,
-        outbox: Outbox,
-        events: EventSink,
-        troubles: Troubles
-    ) {
-        self.site = site
-        self.flow = flow
-        self.slots = slots
-        self.pool = pool
-        self.broker = broker
-        self.outbox = outbox
-        self.events = events
-        self.troubles = troubles
+    init(_ resources: EngineResources, _ flow: FlowState, _ slots: FlowSlots) {
+        (self.resources, self.flow, self.slots) = (resources, flow, slots)
     }
 
     func park(_ run: TaskRun, in line: FlowLine, limit: Int) {

@@ -9,23 +9,25 @@ final class Gates: Sendable {
     /// After that, so that it can be terminated, and its twin can find it.
     let start: [any Gate]
 
-    /// - Parameter flow: The gates that apply only to a run with holds.
     init(
-        replay: ReplayGate?,
-        attempt: AttemptGate,
-        admission: AdmissionGate,
-        flow: [any Gate],
-        rate: RateGate,
-        lease: LeaseGate,
-        redelivery: Redelivery
+        _ services: TaskServices,
+        _ flow: FlowParts,
+        _ revocations: Revocations,
+        _ rateLimits: RateLimits,
+        _ held: HeldTasks,
+        _ leases: TaskLeases
     ) {
-        self.attempt = attempt
-        self.admission = admission
-        self.rate = rate
+        let (broker, clock, replay) = (services.broker, services.clock, ReplayGate(services.site))
+        attempt = AttemptGate(results: services.celery.results, logger: services.logger)
+        admission = AdmissionGate(revocations: revocations, clock: clock)
+        rate = RateGate(limits: rateLimits, broker: broker, held: held, clock: clock)
         checksReplays = replay != nil
         let first: [(any Gate)?] = [replay, attempt, admission]
-        entry = first.compactMap { $0 } + flow + [rate]
-        start = [lease, redelivery]
+        entry = first.compactMap { $0 } + flow.gates(revocations, broker, clock) + [rate]
+        start = [
+            LeaseGate(leases: leases),
+            Redelivery(runs: services.runs, revocations: revocations, workflow: services.workflow),
+        ]
     }
 
     /// False for most tasks, which then skip all gates.

@@ -5,35 +5,12 @@ import Logging
 import Synchronization
 
 /// What happens to a message that was delivered before: its task may have run, wholly or in part.
-final class Redelivery: WorkerPart, Gate {
-    let site: WorkerSite
-    private let runs: Runs
-    private let broker: BrokerSide
-    private let outbox: Outbox
-    private let starts: StartCounter
-    private let troubles: Troubles
-    private let revocations: Revocations
-    private let workflow: Workflow
-
-    init(
-        _ site: WorkerSite,
-        _ runs: Runs,
-        _ broker: BrokerSide,
-        outbox: Outbox,
-        starts: StartCounter,
-        troubles: Troubles,
-        revocations: Revocations,
-        workflow: Workflow
-    ) {
-        self.site = site
-        self.runs = runs
-        self.broker = broker
-        self.outbox = outbox
-        self.starts = starts
-        self.troubles = troubles
-        self.revocations = revocations
-        self.workflow = workflow
-    }
+struct Redelivery: EngineComponent, Gate {
+    let runs: Runs
+    let revocations: Revocations
+    let workflow: Workflow
+    var resources: EngineResources { runs.resources }
+    private var starts: StartCounter { StartCounter(site: site) }
 
     /// A lease counts starts itself. Broadcast tasks run under the same id on every worker.
     func applies(to run: TaskRun) -> Bool {

@@ -6,33 +6,14 @@ import OrderedCollections
 import Synchronization
 
 /// Lets messages wait for their time: for a moment here, for longer in the broker.
-package final class Postponement: WorkerPart {
-    package let site: WorkerSite
+package final class Postponement: EngineComponent {
+    package let resources: EngineResources
     /// What waits, for `inspect`.
     package let held = HeldTasks()
     /// How many messages are held until their time comes.
     package let heldCount = Atomic<Int>(0)
-    private let pool: WorkerPool
-    private let broker: BrokerSide
-    private let outbox: Outbox
-    private let events: EventSink
-    private let repeater: Repeater
 
-    init(
-        _ site: WorkerSite,
-        _ pool: WorkerPool,
-        _ broker: BrokerSide,
-        outbox: Outbox,
-        events: EventSink,
-        repeater: Repeater
-    ) {
-        self.site = site
-        self.pool = pool
-        self.broker = broker
-        self.outbox = outbox
-        self.events = events
-        self.repeater = repeater
-    }
+    init(_ resources: EngineResources) { self.resources = resources }
 
     /// Puts a message off until its time: for a moment here, for longer in the broker.
     func postpone(_ delivery: Delivery, _ message: TaskMessage, until eta: Timestamp) async {

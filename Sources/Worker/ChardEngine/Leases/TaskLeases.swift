@@ -6,39 +6,18 @@ import Logging
 import Synchronization
 
 /// The life of a run whose message is kept under a lease instead of by the broker.
-package final class TaskLeases: WorkerPart {
-    package let site: WorkerSite
+package final class TaskLeases: EngineComponent {
+    package let resources: EngineResources
     /// Nil without Redis; tasks that ask for a lease are then delivered like all others.
     let store: (any LeaseLedger)?
     let runs: Runs
-    let pool: WorkerPool
-    let broker: BrokerSide
     private let results: RedisResults?
-    private let outbox: Outbox
     private let documents: ResultDocuments
-    private let repeater: Repeater
     private let workflow: Workflow
 
-    init(
-        _ site: WorkerSite,
-        _ store: (any LeaseLedger)?,
-        _ runs: Runs,
-        _ pool: WorkerPool,
-        _ broker: BrokerSide,
-        outbox: Outbox,
-        repeater: Repeater,
-        workflow: Workflow
-    ) {
-        self.site = site
-        self.store = store
-        self.runs = runs
-        self.pool = pool
-        self.broker = broker
-        self.outbox = outbox
-        self.repeater = repeater
-        self.workflow = workflow
-        results = site.celery.results
-        documents = ResultDocuments(site: site)
+    init(_ services: TaskServices) {
+        (resources, store, runs) = (services.resources, services.leases, services.runs)
+        (results, documents, workflow) = (services.celery.results, services.documents, services.workflow)
     }
 
     /// The delivery with a lease to be taken; as it is when there is no Redis to keep it.

@@ -4,9 +4,8 @@ import ChardCrypto
 import ChardIO
 
 /// Keeps messages that will not be run where somebody can look at them.
-struct DeadLetters: WorkerPart {
-    let site: WorkerSite
-    let repeater: Repeater
+struct DeadLetters: EngineComponent {
+    let resources: EngineResources
 
     /// Moves a message to the dead-letter queue of its own. False when it went back to the broker before that was done.
     func move(_ delivery: Delivery, _ reason: DeadLetterReason, _ text: String, isOnlyCopy: Bool) async -> Bool {

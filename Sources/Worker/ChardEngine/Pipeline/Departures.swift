@@ -4,15 +4,13 @@ import OrderedCollections
 import Synchronization
 
 /// The one way out for a message that does not run now. `Settlement` is the one for a message that has run.
-struct Departures: WorkerPart {
-    let site: WorkerSite
-    let broker: BrokerSide
+struct Departures: EngineComponent {
     let runs: Runs
-    let release: HoldRelease
     let refusals: Refusals
     let postponement: Postponement
     let parking: Parking
-    let outbox: Outbox
+    var resources: EngineResources { runs.resources }
+    private var release: HoldRelease { runs.release }
 
     /// For a message that names no task of this worker, or whose connection is gone.
     func leave(_ delivery: Delivery, _ holds: Holds?, refusal: Admission.Refusal?) async {
@@ -29,7 +27,7 @@ struct Departures: WorkerPart {
         // A partition's next message must not start while this one waits.
         var keepsPlace = false
         if case .wait(.here) = verdict, run.delivery.lane.isPartition { keepsPlace = true }
-        if keepsPlace { runs.pool.runners.resumed(lane: run.delivery.lane.index) }
+        if keepsPlace { pool.runners.resumed(lane: run.delivery.lane.index) }
         // A run that was terminated meanwhile is finished by its settlement.
         if run.claimSettlement() { runs.finish(run) } else { runs.codeStopped(of: run) }
         guard case .wait(let wait) = verdict else { return }

@@ -7,7 +7,7 @@ import Synchronization
 ///
 /// `settle` does what must be durable before the message is acknowledged. `release` always follows, exactly once, and
 /// frees everything that is left. What a crash leaves behind expires after `HoldLimits.lease`.
-final class HoldRelease: WorkerPart {
+final class HoldRelease: EngineComponent {
     /// What becomes of the task.
     enum Fate: Sendable {
         /// Its message comes back without having run to its end.
@@ -24,21 +24,16 @@ final class HoldRelease: WorkerPart {
         case discarded
     }
 
-    let site: WorkerSite
-    private let pool: WorkerPool
-    private let broker: BrokerSide
+    let resources: EngineResources
+    let pool: WorkerPool
     private let flow: FlowState
     private let keys: FlowKeys
     private let slots: FlowSlots
     private let parking: Parking
     private let followers: Followers
-    private let repeater: Repeater
 
-    init(_ site: WorkerSite, _ pool: WorkerPool, _ broker: BrokerSide, _ flow: FlowParts, _ repeater: Repeater) {
-        self.site = site
-        self.pool = pool
-        self.broker = broker
-        self.repeater = repeater
+    init(_ resources: EngineResources, _ flow: FlowParts) {
+        (self.resources, pool) = (resources, resources.pool)
         (self.flow, keys, slots, parking, followers) = (flow.state, flow.keys, flow.slots, flow.parking, flow.followers)
     }
 
@@ -64,7 +59,7 @@ final class HoldRelease: WorkerPart {
                     if let watch = held.watch { try await store.unwatch(watch, in: lane.queue.name) }
                     return
                 } catch {
-                    repeater.troubles.note("releasing a unique task's claim", error, isBypassed: true)
+                    troubles.note("releasing a unique task's claim", error, isBypassed: true)
                 }
                 if broker.isDraining.load(ordering: .relaxed) { return }
                 await delays.sleep(clock)
@@ -83,6 +78,24 @@ final class HoldRelease: WorkerPart {
             lifetime: held.lifetime,
             listedFor: HoldLimits.lease
         )
+    }
+
+    /// The same as `settle(_:as:isOnlyCopy:)`, for a task that has run.
+    func settle(_ run: TaskRun, after report: RunReport, _ plan: SettlementPlan) async -> Bool {
+        guard run.holds?.isShared == true else { return true }
+        return await settle(run, as: fate(report, plan, run), isOnlyCopy: run.known.rules.delivery == .atMostOnce)
+    }
+
+    private func fate(_ report: RunReport, _ plan: SettlementPlan, _ run: TaskRun) -> Fate {
+        let (outcome, delivery) = (report.outcome, run.known.rules.delivery)
+        if let delay = outcome.retryDelay { return .retrying(after: delay) }
+        // The broker redelivers a message that is requeued or not acknowledged.
+        if plan.answer == .requeue || delivery == .atLeastOnce && plan.answer == .none { return .waiting }
+        // Its duplicates may want the result that it ignores.
+        let full = SettlementPlan(outcome, delivery: delivery, ignoresResult: false, keepsRejected: false)
+        let document = report.record == nil ? ResultDocuments(site: site).document(full, run) : nil
+        let final = document.flatMap { $0.status.isReady ? $0 : nil }
+        return .finished(Followers.Ending(of: run.message.id, run.known, final, succeeded: outcome.isSuccess))
     }
 
     /// Ends the task's claim and notifies its followers.

@@ -22,7 +22,6 @@ package final class Intake: WorkerPart {
         let gates: Gates
         let departures: Departures
         let runs: Runs
-        let events: EventSink
         let runners: TaskRunners
         let settlement: Settlement
         let embedding: Engine.Options?
@@ -55,11 +54,8 @@ package final class Intake: WorkerPart {
         do throws(MessageError) {
             message = if let decoded = entry.message { decoded } else { try site.decode(delivery) }
         } catch {
-            if error.envelopeFault == .cipher(isTemporary: true),
-                await KeyWait(site: site, repeater: parts.departures.refusals.deadLetters.repeater).untilKeyArrives(
-                    for: delivery
-                )
-            {
+            let lacksKey = error.envelopeFault == .cipher(isTemporary: true)
+            if lacksKey, await KeyWait(resources: parts.runs.resources).untilKeyArrives(for: delivery) {
                 return await handle(entry, lane: index, in: task)
             }
             return await parts.departures.leave(delivery, nil, refusal: .undecodable(error))
@@ -149,7 +145,7 @@ package final class Intake: WorkerPart {
                 entry.message = message
             }
             guard delivery.lane.task(named: message.task)?.rules.sendsEvents == true else { return }
-            parts.events.received(message, from: delivery.lane.queue.name)
+            parts.runs.events.received(message, from: delivery.lane.queue.name)
         }
     }
 }

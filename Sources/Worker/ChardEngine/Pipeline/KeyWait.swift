@@ -1,12 +1,11 @@
 import CeleryProtocol
 
 /// Holds a message whose encryption key has not reached this worker yet. Meanwhile it has no slot, and health reports it.
-struct KeyWait: WorkerPart {
+struct KeyWait: EngineComponent {
     /// Below RabbitMQ's consumer timeout. A key that is gone for good must not fill the queue's prefetch forever.
     private static let limit: Int64 = 600_000_000
 
-    let site: WorkerSite
-    let repeater: Repeater
+    let resources: EngineResources
 
     /// - Returns: False if the key is still missing after the limit. The message then becomes a dead letter.
     func untilKeyArrives(for delivery: Delivery) async -> Bool {

@@ -5,19 +5,14 @@ import Synchronization
 
 /// Turns messages away that will not be run: tells their sender, keeps them where somebody can look at them, and answers the
 /// broker.
-struct Refusals: WorkerPart {
-    let site: WorkerSite
+struct Refusals: EngineComponent {
     let runs: Runs
-    let log: RunLog
-    let events: EventSink
-    let deadLetters: DeadLetters
-    let release: HoldRelease
-    let settlement: Settlement
-    let python: PythonEndings?
+    let results: ResultWriter
+    var resources: EngineResources { runs.resources }
 
     /// - Parameter run: Nil if the message names no task of this worker.
     func refuse(_ delivery: Delivery, _ refusal: Admission.Refusal, run: TaskRun?) async {
-        let isKept = delivery.lane.queue.deadLetter
+        let (isKept, python) = (delivery.lane.queue.deadLetter, PythonEndings(resources))
         runs.totals.turnedAway.add(1, ordering: .relaxed)
         let line = refusal.line(isKept: isKept)
         // The app's log handlers, such as Sentry's, get errors as they do under Celery.
@@ -34,7 +29,7 @@ struct Refusals: WorkerPart {
         events.turnedAway(refusal, from: delivery.lane.queue.name)
         var plan = SettlementPlan(refusal, keepsRejected: isKept)
         if case .deadLetter(let reason, let text) = plan.publication,
-            await !deadLetters.move(delivery, reason, text, isOnlyCopy: false)
+            await !DeadLetters(resources: resources).move(delivery, reason, text, isOnlyCopy: false)
         {
             return
         }
@@ -51,11 +46,13 @@ struct Refusals: WorkerPart {
         // A dropped duplicate has no state of its own, and its followers follow the original.
         if let run {
             let fate = document.map { HoldRelease.Fate.refused(Followers.Ending(of: $0.taskID, run.known, $0)) }
-            guard await release.settle(run, as: fate ?? (refusal.isUntrusted ? .discarded : .dropped)) else { return }
+            guard await runs.release.settle(run, as: fate ?? (refusal.isUntrusted ? .discarded : .dropped)) else {
+                return
+            }
         }
         if case .nothing = plan.storing { document = nil }
         if python?.stores(refusal, delivery) == true { (plan.report, document) = (nil, nil) }
         let answer = run.map { Outbox.Item($0, plan.answer) } ?? Outbox.Item(delivery, plan.answer)
-        _ = await settlement.record(plan, document, answer, delivery, refusal.message, isFirst: false)
+        _ = await results.write(plan, document, answer, delivery, refusal.message, isFirst: false)
     }
 }

@@ -7,6 +7,11 @@ struct RunStart: WorkerPart {
     let log: RunLog
     let services: TaskServices
 
+    init(_ services: TaskServices) {
+        (self.services, site, runs) = (services, services.site, services.runs)
+        (events, outbox, log) = (services.events, services.outbox, services.log)
+    }
+
     /// Notifies monitors, and sends Celery's early acknowledgement.
     @inline(__always)
     func announce(_ run: TaskRun) {

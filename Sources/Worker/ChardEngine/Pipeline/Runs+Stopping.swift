@@ -37,6 +37,11 @@ extension TaskRun {
         delivery.lane.isPartition || holds.map(\.current).map { $0.slot != nil || $0.claim != nil } == true
     }
 
+    /// Whether completing the plan lets a task start that must not run beside this one.
+    func unblocksNextTask(with plan: SettlementPlan) -> Bool {
+        excludesOthers && (holds?.isShared == true || delivery.lane.isPartition || plan.answer == .requeue)
+    }
+
     func stopWaitingForCode() {
         state.withLock { state in
             state.isCodeAwaited = false

@@ -4,24 +4,20 @@ import Synchronization
 import Tracing
 
 /// The runs that are under way, and what each gives back when it is over.
-package final class Runs: WorkerPart {
-    package let site: WorkerSite
+package final class Runs: EngineComponent {
+    package let resources: EngineResources
     package let running = RunningTasks()
     /// Runs that were settled without having ended.
     package let stuck: StuckRuns
     package let totals = WorkerTotals()
     /// Whether the program has a tracer; without one no run pays for traces.
     package let isTraced = !(InstrumentationSystem.instrument is NoOpInstrument)
-    let pool: WorkerPool
-    private let broker: BrokerSide
-    private let release: HoldRelease
+    let release: HoldRelease
 
-    init(_ site: WorkerSite, _ pool: WorkerPool, _ broker: BrokerSide, _ release: HoldRelease) {
-        self.site = site
-        self.pool = pool
-        self.broker = broker
-        self.release = release
-        stuck = StuckRuns(logger: site.logger)
+    init(_ resources: EngineResources, _ flow: FlowParts) {
+        self.resources = resources
+        release = HoldRelease(resources, flow)
+        stuck = StuckRuns(logger: resources.site.logger)
     }
 
     /// The run is over, whatever became of it: its slot is free.

@@ -3,11 +3,27 @@ import ChardIO
 import Logging
 import Synchronization
 
-/// Runs that are ended from outside, for another reason than somebody's wish.
+/// Ends runs from outside: for a revocation, a time limit, a lost connection or a shutdown.
 extension Settlement {
+    private var active: [TaskRun] { runs.running.all }
+
+    /// Stops a run and settles it now, whatever its body does.
+    package func end(_ run: TaskRun, _ stop: TaskRun.Stop, as outcome: Outcome) {
+        // Claim it first, or a body that returns as soon as it is stopped would settle it with another outcome.
+        guard run.claimSettlement() else { return }
+        runs.stop(run, stop)
+        Task(executorPreference: pool.runners) { [self] in
+            await runs.inTrace(of: run) { await self.carryOut(RunReport(outcome), of: run, isCodeRunning: true) }
+            outbox.flush()
+            await runs.waitForCode(of: run)
+            runs.finish(run)
+            outbox.flush()
+        }
+    }
+
     /// Stops and settles the runs whose time is up.
     package func checkTimeLimits(_ now: MonotonicTime) {
-        for run in underWay { checkTimeLimits(of: run, elapsed: run.elapsed(at: now)) }
+        for run in active { checkTimeLimits(of: run, elapsed: run.elapsed(at: now)) }
     }
 
     /// - Parameter elapsed: Nanoseconds.
@@ -34,7 +50,7 @@ extension Settlement {
 
     /// The broker gives the messages of what runs to others.
     package func connectionLost() {
-        let runs = underWay.filter { $0.delivery.hold?.isHeld != true }
+        let runs = active.filter { $0.delivery.hold?.isHeld != true }
         guard !runs.isEmpty else { return }
         if site.configuration.worker.cancelOnConnectionLoss {
             for run in runs where run.known.rules.delivery == .atLeastOnce { end(run, .connectionLost, as: .cancelled) }
@@ -50,6 +66,15 @@ extension Settlement {
 
     /// Hands back the leases of runs that have not ended although they were told to.
     package func handBackLeases() {
-        for run in underWay where run.delivery.hold?.isHeld == true { end(run, .shutdown, as: .interrupted) }
+        for run in active where run.delivery.hold?.isHeld == true { end(run, .shutdown, as: .interrupted) }
+    }
+
+    /// Call it when the worker exits while runs are still active, so that their starts do not count as crashes.
+    package func abandonRuns() async {
+        await withDiscardingTaskGroup { group in
+            for run in active where run.known.rules.delivery == .atLeastOnce {
+                group.addTask { await StartCounter(site: self.site).uncount(run) }
+            }
+        }
     }
 }

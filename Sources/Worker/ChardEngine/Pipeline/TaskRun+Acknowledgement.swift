@@ -15,6 +15,11 @@ extension TaskRun {
     func afterAcknowledgement(_ cleanup: @escaping Cleanup) { state.withLock { $0.cleanups.append(cleanup) } }
 
     func takeCleanup() -> Cleanup? { state.withLock { $0.takeCleanup() } }
+
+    /// For a message that was acknowledged when it started: its cleanup does not wait for the broker.
+    func markFinal() {
+        if delivery.hold != nil || delivery.isCurrent { state.withLock { $0.isFinal = true } }
+    }
 }
 
 extension TaskRun.State {

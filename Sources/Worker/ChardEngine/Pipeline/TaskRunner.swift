@@ -44,6 +44,17 @@ struct TaskRunners: Sendable {
     let processes: ProcessRunner?
     let python: PythonRunner?
 
+    init(_ services: TaskServices) {
+        let (start, embedding) = (RunStart(services), services.resources.embedding)
+        threads = ThreadRunner(start)
+        processes = embedding == nil ? ProcessRunner(start: start, pool: services.pool.processes) : nil
+        let executor: (any PythonExecutor)? =
+            embedding?.python ?? services.python.map { PythonPoolExecutor($0, services) }
+        python = executor.flatMap { executor in
+            PythonEndings(services.resources).map { PythonRunner(executor, $0, start) }
+        }
+    }
+
     /// Nil for `threads`, which the caller uses directly: most runs have no time for a dynamic call.
     @inline(__always)
     func other(for rules: borrowing TaskRules) -> (any TaskRunner)? {

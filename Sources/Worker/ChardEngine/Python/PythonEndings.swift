@@ -7,17 +7,20 @@ import Synchronization
 /// Ends the Python tasks that no child has ended: those that were killed, revoked or refused.
 ///
 /// The app's main process stores their state through the app's backend and runs their handlers, signals and errbacks.
-struct PythonEndings: WorkerPart {
-    let site: WorkerSite
+struct PythonEndings: EngineComponent {
+    let resources: EngineResources
     let host: any PythonHost
-    let outbox: Outbox
-    let pool: WorkerPool
-    let repeater: Repeater
 
     static let storing = "storing a task's state in the app's backend"
     /// About five minutes, unless it is an outage. The backend may reject one message for good, and that must not hold
     /// a slot for ever.
     private static let mostAttempts = 35
+
+    /// Nil unless the worker runs a Python app.
+    init?(_ resources: EngineResources) {
+        guard let host = resources.pythonHost else { return nil }
+        (self.resources, self.host) = (resources, host)
+    }
 
     /// See ``TaskRunner/record(_:of:)``.
     func record(_ outcome: Outcome, of run: TaskRun) async -> RunReport? {

@@ -22,10 +22,8 @@ final class PythonPoolExecutor: PythonExecutor {
     private let services: TaskServices
     private let reportsReceived: Bool
 
-    init(_ helper: PythonHelper, _ pool: WorkerPool, services: TaskServices) {
-        self.helper = helper
-        self.pool = pool
-        self.services = services
+    init(_ helper: PythonHelper, _ services: TaskServices) {
+        (self.helper, self.services, pool) = (helper, services, services.pool)
         reportsReceived = helper.signals.contains("task_received")
     }
 

@@ -1,0 +1,80 @@
+import CeleryProtocol
+
+/// The first step of a settlement: publishes what a run triggers, and waits for the broker's confirms.
+final class FollowUps: EngineComponent {
+    private let services: TaskServices
+    private let runners: TaskRunners
+    private let postponement: Postponement
+    var resources: EngineResources { services.resources }
+
+    init(_ services: TaskServices, _ runners: TaskRunners, _ postponement: Postponement) {
+        (self.services, self.runners, self.postponement) = (services, runners, postponement)
+    }
+
+    /// Publishes callbacks, the rest of a chain or a replacement, unless the runner does. Either may change the outcome.
+    ///
+    /// - Returns: Nil if the message went back to the broker meanwhile.
+    func publishCanvas(after ending: RunReport, of run: TaskRun) async -> (RunReport, SettlementPlan)? {
+        var report = ending
+        if report.record == nil, let runner = runners.other(for: run.known.rules) {
+            guard let recorded = await runner.record(report.outcome, of: run) else { return nil }
+            report = recorded
+        }
+        guard report.record == nil else {
+            if report.outcome.retryDelay != nil {
+                await pool.runners.uncancelled { await StartCounter(site: self.site).markRetried(run) }
+            }
+            return (report, SettlementPlan(report, of: run))
+        }
+        let (outcome, causes) = services.workflow.withLinks(report.outcome, run)
+        report.outcome = outcome
+        guard !causes.isEmpty else { return (report, SettlementPlan(report, of: run)) }
+        switch await pool.runners.uncancelled({ await self.services.workflow.publish(causes, of: run) }) {
+        case .confirmed: return (report, SettlementPlan(report, of: run, causes: causes))
+        case .givenBack: return nil
+        case .impossible(let exception):
+            report.outcome = .failed(exception, traceback: exception.traceback(of: run))
+            return (report, SettlementPlan(report, of: run))
+        }
+    }
+
+    /// - Returns: False if the message went back to the broker meanwhile.
+    func publishRetryOrDeadLetter(_ plan: SettlementPlan, of run: TaskRun) async -> Bool {
+        // After an early acknowledgement, only this worker has the message.
+        let isOnlyCopy = plan.answer == .none
+        switch plan.publication {
+        case .none, .canvas: return true
+        case .deadLetter(let reason, let text):
+            return await pool.runners.uncancelled {
+                await DeadLetters(resources: self.resources).move(run.delivery, reason, text, isOnlyCopy: isOnlyCopy)
+            }
+        case .retry(let delay):
+            return await pool.runners.uncancelled {
+                guard await self.postponement.sendRetry(of: run, after: delay, isOnlyCopy: isOnlyCopy) else {
+                    return false
+                }
+                await StartCounter(site: self.site).markRetried(run)
+                return true
+            }
+        }
+    }
+}
+
+extension SettlementPlan {
+    init(_ report: RunReport, of run: TaskRun, causes: [CanvasPlan] = []) {
+        let (delivery, keepsRejected) = (run.known.rules.delivery, run.delivery.lane.queue.deadLetter)
+        if let record = report.record {
+            self.init(report.outcome, record, delivery: delivery, keepsRejected: keepsRejected)
+            if record.deadLetter != nil { useDeadLetterExchange(of: run.delivery) }
+        } else {
+            self.init(
+                report.outcome,
+                delivery: delivery,
+                ignoresResult: run.ignoresResult,
+                keepsRejected: keepsRejected,
+                isInWorkflow: run.message.body.hasEmbed,
+                causes: causes
+            )
+        }
+    }
+}

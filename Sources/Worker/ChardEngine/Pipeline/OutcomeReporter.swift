@@ -1,0 +1,34 @@
+import CeleryProtocol
+import ChardIO
+
+/// Reports the outcome of a run to the metrics, the trace, the log and monitors.
+final class OutcomeReporter: Sendable {
+    private let services: TaskServices
+    private let runs: Runs
+    private let events: EventSink
+    private let log: RunLog
+    private let observer: (@Sendable (String, Outcome) -> Void)?
+
+    init(_ services: TaskServices) {
+        (self.services, runs, events, log) = (services, services.runs, services.events, services.log)
+        observer = services.resources.embedding?.ended
+    }
+
+    /// Call it when the outcome is final.
+    func ended(_ run: TaskRun, _ report: RunReport) {
+        runs.totals.count(report.outcome)
+        run.known.task.runtimes.add(run.elapsed(at: .now))
+        if runs.isTraced { run.span?.record(report.outcome) }
+        // The event of a retry must precede the next attempt. All others follow the stored state.
+        if report.outcome.retryDelay != nil { events.ended(run, report) }
+        if report.record == nil { log.ended(run, report.outcome) }
+    }
+
+    /// Call it when the state is stored, or is in the outbox.
+    func stored(_ run: TaskRun, _ report: RunReport) {
+        services.releaseCheckpoint(of: run, after: report.outcome)
+        services.rememberOwner(of: run, after: report.outcome)
+        if report.outcome.retryDelay == nil { events.ended(run, report) }
+        observer?(run.message.id, report.outcome)
+    }
+}

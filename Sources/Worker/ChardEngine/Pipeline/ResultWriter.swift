@@ -1,0 +1,120 @@
+import CeleryProtocol
+import ChardIO
+import Synchronization
+
+/// The last steps for runs and refusals: stores the state, advances the workflow, and acknowledges or requeues.
+final class ResultWriter: EngineComponent {
+    let resources: EngineResources
+    let site: WorkerSite
+    let outbox: Outbox
+    private let services: TaskServices
+    private let leases: TaskLeases
+    private let messages: ResultMessages
+
+    init(_ services: TaskServices, _ leases: TaskLeases) {
+        (self.services, self.leases) = (services, leases)
+        (resources, site, outbox) = (services.resources, services.site, services.outbox)
+        messages = ResultMessages(rpc: services.rpc, repeater: services.repeater)
+    }
+
+    /// Whether a successful run needs nothing but the outbox: it has no duplicates, lease, workflow or reply to send.
+    func isBatched(_ report: RunReport, of run: TaskRun) -> Bool {
+        run.holds?.isShared != true && run.delivery.hold == nil
+            && (report.record != nil || messages.rpc == nil && !run.message.body.hasEmbed)
+    }
+
+    /// For a run that `isBatched`.
+    func writeSuccess(_ result: [UInt8], _ report: RunReport, of run: TaskRun) {
+        let item = Outbox.Item(run, SettlementPlan.Answer(run.known.rules.delivery), hasReceipt: !run.ignoresResult)
+        if result.isEmpty {
+            outbox.append(item)
+        } else if hasOnlyItsResult(run) {
+            outbox.append(item, success: result, id: run.message.id, now: WallClock.microseconds)
+        } else {
+            append(services.documents.document(SettlementPlan(report, of: run), run), item, isFirst: isFirst(run))
+        }
+    }
+
+    /// `write` stores the state again, so a failure does not matter.
+    func storeEarly(_ plan: SettlementPlan, of run: TaskRun) async {
+        guard let document = services.documents.document(plan, run) else { return }
+        try? await services.store(document, of: run)
+    }
+
+    /// - Returns: False if the message is no longer this worker's.
+    func write(_ plan: SettlementPlan, _ outcome: Outcome, of run: TaskRun) async -> Bool {
+        let isOnlyCopy = run.known.rules.delivery == .atMostOnce
+        if outcome.returnsMessage, !outcome.isCrash, !isOnlyCopy || plan.answer == .requeue {
+            await pool.runners.uncancelled { await StartCounter(site: self.site).uncount(run) }
+        }
+        if let hold = run.delivery.hold, !hold.isWaiting { return await leases.settled(hold, run, outcome, plan) }
+        if plan.answer == .requeue, restartInPlace(run.delivery) { return true }
+        let hasReceipt = outcome.isSuccess && !run.ignoresResult || outcome.retryDelay != nil
+        let item = Outbox.Item(run, plan.answer, hasReceipt: hasReceipt)
+        // A workflow's state is stored long before the batch with the acknowledgement is sent.
+        if plan.report != nil, item.receipt != nil, let results = services.results {
+            await pool.runners.uncancelled { try? await results.addReceipt(of: run.identity) }
+        }
+        let document = services.documents.document(plan, run)
+        return await write(plan, document, item, run.delivery, run.message, isFirst: isFirst(run))
+    }
+
+    /// - Returns: False if the message went back to the broker meanwhile.
+    func write(
+        _ plan: SettlementPlan,
+        _ document: ResultDocument?,
+        _ item: Outbox.Item,
+        _ delivery: Delivery,
+        _ message: TaskMessage?,
+        isFirst: Bool
+    ) async -> Bool {
+        let isOnlyCopy = plan.answer == .none
+        if let report = plan.report, let message {
+            let cause = MessageInHand(delivery: delivery, message: message)
+            let isDone = await pool.runners.uncancelled {
+                await self.services.workflow.tell(report, of: cause, document: document, isOnlyCopy: isOnlyCopy)
+            }
+            outbox.append(isDone ? item : item.withdrawn)
+            return isDone
+        }
+        if messages.rpc != nil {
+            let isSent = await pool.runners.uncancelled {
+                await self.messages.send(document, of: message, delivery, isOnlyCopy: isOnlyCopy)
+            }
+            guard isSent else {
+                outbox.append(item.withdrawn)
+                return false
+            }
+        }
+        append(document, item, isFirst: isFirst)
+        return true
+    }
+
+    /// The broker would requeue a partition's message behind those that this worker has prefetched. So it stays here, at the front.
+    private func restartInPlace(_ delivery: Delivery) -> Bool {
+        let lane = delivery.lane
+        guard lane.isPartition, delivery.isCurrent, !broker.isDraining.load(ordering: .relaxed), !pool.isHeldUp(lane),
+            resources.embedding?.hasOneMessage != true
+        else { return false }
+        pool.runners.push(delivery.redelivery, lane: lane.index)
+        return true
+    }
+
+    /// Whether a success is the first state under its ID, and has no field but the result.
+    private func hasOnlyItsResult(_ run: TaskRun) -> Bool {
+        let message = run.message
+        return message.retries == 0 && !run.isRepeat && !run.ignoresResult && message.group == nil
+            && message.parentID == nil && !site.configuration.resultBackend.extended
+            && run.state.withLock { $0.children.isEmpty && !$0.hasStoredState }
+    }
+
+    private func isFirst(_ run: TaskRun) -> Bool {
+        run.message.retries == 0 && !run.isRepeat && !run.state.withLock { $0.hasStoredState }
+    }
+
+    /// The connection's thread stores the document, and then acknowledges.
+    private func append(_ document: ResultDocument?, _ item: Outbox.Item, isFirst: Bool) {
+        guard let document else { return outbox.append(item) }
+        outbox.append(item, document: document, isFirst: isFirst, now: WallClock.microseconds)
+    }
+}
