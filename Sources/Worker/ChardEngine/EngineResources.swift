@@ -6,7 +6,7 @@ package final class EngineResources: Sendable {
     package let outbox: Outbox
     let events: EventSink
     let log: RunLog
-    let repeater: Repeater
+    let repeater: Retrier
     /// Nil unless the worker runs a Python app.
     let python: PythonHelper?
     /// Nil in a worker with connections.
@@ -26,7 +26,7 @@ package final class EngineResources: Sendable {
         pool = WorkerPool(site, broker, events: events, hasThreads: embedding?.isStepped != true)
         python = pool.python.map { PythonHelper($0, site) }
         outbox = Outbox(results: site.celery.results?.commands, keepsDocuments: embedding != nil, waker: broker.waker)
-        repeater = Repeater(pool: pool, troubles: site.celery.troubles)
+        repeater = Retrier(pool: pool, troubles: site.celery.troubles)
     }
 
     /// The app's main process, or its substitute in a simulation.
@@ -47,5 +47,5 @@ extension EngineComponent {
     package var log: RunLog { resources.log }
     package var troubles: Troubles { resources.repeater.troubles }
     package var python: PythonHelper? { resources.python }
-    var repeater: Repeater { resources.repeater }
+    var repeater: Retrier { resources.repeater }
 }

@@ -3,7 +3,7 @@ import CeleryProtocol
 /// Decides whether a task may start now.
 ///
 /// A gate records what it acquires in `run.holds`, before it asks for it. It never releases anything, and never moves or
-/// acknowledges the message: it returns a verdict, and `Departures` carries that out.
+/// acknowledges the message: it returns a verdict, and `VerdictHandler` carries that out.
 protocol Gate: Sendable {
     /// Called for every task, so it must be cheap.
     func applies(to run: TaskRun) -> Bool

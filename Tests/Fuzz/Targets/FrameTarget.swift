@@ -14,7 +14,7 @@ enum FrameTarget {
             }
             var reader = PoolFrameReader(frame)
             _ = (reader.byte(), reader.uint32())
-            _ = PythonEnd(&reader)?.report
+            _ = PythonJobResult(&reader)?.report
         }
     }
 

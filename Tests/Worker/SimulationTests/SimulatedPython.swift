@@ -59,7 +59,7 @@ final class SimulatedPython: PythonHost, PythonExecutor {
     ) async throws -> PythonTaskExit {
         switch end {
         case .value(let number):
-            var end = PythonEnd(.succeeded)
+            var end = PythonJobResult(.succeeded)
             if flags.contains(.mayHandOver), !run.ignoresResult {
                 end.result = JSONWriter.bytes(.int(number))
             } else {
@@ -68,11 +68,11 @@ final class SimulatedPython: PythonHost, PythonExecutor {
             return .reported(end)
         case .failure(let exception):
             await store(.failure, exception.value, of: run)
-            return .reported(PythonEnd(.failed))
+            return .reported(PythonJobResult(.failed))
         case .retry(let delay):
             let eta = Timestamp(microsecondsSince1970: celery.clock.wallTime).advanced(by: delay)
             try await publish(try run.message.retryDraft(eta: delay > .zero ? eta : nil), after: run)
-            var end = PythonEnd(.retried)
+            var end = PythonJobResult(.retried)
             end.delay = delay + .seconds(1)
             return .reported(end)
         case .replace(let call):
@@ -84,8 +84,8 @@ final class SimulatedPython: PythonHost, PythonExecutor {
             )
             draft.replacedTaskNesting = run.message.replacedTaskNesting + 1
             try await publish(draft, after: run)
-            return .reported(PythonEnd(.ignored))
-        case .requeue: return .reported(PythonEnd(.rejected, answer: .requeue))
+            return .reported(PythonJobResult(.ignored))
+        case .requeue: return .reported(PythonJobResult(.rejected, answer: .requeue))
         case .crash: return .lost("Worker exited prematurely: signal 9 (SIGKILL).")
         }
     }
@@ -108,15 +108,15 @@ final class SimulatedPython: PythonHost, PythonExecutor {
         _ name: String,
         _ arguments: CeleryMap,
         about message: PythonMessage?
-    ) async throws(PythonHelper.Failure) -> PythonEnd {
+    ) async throws(PythonHelper.Failure) -> PythonJobResult {
         let properties = message.flatMap { try? BasicProperties(decoding: $0.bytes, range: $0.properties) }
-        guard let id = properties?.headers?["id"]?.stringValue else { return PythonEnd(.succeeded) }
+        guard let id = properties?.headers?["id"]?.stringValue else { return PythonJobResult(.succeeded) }
         do {
-            if name == "lost", arguments["late"] == true { return PythonEnd(.failed, answer: .requeue) }
+            if name == "lost", arguments["late"] == true { return PythonJobResult(.failed, answer: .requeue) }
             let exception = arguments["exception"] ?? ExceptionRecord.taskRevoked("revoked").value
             let state: TaskState = name == "revoked" ? .revoked : .failure
             try await results.store(ResultDocument(taskID: id, status: state, result: JSONWriter.bytes(exception)))
-            return PythonEnd(name == "revoked" ? .revoked : .failed)
+            return PythonJobResult(name == "revoked" ? .revoked : .failed)
         } catch {
             throw PythonHelper.Failure(description: "\(error)", isTransient: true)
         }

@@ -19,7 +19,7 @@ package enum PythonFrame {
 
     package enum Report: UInt8 {
         case ready = 1
-        /// A ``PythonEnd``.
+        /// A ``PythonJobResult``.
         case end = 2
         /// A running task asks for one of Chard's features, in JSON.
         case call = 3

@@ -1,9 +1,9 @@
 /// Answers the followers of tasks that ended elsewhere, such as in a Celery worker, which knows nothing of followers.
 ///
 /// The list of followed tasks is in the store, so any worker of the followers' queue can do this.
-struct FollowerCheck {
+struct DuplicateResultPoller {
     let store: any HoldStore
-    let followers: Followers
+    let followers: DuplicateResults
 
     /// Returns whether more tasks may be due.
     func run(_ lane: Lane) async throws -> Bool {
@@ -21,7 +21,9 @@ struct FollowerCheck {
         guard try await !store.unwatchOriginal(original, in: lane.queue.name), let known = lane.tasks[original.task]
         else { return }
         let stored = try await followers.stored(original.id, known)
-        guard let ending = stored ?? (isOverdue ? Followers.Ending(of: original.id, known) : nil) else { return }
+        guard let ending = stored ?? (isOverdue ? DuplicateResults.FinalState(of: original.id, known) : nil) else {
+            return
+        }
         try await followers.answerFollowers(with: ending)
     }
 }

@@ -1,9 +1,9 @@
 import CeleryProtocol
 
 /// Gives the caller of a dropped duplicate the result of the task that ran.
-final class Followers: WorkerPart {
+final class DuplicateResults: WorkerPart {
     /// The final state that followers get a copy of.
-    enum Ending: Sendable {
+    enum FinalState: Sendable {
         case document(ResultDocument)
         /// The state of a Python task, in the app's backend.
         case python(task: String, id: String, succeeded: Bool)
@@ -76,7 +76,7 @@ final class Followers: WorkerPart {
         return (target, .forwarded(to: target))
     }
 
-    /// Lists the original for `FollowerCheck`, because a worker that is not Chard's may end it.
+    /// Lists the original for `DuplicateResultPoller`, because a worker that is not Chard's may end it.
     private func watch(_ id: String, isSilent: Bool, for run: TaskRun) async throws {
         // Under an ID that is used again, a final state may be that of an earlier run.
         let mayBeOutdated = TaskID.isUnique(id) ? false : try await stored(id, run.known) != nil
@@ -103,10 +103,10 @@ final class Followers: WorkerPart {
             if end.age < HoldLimits.lease { return .wait(.here(min(max(end.age, .milliseconds(20)), .seconds(1)))) }
             if mayRun { return nil }
         }
-        return try await drop(run, with: Ending(of: original, run.known))
+        return try await drop(run, with: FinalState(of: original, run.known))
     }
 
-    func drop(_ run: TaskRun, with ending: Ending) async throws -> Verdict {
+    func drop(_ run: TaskRun, with ending: FinalState) async throws -> Verdict {
         let (id, rules) = (run.message.id, run.holds?.rules)
         guard ending.id != id else { return dropped(run, for: id) }
         // Only the member of a burst is followed before it has a claim.
@@ -127,7 +127,7 @@ final class Followers: WorkerPart {
     // MARK: Reading results
 
     /// Nil if no final state is stored.
-    func stored(_ id: String, _ known: KnownTask?) async throws -> Ending? {
+    func stored(_ id: String, _ known: KnownTask?) async throws -> FinalState? {
         if let task = known?.task.python, let python {
             let state = try await python.finalState(of: id, task: task.name)
             return state.map { .python(task: task.name, id: id, succeeded: $0 == .success) }
@@ -148,14 +148,14 @@ final class Followers: WorkerPart {
     // MARK: Notifying followers
 
     /// A task has ended: its followers get the result, and later ones are not added.
-    func close(_ id: String, with ending: Ending, _ rules: FlowRules?) async throws {
+    func close(_ id: String, with ending: FinalState, _ rules: FlowRules?) async throws {
         try await flow.store?.close(id, succeeded: ending.succeeded, for: Self.memory(rules))
         var seen = Set([id])
         try await answerFollowers(of: id, ending, &seen)
     }
 
     /// Unlike `close`, it still lets later followers be added.
-    func answerFollowers(with ending: Ending) async throws {
+    func answerFollowers(with ending: FinalState) async throws {
         var seen = Set([ending.id])
         try await answerFollowers(of: ending.id, ending, &seen)
     }
@@ -172,7 +172,7 @@ final class Followers: WorkerPart {
                 if case .forwarded = following { return }
                 if root == id { return }
                 if case .ended = following {
-                    try await answer([text], with: try await stored(root, known) ?? Ending(of: root, known))
+                    try await answer([text], with: try await stored(root, known) ?? FinalState(of: root, known))
                 } else if root != watched {
                     try await watch(root, isSilent: false, for: run)
                     watched = root
@@ -182,13 +182,13 @@ final class Followers: WorkerPart {
         }
     }
 
-    private func answer(_ followers: [String], with ending: Ending) async throws {
+    private func answer(_ followers: [String], with ending: FinalState) async throws {
         var seen = Set([ending.id])
         try await answer(followers, ending, &seen)
     }
 
     /// - Parameter seen: Redeliveries can make two tasks follow each other.
-    private func answer(_ followers: [String], _ ending: Ending, _ seen: inout Set<String>) async throws {
+    private func answer(_ followers: [String], _ ending: FinalState, _ seen: inout Set<String>) async throws {
         for follower in followers.map(Follower.init(text:)) {
             let id = follower.id
             guard seen.insert(id).inserted else { continue }
@@ -204,7 +204,7 @@ final class Followers: WorkerPart {
         }
     }
 
-    private func answerFollowers(of id: String, _ ending: Ending, _ seen: inout Set<String>) async throws {
+    private func answerFollowers(of id: String, _ ending: FinalState, _ seen: inout Set<String>) async throws {
         guard let store = flow.store else { return }
         while case let followers = try await store.followers(of: id), !followers.isEmpty {
             try await answer(followers, ending, &seen)

@@ -1,10 +1,10 @@
 /// The parts of flow control that gates, the release and the background loop share.
-struct FlowParts: Sendable {
+struct FlowComponents: Sendable {
     let state: FlowState
     let keys: FlowKeys
     let slots: FlowSlots
     let parking: Parking
-    let followers: Followers
+    let followers: DuplicateResults
 
     init(_ resources: EngineResources) {
         let site = resources.site
@@ -12,7 +12,7 @@ struct FlowParts: Sendable {
         keys = FlowKeys(site, python: resources.pythonHost)
         slots = FlowSlots(site, state, resources.pool, resources.broker, site.celery.troubles)
         parking = Parking(resources, state, slots)
-        followers = Followers(site, state, python: resources.pythonHost)
+        followers = DuplicateResults(site, state, python: resources.pythonHost)
     }
 
     func gates(_ revocations: Revocations, _ broker: BrokerSide, _ clock: any EngineClock) -> [any Gate] {
@@ -21,7 +21,7 @@ struct FlowParts: Sendable {
             DebounceGate(flow: state, keys: keys, followers: followers, revocations: revocations, clock: clock),
             UniqueGate(flow: state, keys: keys, followers: followers, revocations: revocations, clock: clock),
             ConcurrencyGate(flow: state, keys: keys, broker: broker, clock: clock),
-            WatchGate(flow: state),
+            CrashWatchGate(flow: state),
         ]
     }
 }

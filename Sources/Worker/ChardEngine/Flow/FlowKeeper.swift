@@ -8,12 +8,12 @@ import Synchronization
 /// waits whom nobody has called.
 package final class FlowKeeper: EngineComponent {
     package let resources: EngineResources
-    private let parts: FlowParts
+    private let parts: FlowComponents
     private let runs: Runs
     /// Since when leases have been renewed without a failure; before that, live runs may seem dead.
     private let healthySince = Mutex<MonotonicTime?>(nil)
 
-    init(_ runs: Runs, _ parts: FlowParts) { (resources, self.runs, self.parts) = (runs.resources, runs, parts) }
+    init(_ runs: Runs, _ parts: FlowComponents) { (resources, self.runs, self.parts) = (runs.resources, runs, parts) }
 
     private var gate: FlowState { parts.state }
 
@@ -56,7 +56,7 @@ package final class FlowKeeper: EngineComponent {
             try await notifyOrphans(store)
             return nil
         }
-        let check = FollowerCheck(store: store, followers: parts.followers)
+        let check = DuplicateResultPoller(store: store, followers: parts.followers)
         let duplicates = BackgroundLoop(
             "checking the results that duplicates wait for",
             every: .seconds(3),
@@ -165,7 +165,9 @@ package final class FlowKeeper: EngineComponent {
             for text in lapsed {
                 if let run = WatchedRun(text) {
                     let known = lane.tasks[run.task]
-                    let ending = try await parts.followers.stored(run.id, known) ?? Followers.Ending(of: run.id, known)
+                    let ending =
+                        try await parts.followers.stored(run.id, known)
+                        ?? DuplicateResults.FinalState(of: run.id, known)
                     try await parts.followers.close(
                         run.id,
                         with: ending,

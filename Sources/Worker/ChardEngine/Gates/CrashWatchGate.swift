@@ -2,7 +2,7 @@ import CeleryProtocol
 
 /// Registers a run that is acknowledged early and may have followers. If its worker dies, the broker does not deliver it
 /// again, so another worker notifies them.
-struct WatchGate: Gate {
+struct CrashWatchGate: Gate {
     let flow: FlowState
 
     func applies(to run: TaskRun) -> Bool { run.holds?.isShared == true && run.known.rules.delivery == .atMostOnce }

@@ -10,7 +10,7 @@ struct DebounceGate: Gate {
 
     let flow: FlowState
     let keys: FlowKeys
-    let followers: Followers
+    let followers: DuplicateResults
     let revocations: Revocations
     let clock: any EngineClock
 

@@ -11,7 +11,7 @@ final class Gates: Sendable {
 
     init(
         _ services: TaskServices,
-        _ flow: FlowParts,
+        _ flow: FlowComponents,
         _ revocations: Revocations,
         _ rateLimits: RateLimits,
         _ held: HeldTasks,
@@ -26,7 +26,7 @@ final class Gates: Sendable {
         entry = first.compactMap { $0 } + flow.gates(revocations, broker, clock) + [rate]
         start = [
             LeaseGate(leases: leases),
-            Redelivery(runs: services.runs, revocations: revocations, workflow: services.workflow),
+            RedeliveryGate(runs: services.runs, revocations: revocations, workflow: services.workflow),
         ]
     }
 

@@ -5,7 +5,7 @@ import Logging
 import Synchronization
 
 /// What happens to a message that was delivered before: its task may have run, wholly or in part.
-struct Redelivery: EngineComponent, Gate {
+struct RedeliveryGate: EngineComponent, Gate {
     let runs: Runs
     let revocations: Revocations
     let workflow: Workflow

@@ -4,7 +4,7 @@ import CeleryProtocol
 struct UniqueGate: Gate {
     let flow: FlowState
     let keys: FlowKeys
-    let followers: Followers
+    let followers: DuplicateResults
     let revocations: Revocations
     let clock: any EngineClock
 

@@ -7,17 +7,17 @@ import Synchronization
 ///
 /// `settle` does what must be durable before the message is acknowledged. `release` always follows, exactly once, and
 /// frees everything that is left. What a crash leaves behind expires after `HoldLimits.lease`.
-final class HoldRelease: EngineComponent {
+final class HoldReleaser: EngineComponent {
     /// What becomes of the task.
-    enum Fate: Sendable {
+    enum Disposition: Sendable {
         /// Its message comes back without having run to its end.
         case waiting
         case retrying(after: Duration)
         /// It goes to a delay queue until its ETA.
         case postponed(for: Duration)
-        case finished(Followers.Ending)
+        case finished(DuplicateResults.FinalState)
         /// It was revoked, expired or dead-lettered.
-        case refused(Followers.Ending)
+        case refused(DuplicateResults.FinalState)
         /// It follows a duplicate.
         case dropped
         /// This message was a copy.
@@ -30,9 +30,9 @@ final class HoldRelease: EngineComponent {
     private let keys: FlowKeys
     private let slots: FlowSlots
     private let parking: Parking
-    private let followers: Followers
+    private let followers: DuplicateResults
 
-    init(_ resources: EngineResources, _ flow: FlowParts) {
+    init(_ resources: EngineResources, _ flow: FlowComponents) {
         (self.resources, pool) = (resources, resources.pool)
         (self.flow, keys, slots, parking, followers) = (flow.state, flow.keys, flow.slots, flow.parking, flow.followers)
     }
@@ -83,10 +83,14 @@ final class HoldRelease: EngineComponent {
     /// The same as `settle(_:as:isOnlyCopy:)`, for a task that has run.
     func settle(_ run: TaskRun, after report: RunReport, _ plan: SettlementPlan) async -> Bool {
         guard run.holds?.isShared == true else { return true }
-        return await settle(run, as: fate(report, plan, run), isOnlyCopy: run.known.rules.delivery == .atMostOnce)
+        return await settle(
+            run,
+            as: disposition(report, plan, run),
+            isOnlyCopy: run.known.rules.delivery == .atMostOnce
+        )
     }
 
-    private func fate(_ report: RunReport, _ plan: SettlementPlan, _ run: TaskRun) -> Fate {
+    private func disposition(_ report: RunReport, _ plan: SettlementPlan, _ run: TaskRun) -> Disposition {
         let (outcome, delivery) = (report.outcome, run.known.rules.delivery)
         if let delay = outcome.retryDelay { return .retrying(after: delay) }
         // The broker redelivers a message that is requeued or not acknowledged.
@@ -95,30 +99,33 @@ final class HoldRelease: EngineComponent {
         let full = SettlementPlan(outcome, delivery: delivery, ignoresResult: false, keepsRejected: false)
         let document = report.record == nil ? ResultDocuments(site: site).document(full, run) : nil
         let final = document.flatMap { $0.status.isReady ? $0 : nil }
-        return .finished(Followers.Ending(of: run.message.id, run.known, final, succeeded: outcome.isSuccess))
+        return .finished(
+            DuplicateResults.FinalState(of: run.message.id, run.known, final, succeeded: outcome.isSuccess)
+        )
     }
 
     /// Ends the task's claim and notifies its followers.
     ///
     /// - Returns: False if the message went back to the broker before that was done.
-    func settle(_ run: TaskRun, as fate: Fate, isOnlyCopy: Bool = false) async -> Bool {
+    func settle(_ run: TaskRun, as disposition: Disposition, isOnlyCopy: Bool = false) async -> Bool {
         guard let store = flow.store, let holds = run.holds, holds.isShared else { return true }
-        switch fate {
+        switch disposition {
         case .waiting where holds.current.claim == nil: return true
         case .dropped, .postponed: guard run.mayHaveWaitingClaim else { return true }
         default: break
         }
         return await pool.runners.uncancelled { [self] in
             await repeater.untilDone(run.delivery, isOnlyCopy, "releasing the claim of \(run.message.label)") {
-                try await self.settle(run, holds, fate, store)
+                try await self.settle(run, holds, disposition, store)
                 holds.update { $0.claim = nil }
             }
         }
     }
 
-    private func settle(_ run: TaskRun, _ holds: Holds, _ fate: Fate, _ store: any HoldStore) async throws {
+    private func settle(_ run: TaskRun, _ holds: Holds, _ disposition: Disposition, _ store: any HoldStore) async throws
+    {
         let (held, message) = (holds.current.claim, run.message)
-        switch fate {
+        switch disposition {
         case .waiting:
             if let held { try await requeue(held, delay: .zero, store) }
         case .retrying(let delay):

@@ -1,7 +1,7 @@
 import CeleryProtocol
 import Synchronization
 
-/// What a message holds in the `HoldStore`. Gates add to it, and only `HoldRelease` takes from it.
+/// What a message holds in the `HoldStore`. Gates add to it, and only `HoldReleaser` takes from it.
 final class Holds: Sendable {
     struct Slot: Sendable, Hashable {
         var token: String

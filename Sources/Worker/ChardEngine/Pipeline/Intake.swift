@@ -6,8 +6,8 @@ import Synchronization
 
 /// The life of a message, from the runner that took it to its settlement. Read this first.
 ///
-/// A message passes the gates, runs and is settled, or a gate's verdict sends it to `Departures`. Both ways end in
-/// `HoldRelease.release`.
+/// A message passes the gates, runs and is settled, or a gate's verdict sends it to `VerdictHandler`. Both ways end in
+/// `HoldReleaser.release`.
 package final class Intake: WorkerPart {
     package let site: WorkerSite
     let parts: Parts
@@ -20,7 +20,7 @@ package final class Intake: WorkerPart {
         let parking: Parking
         let leases: TaskLeases
         let gates: Gates
-        let departures: Departures
+        let verdicts: VerdictHandler
         let runs: Runs
         let runners: TaskRunners
         let settlement: Settlement
@@ -49,7 +49,7 @@ package final class Intake: WorkerPart {
         var delivery = Delivery(entry, lane: parts.pool.lanes[index])
         task.current = nil
         // What came over a connection that is gone, the broker delivers again.
-        guard delivery.isCurrent else { return await parts.departures.leave(delivery, nil, refusal: nil) }
+        guard delivery.isCurrent else { return await parts.verdicts.handle(delivery, nil, refusal: nil) }
         let message: TaskMessage
         do throws(MessageError) {
             message = if let decoded = entry.message { decoded } else { try site.decode(delivery) }
@@ -58,11 +58,11 @@ package final class Intake: WorkerPart {
             if lacksKey, await KeyWait(resources: parts.runs.resources).untilKeyArrives(for: delivery) {
                 return await handle(entry, lane: index, in: task)
             }
-            return await parts.departures.leave(delivery, nil, refusal: .undecodable(error))
+            return await parts.verdicts.handle(delivery, nil, refusal: .undecodable(error))
         }
         let known = parts.overrides.applied(to: delivery.lane.task(named: message.task))
         let holds = parts.flow.holds(of: delivery, message, known)
-        guard let known else { return await parts.departures.leave(delivery, holds, refusal: .unknownTask(message)) }
+        guard let known else { return await parts.verdicts.handle(delivery, holds, refusal: .unknownTask(message)) }
         if known.rules.isLeased { delivery = parts.leases.leasable(delivery, message) }
         let run = TaskRun(delivery: delivery, message: message, known: known, holds: holds)
         if !parts.gates.mayApply(to: run) {
@@ -88,7 +88,7 @@ package final class Intake: WorkerPart {
         run.pause()
         let verdict = await verdict(of: parts.gates.entry, run)
         guard case .pass = verdict else {
-            await parts.departures.leave(run, verdict)
+            await parts.verdicts.handle(run, verdict)
             return false
         }
         enter(run, in: task)
@@ -96,7 +96,7 @@ package final class Intake: WorkerPart {
             let mayStart = await parts.pool.runners.uncancelled { [self] in
                 let verdict = await self.verdict(of: parts.gates.start, run)
                 if case .pass = verdict { return true }
-                await parts.departures.leave(run, verdict)
+                await parts.verdicts.handle(run, verdict)
                 return false
             }
             guard mayStart else { return false }

@@ -42,7 +42,7 @@ package final class Pipeline: EngineComponent {
         celery.registerExternalTasks()
         let site = try WorkerSite(celery: celery, configuration: configuration, nodename: nodename, logger: logger)
         resources = EngineResources(site, observers, embedding: embedding)
-        let flowParts = FlowParts(resources)
+        let flowParts = FlowComponents(resources)
         runs = Runs(resources, flowParts)
         flow = FlowKeeper(runs, flowParts)
         services = TaskServices(runs, roster: observers.roster)
@@ -53,7 +53,7 @@ package final class Pipeline: EngineComponent {
 
         let (runners, results) = (TaskRunners(services), ResultWriter(services, leases))
         settlement = Settlement(services, FollowUps(services, runners, postponement), results)
-        let (refusals, parking) = (Refusals(runs: runs, results: results), flowParts.parking)
+        let (refusals, parking) = (RefusalHandler(runs: runs, results: results), flowParts.parking)
         let parts = Intake.Parts(
             pool: resources.pool,
             overrides: overrides,
@@ -61,7 +61,7 @@ package final class Pipeline: EngineComponent {
             parking: parking,
             leases: leases,
             gates: Gates(services, flowParts, revocations, rateLimits, postponement.held, leases),
-            departures: Departures(runs: runs, refusals: refusals, postponement: postponement, parking: parking),
+            verdicts: VerdictHandler(runs: runs, refusals: refusals, postponement: postponement, parking: parking),
             runs: runs,
             runners: runners,
             settlement: settlement,

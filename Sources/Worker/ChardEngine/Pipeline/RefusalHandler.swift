@@ -5,14 +5,14 @@ import Synchronization
 
 /// Turns messages away that will not be run: tells their sender, keeps them where somebody can look at them, and answers the
 /// broker.
-struct Refusals: EngineComponent {
+struct RefusalHandler: EngineComponent {
     let runs: Runs
     let results: ResultWriter
     var resources: EngineResources { runs.resources }
 
     /// - Parameter run: Nil if the message names no task of this worker.
     func refuse(_ delivery: Delivery, _ refusal: Admission.Refusal, run: TaskRun?) async {
-        let (isKept, python) = (delivery.lane.queue.deadLetter, PythonEndings(resources))
+        let (isKept, python) = (delivery.lane.queue.deadLetter, PythonFailureHandler(resources))
         runs.totals.turnedAway.add(1, ordering: .relaxed)
         let line = refusal.line(isKept: isKept)
         // The app's log handlers, such as Sentry's, get errors as they do under Celery.
@@ -45,8 +45,11 @@ struct Refusals: EngineComponent {
         }
         // A dropped duplicate has no state of its own, and its followers follow the original.
         if let run {
-            let fate = document.map { HoldRelease.Fate.refused(Followers.Ending(of: $0.taskID, run.known, $0)) }
-            guard await runs.release.settle(run, as: fate ?? (refusal.isUntrusted ? .discarded : .dropped)) else {
+            let disposition = document.map {
+                HoldReleaser.Disposition.refused(DuplicateResults.FinalState(of: $0.taskID, run.known, $0))
+            }
+            guard await runs.release.settle(run, as: disposition ?? (refusal.isUntrusted ? .discarded : .dropped))
+            else {
                 return
             }
         }

@@ -3,7 +3,7 @@ import ChardIO
 import Synchronization
 
 /// Repeats what a server refuses, until it is done.
-struct Repeater: Sendable {
+struct Retrier: Sendable {
     let pool: WorkerPool
     let troubles: Troubles
 

@@ -12,11 +12,11 @@ package final class Runs: EngineComponent {
     package let totals = WorkerTotals()
     /// Whether the program has a tracer; without one no run pays for traces.
     package let isTraced = !(InstrumentationSystem.instrument is NoOpInstrument)
-    let release: HoldRelease
+    let release: HoldReleaser
 
-    init(_ resources: EngineResources, _ flow: FlowParts) {
+    init(_ resources: EngineResources, _ flow: FlowComponents) {
         self.resources = resources
-        release = HoldRelease(resources, flow)
+        release = HoldReleaser(resources, flow)
         stuck = StuckRuns(logger: resources.site.logger)
     }
 

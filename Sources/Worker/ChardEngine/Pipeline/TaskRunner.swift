@@ -51,7 +51,7 @@ struct TaskRunners: Sendable {
         let executor: (any PythonExecutor)? =
             embedding?.python ?? services.python.map { PythonPoolExecutor($0, services) }
         python = executor.flatMap { executor in
-            PythonEndings(services.resources).map { PythonRunner(executor, $0, start) }
+            PythonFailureHandler(services.resources).map { PythonRunner(executor, $0, start) }
         }
     }
 

@@ -4,26 +4,26 @@ import OrderedCollections
 import Synchronization
 
 /// The one way out for a message that does not run now. `Settlement` is the one for a message that has run.
-struct Departures: EngineComponent {
+struct VerdictHandler: EngineComponent {
     let runs: Runs
-    let refusals: Refusals
+    let refusals: RefusalHandler
     let postponement: Postponement
     let parking: Parking
     var resources: EngineResources { runs.resources }
-    private var release: HoldRelease { runs.release }
+    private var release: HoldReleaser { runs.release }
 
     /// For a message that names no task of this worker, or whose connection is gone.
-    func leave(_ delivery: Delivery, _ holds: Holds?, refusal: Admission.Refusal?) async {
+    func handle(_ delivery: Delivery, _ holds: Holds?, refusal: Admission.Refusal?) async {
         parking.releasePlace(of: delivery)
         if let refusal { await refusals.refuse(delivery, refusal, run: nil) }
         release.release(delivery, holds)
     }
 
-    func leave(_ run: TaskRun, _ verdict: Verdict) async {
+    func handle(_ run: TaskRun, _ verdict: Verdict) async {
         // Shutdown waits for messages that have no slot any more and are not acknowledged yet.
         broker.movingCount.add(1, ordering: .relaxed)
         defer { broker.movingCount.subtract(1, ordering: .releasing) }
-        await whileHolding(run, verdict)
+        await handleWithSlots(run, verdict)
         // A partition's next message must not start while this one waits.
         var keepsPlace = false
         if case .wait(.here) = verdict, run.delivery.lane.isPartition { keepsPlace = true }
@@ -43,7 +43,7 @@ struct Departures: EngineComponent {
     }
 
     /// The steps that must be done before the next task may have this one's slots.
-    private func whileHolding(_ run: TaskRun, _ verdict: Verdict) async {
+    private func handleWithSlots(_ run: TaskRun, _ verdict: Verdict) async {
         if case .wait(.parked(let line, let limit)) = verdict {
             _ = await release.settle(run, as: .waiting)
             await celery.note(run.message, in: .holdingQueue, for: .seconds(90 * 86_400))

@@ -78,7 +78,7 @@ final class PythonCalls: Sendable {
         let run = context.run
         state.withLock { $0.elapsed = $0.elapsed ?? run.elapsed(at: .now) }
         run.pause()
-        context.services.celery.troubles.note(PythonEndings.storing, BackendUnavailable(description: reason))
+        context.services.celery.troubles.note(PythonFailureHandler.storing, BackendUnavailable(description: reason))
     }
 
     private func resumeAfterBackend() {

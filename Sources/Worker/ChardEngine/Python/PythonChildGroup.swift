@@ -3,7 +3,7 @@ import DequeModule
 import Synchronization
 
 /// The children of one role, and the jobs that wait for them. Decides only; ``PythonPool`` acts.
-struct PythonCrew {
+struct PythonChildGroup {
     struct Child {
         let id: Int
         let fork: Fork
@@ -27,17 +27,17 @@ struct PythonCrew {
     /// Whether a child runs one job at a time.
     let isExclusive: Bool
     /// How many jobs may run in all.
-    let mostJobs: Int
+    let maxJobs: Int
     /// Whether jobs wait, because the app is starting or stopping.
     var isHeld = true
     var children: [Child] = []
     var waiting: Deque<PythonJob> = []
     private(set) var running = 0
 
-    init(size: Int, isExclusive: Bool, mostJobs: Int = .max) {
+    init(size: Int, isExclusive: Bool, maxJobs: Int = .max) {
         self.size = size
         self.isExclusive = isExclusive
-        self.mostJobs = mostJobs
+        self.maxJobs = maxJobs
     }
 
     var activeCount: Int { children.count { !$0.isRetiring } }
@@ -55,7 +55,7 @@ struct PythonCrew {
 
     /// Gives the first waiting job to the child with the fewest jobs, if one can take it.
     mutating func assignNext() -> (PythonJob, Fork)? {
-        guard !waiting.isEmpty, !isHeld, running < mostJobs, let position = leastBusy else { return nil }
+        guard !waiting.isEmpty, !isHeld, running < maxJobs, let position = leastBusy else { return nil }
         let job = waiting.removeFirst()
         children[position].jobs[job.number] = job
         running += 1

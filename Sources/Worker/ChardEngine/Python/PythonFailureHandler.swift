@@ -7,14 +7,14 @@ import Synchronization
 /// Ends the Python tasks that no child has ended: those that were killed, revoked or refused.
 ///
 /// The app's main process stores their state through the app's backend and runs their handlers, signals and errbacks.
-struct PythonEndings: EngineComponent {
+struct PythonFailureHandler: EngineComponent {
     let resources: EngineResources
     let host: any PythonHost
 
     static let storing = "storing a task's state in the app's backend"
     /// About five minutes, unless it is an outage. The backend may reject one message for good, and that must not hold
     /// a slot for ever.
-    private static let mostAttempts = 35
+    private static let maxAttempts = 35
 
     /// Nil unless the worker runs a Python app.
     init?(_ resources: EngineResources) {
@@ -53,11 +53,11 @@ struct PythonEndings: EngineComponent {
         _ run: TaskRun,
         _ name: String,
         _ arguments: CeleryMap,
-        as kind: PythonEnd.Kind
+        as kind: PythonJobResult.Kind
     ) async -> RunReport? {
         let isLate = run.known.rules.delivery == .atLeastOnce
         let arguments = arguments.merging(["late": .bool(isLate)]) { $1 }
-        let fallback = PythonEnd(kind, text: name)
+        let fallback = PythonJobResult(kind, text: name)
         return await request(name, arguments, run.delivery, run.message, isOnlyCopy: !isLate, fallback: fallback)?
             .report
     }
@@ -91,7 +91,7 @@ struct PythonEndings: EngineComponent {
             arguments["task_id"] = refusal.sender.map { .string($0.id) } ?? .null
             arguments["stores"] = .bool(stores)
         }
-        let failed = PythonEnd(.failed)
+        let failed = PythonJobResult(.failed)
         return await request(name, arguments, delivery, refusal.message, isOnlyCopy: false, fallback: failed) != nil
     }
 
@@ -102,8 +102,8 @@ struct PythonEndings: EngineComponent {
         _ delivery: Delivery,
         _ message: TaskMessage?,
         isOnlyCopy: Bool,
-        fallback: PythonEnd
-    ) async -> PythonEnd? {
+        fallback: PythonJobResult
+    ) async -> PythonJobResult? {
         let progress = Mutex((attempts: 0, end: fallback))
         let what = Self.storing
         let isDone = await pool.runners.uncancelled {
@@ -117,7 +117,7 @@ struct PythonEndings: EngineComponent {
                         progress.attempts += 1
                         return progress.attempts
                     }
-                    if error.isTransient, attempts < Self.mostAttempts { throw error }
+                    if error.isTransient, attempts < Self.maxAttempts { throw error }
                     logger.error("\(what): \(error); its caller may not be notified")
                 }
             }

@@ -32,7 +32,7 @@ package struct PythonHelper: Sendable {
         _ name: String,
         _ arguments: CeleryMap = [:],
         about message: PythonMessage? = nil
-    ) async throws(Failure) -> PythonEnd {
+    ) async throws(Failure) -> PythonJobResult {
         let watchdog = Watchdog(name)
         let job = PythonJob(.helper, in: pool, observer: watchdog) { number in
             PythonFrame.order(.request, job: number, body: message?.body ?? []) { json in
@@ -43,9 +43,9 @@ package struct PythonHelper: Sendable {
                 json.append(UInt8(ascii: "]"))
             }
         }
-        let ending = await pool.perform(job)
+        let completion = await pool.perform(job)
         watchdog.cancel()
-        switch ending {
+        switch completion {
         case .reported(let end) where end.kind == .unstored:
             throw Failure(description: end.text, isTransient: true, isOutage: end.answer == .requeue)
         case .reported(let end): return end

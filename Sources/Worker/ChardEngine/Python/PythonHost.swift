@@ -11,7 +11,7 @@ protocol PythonHost: Sendable {
         _ name: String,
         _ arguments: CeleryMap,
         about message: PythonMessage?
-    ) async throws(PythonHelper.Failure) -> PythonEnd
+    ) async throws(PythonHelper.Failure) -> PythonJobResult
     func logError(_ line: String) async -> Bool
     func copyResult(of task: String, from id: String, to other: String) async throws
     func finalState(of id: String, task: String) async throws -> TaskState?
@@ -34,7 +34,7 @@ protocol PythonExecutor: Sendable {
 
 /// How a task's code has stopped in Python.
 enum PythonTaskExit: Sendable {
-    case reported(PythonEnd)
+    case reported(PythonJobResult)
     /// Its process has exited. The text is that of Celery's `WorkerLostError`.
     case lost(String)
     /// Another worker has taken over its session.

@@ -16,8 +16,8 @@ enum PythonRole: UInt32, CaseIterable {
 
 /// A task or a request for the helper, from the time it waits for a child until the child has reported its end.
 final class PythonJob: Sendable {
-    enum Ending: Sendable {
-        case reported(PythonEnd)
+    enum Completion: Sendable {
+        case reported(PythonJobResult)
         /// The child exited under the job.
         case lost(String)
         /// No child has had it.
@@ -33,7 +33,7 @@ final class PythonJob: Sendable {
     }
 
     struct State {
-        var continuation: CheckedContinuation<Ending, Never>?
+        var continuation: CheckedContinuation<Completion, Never>?
         /// Set when a child has the job.
         var fork: Fork?
         /// Whether its run was settled while the child still works on it.
@@ -70,11 +70,11 @@ final class PythonJob: Sendable {
     var fork: Fork? { state.withLock(\.fork) }
 
     /// Resumes the waiter, once.
-    func finish(_ ending: Ending) {
+    func finish(_ completion: Completion) {
         state.withLock { state in
             defer { state.continuation = nil }
             return state.continuation
-        }?.resume(returning: ending)
+        }?.resume(returning: completion)
     }
 
     /// Passes on why the run was stopped. The task may still handle a soft limit and return a result.

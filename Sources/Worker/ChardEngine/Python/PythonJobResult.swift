@@ -2,7 +2,7 @@ import CeleryProtocol
 import ChardIO
 
 /// The frame in which Python reports the end of a job. Outside this folder it is a ``RunReport``.
-package struct PythonEnd: Sendable {
+package struct PythonJobResult: Sendable {
     enum Kind: UInt8 {
         case succeeded = 1
         case failed

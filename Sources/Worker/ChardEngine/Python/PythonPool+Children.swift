@@ -6,7 +6,7 @@ import Synchronization
 /// Starts and replaces the children.
 extension PythonPool {
     /// More fork orders could fill the main process's socket.
-    private static let mostStarting = 64
+    private static let maxStarting = 64
 
     /// Replaces the children of the prefork pool, each when it is idle.
     package func restartChildren() {
@@ -37,7 +37,7 @@ extension PythonPool {
             for role in PythonRole.allCases { startMissing(role, &state) }
             // A blocked main process would never start, or end, anything but the children that already run.
             let running = (state[.tasks].children + state[.asyncTasks].children).filter { $0.fork.pid != nil }
-            let served = state.crews.flatMap(\.children).filter { !$0.main.state.withLock(\.isStuck) }
+            let served = state.groups.flatMap(\.children).filter { !$0.main.state.withLock(\.isStuck) }
             let used = (running + served).map(\.main)
             return (finished, state.oldMains.filter { old in !used.contains { $0 === old } })
         }
@@ -48,7 +48,7 @@ extension PythonPool {
         }
     }
 
-    private func killIfSlow(_ child: PythonCrew.Child) async {
+    private func killIfSlow(_ child: PythonChildGroup.Child) async {
         guard kind.forks else { return }
         let hasTasks = !child.jobs.isEmpty
         try? await Task.sleep(for: hasTasks ? Self.exitLimit : Self.handlerLimit)
@@ -74,7 +74,7 @@ extension PythonPool {
             MonotonicTime.now >= state.nextStart
         else { return }
         let starting = state[role].children.count { !$0.isReady }
-        for _ in 0..<max(0, min(state[role].size - state[role].activeCount, Self.mostStarting - starting)) {
+        for _ in 0..<max(0, min(state[role].size - state[role].activeCount, Self.maxStarting - starting)) {
             state.lastChild += 1
             let (id, index) = (state.lastChild, state[role].freeIndex)
             let callbacks = ForkServer.Callbacks(
@@ -83,7 +83,7 @@ extension PythonPool {
             )
             do {
                 let fork = try main.loader.server.fork(UInt32(index) << 8 | role.rawValue, callbacks)
-                state[role].children.append(PythonCrew.Child(id: id, fork: fork, main: main, index: index))
+                state[role].children.append(PythonChildGroup.Child(id: id, fork: fork, main: main, index: index))
                 if role != .helper { reportIfSlow(id, role) }
             } catch {
                 logger.error("\(error); trying again")
@@ -121,12 +121,12 @@ extension PythonPool {
             if let position = state[role].position(of: id) { state[role].children[position].isReady = true }
             if role == .tasks { state.failedStarts = 0 }
         }
-        handOut(role)
+        dispatch(role)
         maintain()
     }
 
     private func exited(_ id: Int, _ role: PythonRole, _ end: FramedChild.End) {
-        let (child, isStopped) = state.withLock { state -> (PythonCrew.Child?, Bool) in
+        let (child, isStopped) = state.withLock { state -> (PythonChildGroup.Child?, Bool) in
             guard let position = state[role].position(of: id) else { return (nil, state.isStopped) }
             let child = state[role].removeChild(at: position)
             if !child.isRetiring, role != .helper { state.counts.lost += 1 }
@@ -146,7 +146,7 @@ extension PythonPool {
         }
         for job in child.jobs.values { job.finish(.lost(status)) }
         maintain()
-        handOut(role)
+        dispatch(role)
     }
 
     // MARK: Looking
@@ -156,7 +156,7 @@ extension PythonPool {
         state.withLock { state in
             if state.isDraining { return nil }
             if state.main == nil { return "the app is reloading; check the log if this persists" }
-            if state.crews.allSatisfy(\.isServing) {
+            if state.groups.allSatisfy(\.isServing) {
                 return state[.helper].isHeld ? "the app's bootsteps and worker_ready receivers have not finished" : nil
             }
             return state.failedStarts > 0
@@ -166,7 +166,7 @@ extension PythonPool {
     }
 
     /// Whether every kind of task has a child.
-    package var hasChildren: Bool { state.withLock { $0.crews.allSatisfy(\.isServing) } }
+    package var hasChildren: Bool { state.withLock { $0.groups.allSatisfy(\.isServing) } }
 
     /// Whether the missing children are expected to become ready.
     package var isStarting: Bool { state.withLock { $0.main != nil && $0.failedStarts == 0 } }

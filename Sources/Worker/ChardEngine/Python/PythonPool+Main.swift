@@ -131,7 +131,7 @@ extension PythonPool {
             state.withLock { state in
                 for role in PythonRole.allCases where state.main === main { state[role].isHeld = false }
             }
-            for role in PythonRole.allCases { handOut(role) }
+            for role in PythonRole.allCases { dispatch(role) }
         case "stopping":
             main.state.withLock { $0.isStopping = true }
             guard isCurrent else { break }

@@ -77,7 +77,7 @@ extension PythonPool {
         let (loaders, jobs) = state.withLock { state in
             (state.isStopped, state.isKilled, state.host) = (true, true, nil)
             defer { for role in PythonRole.allCases { state[role].waiting = [] } }
-            return (state.oldMains.map(\.loader) + [state.main?.loader ?? app.loader], state.crews.flatMap(\.waiting))
+            return (state.oldMains.map(\.loader) + [state.main?.loader ?? app.loader], state.groups.flatMap(\.waiting))
         }
         for loader in loaders { loader.server.kill() }
         for job in jobs { job.finish(.withdrawn) }

@@ -12,7 +12,7 @@ import Synchronization
 package final class PythonPool: Sendable {
     struct State {
         /// By the raw value of their role.
-        var crews: [PythonCrew]
+        var groups: [PythonChildGroup]
         /// Nil while it is being replaced.
         var main: PythonMainProcess?
         /// Main processes of older code that have not exited.
@@ -30,9 +30,9 @@ package final class PythonPool: Sendable {
         var nextStart = MonotonicTime(nanoseconds: 0)
         var counts = ProcessPoolCounts()
 
-        subscript(role: PythonRole) -> PythonCrew {
-            _read { yield crews[Int(role.rawValue)] }
-            _modify { yield &crews[Int(role.rawValue)] }
+        subscript(role: PythonRole) -> PythonChildGroup {
+            _read { yield groups[Int(role.rawValue)] }
+            _modify { yield &groups[Int(role.rawValue)] }
         }
     }
 
@@ -57,18 +57,22 @@ package final class PythonPool: Sendable {
         self.logger = logger
         let loops = kind.forks ? min(size, ProcessInfo.processInfo.activeProcessorCount) : 1
         let hasAsyncTasks = python.tasks.contains { $0.asyncConcurrency != nil }
-        let crews = [
-            PythonCrew(size: kind.forks ? size : 1, isExclusive: kind.runsOneTaskPerChild),
-            PythonCrew(size: hasAsyncTasks ? loops : 0, isExclusive: false, mostJobs: app.manifest.asyncConcurrency),
-            PythonCrew(size: 1, isExclusive: true),
+        let groups = [
+            PythonChildGroup(size: kind.forks ? size : 1, isExclusive: kind.runsOneTaskPerChild),
+            PythonChildGroup(
+                size: hasAsyncTasks ? loops : 0,
+                isExclusive: false,
+                maxJobs: app.manifest.asyncConcurrency
+            ),
+            PythonChildGroup(size: 1, isExclusive: true),
         ]
-        state = Mutex(State(crews: crews))
+        state = Mutex(State(groups: groups))
     }
 
     func takeJobNumber() -> UInt32 { lastJob.wrappingAdd(1, ordering: .relaxed).newValue }
 
     /// Waits for a child, and then for the end of the job.
-    func perform(_ job: PythonJob) async -> PythonJob.Ending {
+    func perform(_ job: PythonJob) async -> PythonJob.Completion {
         await withCheckedContinuation { continuation in
             job.state.withLock { $0.continuation = continuation }
             let (next, isRefused) = state.withLock { state -> ((PythonJob, Fork)?, Bool) in
@@ -81,7 +85,7 @@ package final class PythonPool: Sendable {
         }
     }
 
-    func handOut(_ role: PythonRole) {
+    func dispatch(_ role: PythonRole) {
         while let (job, fork) = state.withLock({ $0[role].assignNext() }) { begin(job, on: fork) }
     }
 
@@ -142,7 +146,7 @@ package final class PythonPool: Sendable {
         maintain()
         Task { [self] in
             try? await Task.sleep(for: Self.exitLimit)
-            giveUp(job)
+            killAbandoned(job)
         }
     }
 
@@ -164,7 +168,7 @@ package final class PythonPool: Sendable {
     }
 
     /// An abandoned job is still running: its child is killed once no other job needs it.
-    private func giveUp(_ job: PythonJob) {
+    private func killAbandoned(_ job: PythonJob) {
         let found = state.withLock { state -> (fork: Fork, isExclusive: Bool)? in
             guard let position = state[job.role].position(of: job) else { return nil }
             if kind.forks { state[job.role].children[position].isRetiring = true }
@@ -204,7 +208,7 @@ package final class PythonPool: Sendable {
             return Array(state[.tasks].waiting) + state[.asyncTasks].waiting
         }
         for job in jobs { job.finish(.withdrawn) }
-        handOut(.helper)
+        dispatch(.helper)
     }
 
     // MARK: Reports of children
@@ -217,7 +221,7 @@ package final class PythonPool: Sendable {
         switch report {
         case .ready: becameReady(id, role)
         case .end:
-            guard let end = PythonEnd(&frame) else { return discard(id, role) }
+            guard let end = PythonJobResult(&frame) else { return discard(id, role) }
             ended(number, as: end, in: id, role)
         case .call:
             let job = state.withLock { state in
@@ -228,7 +232,7 @@ package final class PythonPool: Sendable {
         }
     }
 
-    private func ended(_ number: UInt32, as end: PythonEnd, in id: Int, _ role: PythonRole) {
+    private func ended(_ number: UInt32, as end: PythonJobResult, in id: Int, _ role: PythonRole) {
         let recycles = kind.forks && role != .helper
         let isTooLarge = recycles && exceedsMemoryLimit(id, role)
         let (job, isRetiring, next) = state.withLock { state -> (PythonJob?, Bool, (PythonJob, Fork)?) in
@@ -249,7 +253,7 @@ package final class PythonPool: Sendable {
         }
         job?.finish(.reported(end))
         if let (job, fork) = next { begin(job, on: fork) }
-        if role == .asyncTasks { handOut(role) }
+        if role == .asyncTasks { dispatch(role) }
         if isRetiring { maintain() }
     }
 

@@ -44,17 +44,17 @@ final class PythonPoolExecutor: PythonExecutor {
         defer { run.attach(nil) }
         if reportsReceived { await helper.notify("received", about: message) }
         guard run.state.withLock({ $0.stop == nil }) else { return .notStarted }
-        let ending = await withTaskCancellationHandler {
+        let completion = await withTaskCancellationHandler {
             await helper.pool.perform(job)
         } onCancel: {
             interrupt(job, run)
         }
         let calls = job.state.withLock { $0.calls.take() }
         calls?.end()
-        if case .withdrawn = ending { return .notStarted }
+        if case .withdrawn = completion { return .notStarted }
         if role == .tasks { pool.countPythonTask(-1) }
         let status: String
-        switch ending {
+        switch completion {
         case .withdrawn: return .notStarted
         case .reported(let end) where end.kind != .exited: return .reported(end)
         case .reported(let end): status = end.text

@@ -5,17 +5,17 @@ import Synchronization
 /// Runs the tasks of the Python app. Celery's own code stores their states and continues their workflows.
 final class PythonRunner: TaskRunner {
     private let executor: any PythonExecutor
-    private let endings: PythonEndings
+    private let failures: PythonFailureHandler
     private let start: RunStart
     private let sharesBackend: Bool
     /// Made once, because every task needs it.
     private let begin: @Sendable (TaskRun) -> Void
 
-    init(_ executor: any PythonExecutor, _ endings: PythonEndings, _ start: RunStart) {
+    init(_ executor: any PythonExecutor, _ failures: PythonFailureHandler, _ start: RunStart) {
         self.executor = executor
-        self.endings = endings
+        self.failures = failures
         self.start = start
-        sharesBackend = endings.host.sharesBackend
+        sharesBackend = failures.host.sharesBackend
         begin = { run in
             run.begin()
             start.announce(run)
@@ -39,7 +39,7 @@ final class PythonRunner: TaskRunner {
         }
     }
 
-    func record(_ outcome: Outcome, of run: TaskRun) async -> RunReport? { await endings.record(outcome, of: run) }
+    func record(_ outcome: Outcome, of run: TaskRun) async -> RunReport? { await failures.record(outcome, of: run) }
 
     private func flags(of run: TaskRun) -> PythonFrame.Flags {
         var flags: PythonFrame.Flags = []

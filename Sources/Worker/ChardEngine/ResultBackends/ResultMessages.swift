@@ -4,7 +4,7 @@ import CeleryProtocol
 struct ResultMessages: Sendable {
     /// Nil unless the backend is `rpc://`.
     let rpc: RPCResults?
-    let repeater: Repeater
+    let repeater: Retrier
 
     /// Sends a state to the sender of a message; nothing unless the backend is `rpc://`.
     func send(

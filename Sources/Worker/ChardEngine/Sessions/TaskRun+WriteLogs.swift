@@ -38,7 +38,7 @@ extension TaskRun {
         }
     }
 
-    private func retireWrites(_ repeater: Repeater) async {
+    private func retireWrites(_ repeater: Retrier) async {
         for (_, document) in state.withLock({ $0.writtenDocuments }) {
             await repeater.briefly("updating the write log of a session") {
                 try await document.storage.retire(document.writes, of: document.name)

@@ -11,7 +11,7 @@ struct Workflow: WorkerPart {
 
     var site: WorkerSite { services.site }
     var results: (any ResultStore)? { services.results }
-    private var repeater: Repeater { services.repeater }
+    private var repeater: Retrier { services.repeater }
 
     /// A planner for what a run publishes: ids that are the same when the run is repeated, and the run as the parent.
     func canvas(for message: TaskMessage) -> Canvas {
