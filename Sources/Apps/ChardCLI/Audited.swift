@@ -2,11 +2,11 @@ import CeleryWorker
 import Foundation
 
 extension Celery {
-    /// Does what changes something, and tells the monitors who did it and what came of it, for their audit logs.
+    /// Runs a change, and reports its user and outcome to the monitors' audit logs.
     ///
     /// - Parameters:
-    ///   - action: As the monitor calls it.
-    ///   - outcome: In a few words.
+    ///   - action: The monitor's name for the action.
+    ///   - outcome: A short summary of the result.
     func audited<Value>(
         _ action: String,
         _ subject: String,
@@ -29,7 +29,7 @@ extension Celery {
         }
     }
 
-    /// What was done counts also when nobody can be told: who has no monitor often has no Redis either.
+    /// A failure to report is ignored, because a setup without a monitor often has no Redis.
     func told(_ deed: Deed) async { try? await tell(deed) }
 
     static var user: String { "\(NSUserName())@\(ProcessInfo.processInfo.hostName)" }

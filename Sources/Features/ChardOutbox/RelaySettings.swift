@@ -3,7 +3,7 @@ import ChardIO
 import ChardPostgres
 import ProcessEngine
 
-/// Which database's outbox `chard relay` empties (`relay:` in queues.yaml).
+/// The settings of `chard relay` (`relay:` in queues.yaml).
 package struct RelaySettings: SettingsSection {
     package static let key = ConfigKey("relay", "The relay of the transactional outbox.", isScalar: false)
     package static let known: [ConfigKey]? = ConfigKeys.Relay.all

@@ -2,15 +2,15 @@ import CeleryProtocol
 import ChardDurableProcesses
 import ChardPostgres
 
-/// A version of a process that was published.
+/// A published version of a process.
 package struct PublishedDefinition: Sendable {
     package var name: String
     package var version: SemanticVersion
     package var publisher: String
     package var published: Timestamp
-    /// Since when no more of them start.
+    /// When it was retired.
     package var retired: Timestamp?
-    /// Processes of it that are not over.
+    /// The number of its unfinished processes.
     package var open: Int
 }
 
@@ -70,9 +70,9 @@ extension ProcessEngine {
         return try await perform(.migrate(definition, by: user), on: id)
     }
 
-    /// All that were published, by name, the latest version first.
+    /// The published definitions by name, the latest version first.
     ///
-    /// - Parameter name: nil: of all processes.
+    /// - Parameter name: nil for all names.
     package func definitions(_ name: String? = nil) async throws -> [PublishedDefinition] {
         let rows = try await readers.query(
             """
@@ -99,7 +99,7 @@ extension ProcessEngine {
         return all.sorted { ($0.name, $1.version) < ($1.name, $0.version) }
     }
 
-    /// From now on none of that version starts; those that run go on. Or lets them start again.
+    /// Prevents new starts of a version, or allows them again. Running processes continue.
     package func retire(_ name: String, _ version: SemanticVersion, isRetired: Bool = true) async throws {
         let rows = try await pool.query(
             """

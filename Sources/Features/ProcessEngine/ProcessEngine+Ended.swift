@@ -3,14 +3,14 @@ import ChardDurableProcesses
 import ChardPostgres
 
 extension ProcessEngine {
-    /// Processes that have ended since then and are no parts of others, the newest first.
+    /// The top-level processes that have ended since a time, newest first.
     ///
     /// - Parameters:
-    ///   - status: How they ended.
-    ///   - time: Since when.
-    ///   - names: Their names, with `*`; empty: all.
-    ///   - projects: Whose they are; empty: anybody's.
-    ///   - limit: How many at most.
+    ///   - status: Their final status.
+    ///   - time: The earliest end.
+    ///   - names: Name patterns with `*`. Empty for all.
+    ///   - projects: Their projects. Empty for all.
+    ///   - limit: The maximum number.
     package func ended(
         as status: ProcessState.Status,
         since time: Timestamp,

@@ -1,9 +1,9 @@
 import ChardPostgres
 
 extension ProcessEngine {
-    /// What published processes are called, in order; of very many the first.
+    /// The sorted names of published processes, up to a limit.
     package func names(limit: Int = 1000) async throws -> [String] {
-        // From one name to the next: whoever publishes each day has thousands of versions of a few.
+        // Skips from one name to the next, because each name may have thousands of versions.
         let rows = try await readers.query(
             """
             WITH RECURSIVE names (name) AS (

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardAIClients
 import ChardIO
 import ChardInference
 import ChardTenantStore

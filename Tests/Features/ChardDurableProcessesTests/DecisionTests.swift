@@ -4,7 +4,7 @@ import Testing
 
 @testable import ChardDurableProcesses
 
-/// Decisions hold for the input that they were taken for.
+/// A decision applies only to the input that it was made for.
 struct DecisionTests {
     private let steps = """
         approve: {approval: boss, when: "{{input.n}} > 1000"}
@@ -12,7 +12,7 @@ struct DecisionTests {
         ship: {task: ship, args: ["{{input.n}}"], after: charge}
         """
 
-    /// A process that waits for somebody because its step `ship` has failed.
+    /// A process that is stuck because its step `ship` has failed.
     private func stuck(_ amount: Int) throws -> TrialProcess {
         var process = try TrialProcess(steps, head: "on_failure: wait\ninput: {n: int}", input: ["n": .int(amount)])
         if amount > 1000 { try process.handle(.approve(step: "approve", by: "eve", comment: nil)) }

@@ -5,9 +5,9 @@ import Testing
 
 @testable import ChardDurableProcesses
 
-/// Random processes with random faults, held against a ledger of what is in effect.
+/// Random processes with random faults, compared with a ledger of their effects.
 struct RandomProcessTests {
-    /// `CHARD_TEST_PROCESSES` makes more of them, `CHARD_TEST_SEED` others.
+    /// `CHARD_TEST_PROCESSES` sets their number, and `CHARD_TEST_SEED` the seed.
     private static let count = Int(ProcessInfo.processInfo.environment["CHARD_TEST_PROCESSES"] ?? "") ?? 1500
     private static let seed = UInt64(ProcessInfo.processInfo.environment["CHARD_TEST_SEED"] ?? "") ?? 4711
 

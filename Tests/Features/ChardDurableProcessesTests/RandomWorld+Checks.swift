@@ -4,7 +4,7 @@ import OrderedCollections
 @testable import ChardDurableProcesses
 
 extension RandomWorld {
-    /// What is wrong once nothing happens any more.
+    /// The violated invariant, if any, once the run is idle.
     var complaint: String? {
         if let spinning { return "the timer of \(spinning) stays in the past" }
         for (id, process) in processes {

@@ -35,7 +35,7 @@ struct RandomWorld {
     private(set) var spinning: String?
     /// How many different signals of each name were sent.
     private(set) var signals: [String: Int] = [:]
-    /// What operators may still do unasked.
+    /// The remaining number of unprompted operator actions.
     var whims = 3
 
     init(seed: UInt64, isLogged: Bool = false) throws {
@@ -72,7 +72,7 @@ struct RandomWorld {
         send(.command(Self.root, .signal(name, .null, id: "\(name) \(signals[name] ?? 0)")))
     }
 
-    /// Whether a signal of that name is still on its way.
+    /// Whether a signal of that name is still in flight.
     func isSending(_ name: String) -> Bool {
         messages.contains { if case .command(_, .signal(name, _, _)) = $0.message { true } else { false } }
     }
@@ -160,7 +160,7 @@ struct RandomWorld {
         case .task(let order):
             messages.append((.task(id, order, expires: order.within.map { now + $0 } ?? .max), now + delay()))
         case .revoke(let call):
-            // A task that has begun goes on.
+            // A task that has started continues.
             messages.removeAll {
                 if case .task(id, let order, _?) = $0.message { order.call == call } else { false }
             }

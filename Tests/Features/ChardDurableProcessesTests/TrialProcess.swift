@@ -13,7 +13,7 @@ struct TrialProcess {
     /// Calls that were made and not answered yet.
     var calls: OrderedDictionary<Int, ProcessEffect> = [:]
     var others: [ProcessEffect] = []
-    /// The same process, whose values are all kept elsewhere: what follows must be the same.
+    /// The same process with all values as artifacts. It must behave identically.
     private var twin = ProcessState()
     private let shelf = FullShelf()
 
@@ -96,7 +96,7 @@ struct TrialProcess {
         return call
     }
 
-    /// Whether the events alone, and the stored form, say the same.
+    /// Whether replaying the events and reading the snapshot give the same state.
     var isRebuilt: Bool {
         let stored = events.compactMap { event, time in ProcessEvent(json: event.json).map { (event: $0, time: time) } }
         return ProcessState(replaying: stored) == state && ProcessState(json: state.json) == state
@@ -112,7 +112,7 @@ extension ProcessEffect {
     }
 }
 
-/// Keeps whatever it gets.
+/// Stores every value as an artifact.
 private final class FullShelf: ArtifactShelf {
     private var values: [CeleryValue] = []
 

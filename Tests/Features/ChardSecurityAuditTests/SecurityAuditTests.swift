@@ -15,7 +15,7 @@ struct SecurityAuditTests {
     }
 
     @Test func listedControlCommandsPass() throws {
-        #expect(try audit("control: {allow: [ping]}").messages.last?.level == .ok)
+        #expect(try audit("control: {allow: [inspect]}").messages.last?.level == .ok)
     }
 
     @Test func aKeyThatOthersCanReadIsReportedOnce() throws {

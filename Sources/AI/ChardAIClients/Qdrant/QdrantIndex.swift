@@ -1,7 +1,7 @@
 import ChardHTTP
 import Foundation
 
-/// An index of a field of the payload. Servers in strict mode, Qdrant Cloud's among them, filter by no field without one.
+/// A payload index. Servers in strict mode, such as Qdrant Cloud, filter only by indexed fields.
 struct QdrantIndex: Sendable, Hashable {
     var field: String
     var kind: String
@@ -19,7 +19,7 @@ struct QdrantIndex: Sendable, Hashable {
 }
 
 extension QdrantClient {
-    /// Runs a search, and makes the indexes that its filter needs.
+    /// Runs a search, and creates the indexes that its filter needs.
     func indexing<Value>(_ collection: String, _ search: () async throws -> Value) async throws -> Value {
         var made: Set<QdrantIndex> = []
         while true {

@@ -1,6 +1,6 @@
 import CeleryWorker
 
-/// What the tasks and commands for sessions and for agent states differ in.
+/// The differences between sessions and agent states, for their tasks and commands.
 package protocol DocumentKind: Sendable {
     /// In the names of tasks, commands and audit entries.
     static var name: String { get }

@@ -1,6 +1,6 @@
 extension EmbeddingBatcher {
-    /// The vector of a text of any length. One that the model can't take at once is halved, and its vector is the mean of
-    /// those of the halves: a search finds what stands at its end as well.
+    /// Embeds a text of any length. A text that is too long for the model is halved, and gets the mean of the
+    /// halves' vectors, so that a search also finds its end.
     func vector(ofAny text: String) async throws -> Vector {
         do {
             return try await vector(of: text)
@@ -14,7 +14,7 @@ extension EmbeddingBatcher {
         }
     }
 
-    /// Cut at the white space nearest to the middle, else between two characters; nil for a text that is short anyhow.
+    /// Splits at the whitespace nearest to the middle, or between two characters. Nil for a short text.
     static func halves(of text: String) -> (String, String)? {
         guard text.utf8.count > 64 else { return nil }
         let middle = text.index(text.startIndex, offsetBy: text.count / 2)
@@ -23,7 +23,7 @@ extension EmbeddingBatcher {
         return cut == text.startIndex ? nil : (String(text[..<cut]), String(text[cut...]))
     }
 
-    /// The direction between both vectors, as long as they are on average.
+    /// The mean direction of both vectors, scaled to their mean length.
     static func mean(_ one: [Float], _ other: [Float], share: Float) -> [Float] {
         guard one.count == other.count else { return one }
         let sum = zip(one, other).map { $0 * share + $1 * (1 - share) }

@@ -15,7 +15,7 @@ package struct Conversation: Sendable, Hashable {
         var startsTurn: Bool { messages.first?.role != .tool }
     }
 
-    /// Distinguishes it from a conversation that was started after it was deleted. Nil until the first exchange is recorded.
+    /// Distinguishes it from one started after its deletion. Nil until the first exchange is recorded.
     package var id: String?
     /// The instructions, which are sent first and never dropped.
     package var system: [ChatMessage] = []

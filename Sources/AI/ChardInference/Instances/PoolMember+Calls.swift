@@ -1,6 +1,6 @@
 import ChardAIClients
 
-/// Its calls may take minutes to begin. They end when it does not even answer its checks any more.
+/// A call may take minutes to start responding. It is cancelled if the instance fails its health checks.
 extension PoolMember: ModelServer {
     var address: String { server.address }
 
@@ -15,7 +15,7 @@ extension PoolMember: ModelServer {
                 var named = request
                 named.model = name
                 return try await self.findingCause(named) { piece in
-                    // From now on its answer tells whether it is alive, unless it may pause for a tool call.
+                    // From now on the response shows whether it is alive, unless it may pause for a tool call.
                     if request.tools.isEmpty { self.forget(call) }
                     onPiece(piece)
                 }

@@ -1,5 +1,5 @@
 extension Migration {
-    /// Since PostgreSQL 16 a user who has made a role may grant it, and yet not act as it.
+    /// Since PostgreSQL 16, the creator of a role may grant it but cannot switch to it by default.
     static let role = Migration(
         version: 5,
         name: "role",

@@ -1,6 +1,6 @@
 import ChardAIClients
 
-/// Points in parts that a server takes in one request: Qdrant up to 32 MiB, Chroma up to 40 MB.
+/// Splits points into requests that a server accepts: up to 32 MiB for Qdrant, and 40 MB for Chroma.
 struct VectorRequests: Sequence, IteratorProtocol {
     private static let mostBytes = 24 << 20
 
@@ -19,7 +19,7 @@ struct VectorRequests: Sequence, IteratorProtocol {
         return Array(rest.prefix(Swift.max(1, count)))
     }
 
-    /// As JSON, rather too much: a number takes up to 13 characters, and some characters of a text take two.
+    /// An upper estimate of the JSON: a number takes up to 13 characters, and an escaped character two.
     private static func size(of point: VectorPoint) -> Int {
         var texts = point.id.utf8.count + (point.document?.utf8.count ?? 0)
         for (key, value) in point.metadata {

@@ -1,9 +1,9 @@
 import CeleryWorker
 import ChardHTTP
 
-/// Gathers what `chard check` wants to know of Consul.
+/// The part of `chard check` for Consul.
 enum CheckConsul {
-    /// Nothing, where none is configured.
+    /// Empty if Consul is not configured.
     static func findings(_ configuration: WorkerConfiguration) async -> [SettingsCheck.Finding] {
         let settings = configuration.consul
         guard let url = settings.url else { return [] }

@@ -3,7 +3,7 @@ import CeleryWorker
 
 /// Counts the tasks that pauses and concurrency limits hold, for `chard check`.
 enum CheckFlow {
-    /// Nothing is held as far as it can tell if Redis or the broker fails. Their own checks report that.
+    /// Reports nothing as held if Redis or the broker fails. Their own checks report the failure.
     static func held(_ configuration: WorkerConfiguration) async -> HeldCounts {
         let celery = Celery(configuration: configuration.quiet)
         defer { celery.close() }

@@ -1,6 +1,6 @@
 import ArgumentParser
 
-/// How much a program that runs until it is ended logs, and in which form.
+/// The log level and format of a long-running command.
 struct LoggingOptions: ParsableArguments {
     @Option(name: .shortAndLong, help: "debug, info, warning, error or critical. Default: info.")
     var loglevel: String?

@@ -36,7 +36,7 @@ struct RelayDatabase: ParsableArguments {
     }
 }
 
-/// `chard relay` without a further word.
+/// `chard relay` without a subcommand.
 struct RelayRunCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "run",
@@ -59,7 +59,7 @@ struct RelayRunCommand: AsyncParsableCommand {
     }
 }
 
-/// `chard relay install`: makes what the outbox needs.
+/// `chard relay install`: creates the outbox's tables and functions.
 struct RelayInstallCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "install",

@@ -1,7 +1,7 @@
 import ArgumentParser
 import CeleryWorker
 
-/// `chard settings`: what may stand in queues.yaml, to look things up.
+/// `chard settings`: a reference of the settings in queues.yaml.
 struct SettingsCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "settings",
@@ -96,7 +96,7 @@ private enum SettingsPage {
         return settings.contains { $0.path.hasPrefix("queues.") && $0.key == setting.key }
     }
 
-    /// Without what a table would take for its own.
+    /// Escaped for a Markdown table.
     private static func escaped(_ summary: String) -> String {
         var text = ""
         var isCode = false

@@ -5,7 +5,7 @@ struct OutboxRow: Sendable {
     let id: Int
     let taskID: String
     let name: String
-    /// JSON. If it is nil, `kwargs` holds an `RecordedMessage`.
+    /// JSON. If it is nil, `kwargs` holds a `RecordedMessage`.
     let args: [UInt8]?
     let kwargs: [UInt8]
     let queue: String?

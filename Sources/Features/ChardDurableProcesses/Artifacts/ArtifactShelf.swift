@@ -1,18 +1,18 @@
 import CeleryProtocol
 import OrderedCollections
 
-/// Where large values are kept: once, under an id that follows from what they are. Events and states have only the id.
+/// Content-addressed storage for large values. Events and states hold only the ID.
 package protocol ArtifactShelf {
-    /// - Parameter count: So many values like this one may come together in a state.
-    /// - Returns: The id of a value that is large; nil: it stays where it is.
+    /// - Parameter count: How many such values a state may hold.
+    /// - Returns: The ID if the value is large, or nil if it stays inline.
     func keep(_ value: CeleryValue, among count: Int) -> String?
 
-    /// A value that was kept. While it has to be read first it is null, and what was computed with it does not count.
+    /// A stored value. It is null until it has been loaded, and results computed from that null are discarded.
     func value(_ id: String) -> CeleryValue
 }
 
 extension ProcessMachine {
-    /// The event, without its value when that is kept elsewhere.
+    /// The event, without its value if that becomes an artifact.
     func shelved(_ event: ProcessEvent) -> ProcessEvent {
         switch event.kind {
         case .started, .corrected, .listed, .ended, .late, .repeated, .finished: break
@@ -35,7 +35,7 @@ extension ProcessMachine {
         }
     }
 
-    /// What the process was started with.
+    /// The input of the process.
     package var input: CeleryValue { state.inputArtifact.map(value) ?? .map(state.input) }
 
     /// What the process returns.
@@ -43,13 +43,13 @@ extension ProcessMachine {
 
     func result(of job: JobState) -> CeleryValue { job.artifact.map(value) ?? job.result }
 
-    /// What the step returned: of a list, a list.
+    /// The step's result: with `each`, a list.
     func result(of step: StepState) -> CeleryValue {
         let own = result(of: step.job)
         return step.items.isEmpty || !own.isNull ? own : .array(step.items.map { result(of: $0) })
     }
 
-    /// By place or name, the arguments that are artifacts as a whole.
+    /// By position or name, the arguments that are whole artifacts.
     func artifacts(of task: TaskDefinition, _ done: JobState?) -> [String: String] {
         // A compensation may use earlier values than the state has now.
         guard done?.pins == nil else { return [:] }
@@ -60,7 +60,7 @@ extension ProcessMachine {
             found["0"] = done?.artifact
         }
         if case .map(let names, let items)? = task.kwargs {
-            // A number is a place.
+            // A number is a list index.
             for (name, item) in zip(names, items) where Int(name) == nil { found[name] = artifact(of: item, done) }
         }
         return found
@@ -80,7 +80,7 @@ extension ProcessMachine {
 extension ProcessState {
     var usesArtifacts: Bool { !artifacts.isEmpty }
 
-    /// The ids of all artifacts that are needed to go on.
+    /// The IDs of all artifacts that are needed to continue.
     package var artifacts: Set<String> {
         var ids = Set([inputArtifact, outputArtifact].compactMap(\.self))
         for step in steps.values {
@@ -91,7 +91,7 @@ extension ProcessState {
     }
 }
 
-/// A mark on what refers to artifacts: versions that know none must not take it for something without a value.
+/// Marks data that refers to artifacts, so that older versions do not read it as having no value.
 enum ArtifactMark {
     private static let mark = "+"
 

@@ -1,6 +1,6 @@
 /// Checks whether the steps of a definition fit together, however it was made.
 package enum DefinitionCheck {
-    /// A mistake, with the step that it is about; nil: the output.
+    /// A mistake in a step, or in the output if the step is nil.
     package struct Finding: Hashable, Sendable {
         package var step: String?
         package var text: String
@@ -126,7 +126,7 @@ package enum DefinitionCheck {
         return problems
     }
 
-    /// The shortest way from a step back to itself.
+    /// The shortest path from a step back to itself.
     private static func cycle(from start: String, _ definition: ProcessDefinition) -> [String]? {
         guard definition.graph.order.count < definition.steps.count else { return nil }
         var ways = [[start]]

@@ -1,9 +1,9 @@
 import CeleryProtocol
 import OrderedCollections
 
-/// What a process consists of. Once it is published, a version never changes.
+/// The definition of a process. A published version never changes.
 package struct ProcessDefinition: Sendable, Hashable {
-    /// What happens when a step has failed for good.
+    /// What happens when a step has failed permanently.
     package enum FailurePolicy: String, Sendable, Hashable, CaseIterable {
         /// The finished steps are compensated in reverse order.
         case undo

@@ -6,7 +6,7 @@ package struct StepDefinition: Sendable, Hashable {
         case task(TaskDefinition)
         /// A person's decision. `role` says who may decide.
         case approval(role: String?)
-        /// So many milliseconds.
+        /// A delay in milliseconds.
         case pause(Int)
         /// Until a time: ISO 8601, or seconds since 1970.
         case until(Template)
@@ -56,7 +56,7 @@ package struct StepDefinition: Sendable, Hashable {
     package var name: String
     package var work: Work
     package var each: FanOut?
-    /// Steps that must be over before it begins. `DefinitionCheck.linked` adds those that its templates refer to.
+    /// Steps that must end before it begins. `DefinitionCheck.linked` adds those that its templates refer to.
     package var after: [String] = []
     /// The steps in `after` that it only waits for, without belonging to their branch.
     package var observed: Set<String> = []
@@ -136,7 +136,7 @@ package struct StepDefinition: Sendable, Hashable {
     var paths: [TemplatePath] { workPaths + (each?.list.paths ?? []) + (condition?.paths ?? []) }
 }
 
-/// A task as a definition asks for it.
+/// The task that a step calls.
 package struct TaskDefinition: Sendable, Hashable {
     package var task: String
     /// nil: none are given. An undo then gets the result of its step.

@@ -6,9 +6,9 @@ struct StepGraph: Sendable, Hashable {
     static let success = ""
 
     let places: [String: Int]
-    /// For each step, the places of the steps in its `after`.
+    /// For each step, the indexes of the steps in its `after`.
     let dependencies: [[Int]]
-    /// Places, each after its dependencies. Steps in a cycle, and those after them, are missing.
+    /// Indexes in topological order. Steps in a cycle, and those after them, are missing.
     private(set) var order: [Int] = []
     /// For each candidate, its `first` step.
     private(set) var races: [String: String] = [:]
@@ -36,7 +36,7 @@ struct StepGraph: Sendable, Hashable {
         for step in steps where step.loop != nil { bodies[step.name] = body(of: step, steps) }
     }
 
-    /// All steps that must be over before this one.
+    /// All steps that must end before this one.
     func ancestors(of name: String) -> Set<String> { ancestors[name] ?? [] }
 
     /// The last step of the innermost loop around a step.

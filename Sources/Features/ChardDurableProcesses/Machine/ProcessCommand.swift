@@ -66,6 +66,6 @@ package struct TaskOrder: Sendable, Hashable {
     package var priority: Int?
     /// Milliseconds after which the process stops waiting for it.
     package var within: Int?
-    /// By place or name, the arguments that are artifacts as a whole.
+    /// By position or name, the arguments that are whole artifacts.
     package var artifacts: [String: String] = [:]
 }

@@ -1,6 +1,6 @@
 import OrderedCollections
 
-/// Which way a process takes after `catch` and `first`.
+/// Branching after `catch` and `first`.
 extension ProcessMachine {
     /// Whether the process continues after this step's failure.
     func isTolerated(_ step: StepDefinition) -> Bool { step.isOptional || handler(of: step) != nil }
@@ -25,7 +25,7 @@ extension ProcessMachine {
         } ?? false
     }
 
-    /// Skips the rivals of a step that has just ended, so that no second one can end.
+    /// Skips the other candidates of a race that has just been won.
     mutating func decideRace(for step: StepDefinition) {
         guard let race = definition.graph.races[step.name] else { return }
         for name in definition[race]?.candidates ?? [] where [.pending, .running].contains(state[Job(name)].status) {

@@ -78,7 +78,7 @@ extension ProcessMachine {
         return true
     }
 
-    /// Stops waiting for the step's tasks and subprocesses. What becomes of them is up to the caller.
+    /// Stops waiting for the step's tasks and subprocesses. The caller decides what happens to them.
     mutating func leave(_ step: StepDefinition) {
         guard step.isCall else { return }
         for job in state.jobs(of: step.name) {

@@ -1,7 +1,7 @@
 import CeleryProtocol
 import OrderedCollections
 
-/// How an attempt ends: by a report or by the clock.
+/// How an attempt ends: by a report or a timeout.
 extension ProcessMachine {
     mutating func succeeded(_ call: Int, _ result: CeleryValue) {
         guard let job = state.job(ofCall: call) ?? job(ofLapsedUndo: call) else { return succeededLate(call, result) }

@@ -1,7 +1,7 @@
 import CeleryProtocol
 import OrderedCollections
 
-/// The way forward: steps begin when their dependencies are over.
+/// Forward execution: steps begin when their dependencies have ended.
 extension ProcessMachine {
     /// How deeply subprocesses may be nested. In the first language, recursion was the only way to loop.
     var maxDepth: Int { definition.language == .first ? 100 : 10 }

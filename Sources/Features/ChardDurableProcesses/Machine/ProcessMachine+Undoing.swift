@@ -1,7 +1,7 @@
 import CeleryProtocol
 import OrderedCollections
 
-/// The way back: finished steps are compensated one at a time, the last first.
+/// Compensation: finished steps are compensated one at a time, in reverse order.
 extension ProcessMachine {
     /// Failed attempts of a compensation before the process is stuck.
     static let patience = 5
@@ -75,7 +75,7 @@ extension ProcessMachine {
         record(
             ProcessEvent(.undoFailed, job, call: call, until: rest(after: tries, first: Self.firstRest), text: error)
         )
-        // It is retried all the same, in the end once an hour.
+        // It is still retried, eventually once an hour.
         if tries == Self.patience { getStuck("cannot compensate \(job): \(error)") }
     }
 
@@ -122,7 +122,7 @@ extension ProcessMachine {
         guard state.parent != nil else { return }
         record(ProcessEvent(.claimed, call: call))
         if state.status.isOver, state.status != .completed { return answerClaims() }
-        // In all other cases it is on its way to an end, where it answers.
+        // In all other cases it is already ending, and reports then.
         if state.outcome == nil, state.ending == nil, state.reopenedFrom ?? .completed == .completed { undoForParent() }
     }
 

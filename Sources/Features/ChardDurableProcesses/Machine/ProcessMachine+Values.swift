@@ -1,7 +1,7 @@
 import CeleryProtocol
 import OrderedCollections
 
-/// What templates mean in a process.
+/// Evaluates templates in a process.
 extension ProcessMachine {
     static let idempotencyKey = "idempotency_key"
 
@@ -12,7 +12,7 @@ extension ProcessMachine {
         let item: CeleryValue?
         /// What `{{result}}` is; nil: there is none.
         let result: CeleryValue?
-        /// Values that count instead of today's.
+        /// Values that override the current ones.
         let pins: CeleryMap?
 
         init(_ job: Job?, item: CeleryValue? = nil, result: CeleryValue? = nil, pins: CeleryMap? = nil) {
@@ -117,7 +117,7 @@ extension ProcessMachine {
         return try order(undo, call, within: nil, in: scope)
     }
 
-    /// Today's values of everything that a job's compensation refers to, except its own result.
+    /// The current values of everything that a job's compensation refers to, except its own result.
     func undoValues(of job: Job) -> CeleryMap {
         let scope = Scope(job, item: item(of: job))
         var values = CeleryMap()

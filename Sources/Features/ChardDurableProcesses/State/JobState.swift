@@ -16,7 +16,7 @@ package struct Job: Sendable, Hashable, CustomStringConvertible {
     }
 }
 
-/// How far a job is.
+/// The progress of a job.
 package struct JobState: Sendable, Hashable {
     package enum Status: String, Sendable, Hashable {
         case pending, running
@@ -35,7 +35,7 @@ package struct JobState: Sendable, Hashable {
     /// Attempts since it was last reset.
     package var tries = 0
     package var result = CeleryValue.null
-    /// Where the result is kept instead, when it is large.
+    /// The artifact that holds a large result.
     package var artifact: String?
     package var error: String?
     package var errorType: String?
@@ -87,7 +87,7 @@ package struct JobState: Sendable, Hashable {
     var awaitedCall: Int? { status == .running ? call : status == .undoing ? undoCall : nil }
 }
 
-/// How far a step is. A step with `each` also has a job for each item.
+/// The progress of a step. A step with `each` also has a job for each item.
 package struct StepState: Sendable, Hashable {
     package var job = JobState()
     package var items = ItemStates()

@@ -12,10 +12,10 @@ package struct ProcessEvent: Sendable, Hashable {
         case began
         /// The list of a step with `each` (`value`).
         case listed
-        /// A step begins with so many items (`value`).
+        /// A step begins with `value` items.
         case opened
         case ended
-        /// `until` is the time of the retry. Without it, the job has failed for good.
+        /// `until` is the time of the retry. Without it, the job has failed permanently.
         case failed
         /// As `failed`, but the attempt may have taken effect.
         case lapsed
@@ -95,7 +95,7 @@ package struct ProcessEvent: Sendable, Hashable {
     package var until: Int?
     package var text: String?
     package var value: CeleryValue?
-    /// Where the value is kept instead, when it is large.
+    /// The artifact that holds a large value.
     package var artifact: String?
     package var status: ProcessState.Status?
     /// The type of the error in `text`.
@@ -121,7 +121,7 @@ package struct ProcessEvent: Sendable, Hashable {
 
     package var job: Job? { step.map { Job($0, item: item, former: former) } }
 
-    // MARK: As it is stored
+    // MARK: Stored form
 
     package var json: CeleryValue {
         var map: CeleryMap = ["event": .string(ArtifactMark.add(to: kind.rawValue, if: artifact != nil))]
@@ -140,7 +140,7 @@ package struct ProcessEvent: Sendable, Hashable {
         return .map(map)
     }
 
-    /// Nil for what this version does not know.
+    /// Nil for an event that this version does not know.
     package init?(json: CeleryValue) {
         guard let kind = json["event"]?.stringValue.map(ArtifactMark.strip).flatMap(Kind.init) else { return nil }
         self.init(kind)

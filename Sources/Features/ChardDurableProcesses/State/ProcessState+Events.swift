@@ -5,13 +5,13 @@ extension ProcessState {
     /// How many IDs of signals are remembered.
     private static let maxSignalIDs = 1000
 
-    /// What all those events have made of a process.
+    /// Replays events.
     package init(replaying events: some Sequence<(event: ProcessEvent, time: Int)>) {
         self.init()
         for (event, time) in events { apply(event, at: time) }
     }
 
-    /// Changes the state as an event says. It decides nothing, so that events of earlier versions keep their meaning.
+    /// Applies an event. It makes no decisions, so that events of earlier versions keep their meaning.
     ///
     /// - Parameter time: Milliseconds since 1970.
     package mutating func apply(_ event: ProcessEvent, at time: Int) {

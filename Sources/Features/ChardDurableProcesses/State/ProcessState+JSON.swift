@@ -1,7 +1,7 @@
 import CeleryProtocol
 import OrderedCollections
 
-/// The form in which snapshots are stored; what has its first value is left out.
+/// The stored form of snapshots. Default values are omitted.
 extension ProcessState {
     package var json: CeleryValue {
         var map: CeleryMap = [
@@ -48,7 +48,7 @@ extension ProcessState {
         return .map(map)
     }
 
-    /// Nil for what is no state.
+    /// Nil if the value is not a snapshot.
     package init?(json: CeleryValue) {
         self.init()
         guard let status = json["status"]?.stringValue.map(ArtifactMark.strip).flatMap(Status.init),

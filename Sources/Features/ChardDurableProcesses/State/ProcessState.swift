@@ -1,17 +1,17 @@
 import CeleryProtocol
 import OrderedCollections
 
-/// Where a process stands: what its events have made of it.
+/// The state of a process, which results from its events.
 package struct ProcessState: Sendable, Hashable {
     package enum Status: String, Sendable, Hashable, CaseIterable {
-        /// Waits for its turn among those of its project.
+        /// Waits for room in its project's quota.
         case queued
         case running
         case undoing
-        /// Somebody must decide.
+        /// An operator must decide.
         case stuck
         case completed, failed, cancelled
-        /// It had completed, and was undone with the process that it was a part of.
+        /// It had completed, and was compensated with its parent.
         case undone
 
         package var isOver: Bool { [.completed, .failed, .cancelled, .undone].contains(self) }
@@ -31,17 +31,17 @@ package struct ProcessState: Sendable, Hashable {
 
     package var status = Status.queued
     package var input = CeleryMap()
-    /// Where the input is kept instead, when it is large; and the output.
+    /// The artifacts that hold a large input or output.
     package var inputArtifact: String?
     package var outputArtifact: String?
     package var parent: Parent?
-    /// Whether the parent waits for its undoing.
+    /// Whether the parent waits for its compensation.
     package var isClaimed = false
-    /// Only those of which anything has been heard.
+    /// Only steps that have events.
     package var steps: OrderedDictionary<String, StepState> = [:]
-    /// Signals that came before anybody waited for them.
+    /// Signals that arrived before a step waited for them.
     package var signals: OrderedDictionary<String, [CeleryValue]> = [:]
-    /// How many calls and ends there were.
+    /// The number of calls and of ended jobs so far.
     package var calls = 0
     package var ends = 0
     /// Milliseconds since 1970.
@@ -50,11 +50,11 @@ package struct ProcessState: Sendable, Hashable {
     /// Why it fails, or is stuck.
     package var reason: String?
     package var output = CeleryValue.null
-    /// What it becomes when all is undone; nil: nothing is being undone.
+    /// Its status after compensation; nil if it is not being compensated.
     package var outcome: Status?
 
     package var errorType: String?
-    /// What it becomes after the steps of `finally`; nil: they are not running.
+    /// Its status after the steps of `finally`; nil if they are not running.
     package var ending: Status?
     /// The status that it returns to after handling a late success.
     package var reopenedFrom: Status?
@@ -71,13 +71,13 @@ package struct ProcessState: Sendable, Hashable {
 
     package init() {}
 
-    /// How many processes are above this one.
+    /// The number of its ancestors.
     package var depth: Int { parent?.depth ?? 0 }
 
     /// The number of its jobs.
     package var size: Int { steps.values.reduce(formers.count) { $0 + 1 + $1.items.count } }
 
-    /// When something happens without a report; nil: never.
+    /// The time of its next timer, if any.
     package var due: Int? {
         guard !status.isOver else { return nil }
         var due = min(deadline ?? .max, formers.due)

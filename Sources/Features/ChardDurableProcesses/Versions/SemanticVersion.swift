@@ -1,4 +1,4 @@
-/// A version as semver.org 2.0.0 has it, without build metadata: two definitions must not differ by that alone.
+/// A version by semver.org 2.0.0, without build metadata, because two definitions must not differ only in that.
 package struct SemanticVersion: Sendable, Hashable {
     package var major: Int
     package var minor: Int

@@ -1,16 +1,16 @@
-/// Which versions will do: `^1`, `~1.2`, `1.2.3`, `1.x`, `>=1.2 <3`, or `*`. Pre-releases only where the range names them.
+/// A range such as `^1`, `~1.2`, `1.2.3`, `1.x`, `>=1.2 <3` or `*`. It includes pre-releases only if it names them.
 package struct VersionRange: Sendable, Hashable {
     /// As it was written.
     package let text: String
     private var lowest = SemanticVersion(0, 0, 0)
-    /// The first release that is too high.
+    /// The exclusive upper bound.
     private var limit: SemanticVersion?
 
     package static let any = VersionRange(text: "*")
 
     private init(text: String) { self.text = text }
 
-    /// Nil for what is no range, and for one that nothing can be in.
+    /// Nil for an invalid or empty range.
     package init?(_ text: String) {
         self.init(text: text)
         let words = text.split(whereSeparator: \.isWhitespace)

@@ -7,15 +7,15 @@ import ChardPostgres
 import OrderedCollections
 import Synchronization
 
-/// The large values that one transaction has to do with.
+/// The artifacts that one transaction reads or creates.
 final class ArtifactDesk: ArtifactShelf, Sendable {
-    /// Smaller ones are never worth a row.
+    /// Smaller values are always stored inline.
     private static let least = 1 << 10
 
     private struct State {
         var known: [String: CeleryValue] = [:]
         var missing: Set<String> = []
-        /// The JSON of those that the transaction has made.
+        /// The JSON of the artifacts that this transaction created.
         var new: [String: [UInt8]] = [:]
     }
 
@@ -53,15 +53,15 @@ final class ArtifactDesk: ArtifactShelf, Sendable {
 
     func add(_ values: [String: CeleryValue]) { state.withLock { $0.known.merge(values) { $1 } } }
 
-    /// Stores them and notes who uses them.
+    /// Stores the new artifacts and records which processes use them.
     ///
-    /// - Parameter uses: By artifact, processes.
+    /// - Parameter uses: The processes that use each artifact.
     func statements(for uses: [String: Set<String>]) throws -> [PostgresStatement] {
         guard !uses.isEmpty else { return [] }
         let new = state.withLock(\.new)
         var statements: [PostgresStatement] = []
         var (artifacts, processes) = (ArrayText(), ArrayText())
-        // In one order, so that no two transactions wait for each other.
+        // Sorted, so that concurrent transactions cannot deadlock.
         for (id, users) in uses.sorted(by: { $0.key < $1.key }) {
             for process in users {
                 artifacts.append(id)
@@ -75,7 +75,7 @@ final class ArtifactDesk: ArtifactShelf, Sendable {
         return statements + [PostgresStatement(Self.use, [artifacts.value, processes.value])]
     }
 
-    /// The update locks the row: nobody clears it away before the transaction ends.
+    /// The update locks the row, so that it cannot be deleted before the transaction ends.
     private static let insert = """
         INSERT INTO chard.process_artifacts (id, value) VALUES ($1, $2) ON CONFLICT (id) DO UPDATE SET id = excluded.id
         """
@@ -87,7 +87,7 @@ final class ArtifactDesk: ArtifactShelf, Sendable {
 }
 
 extension CeleryValue {
-    /// Whether its JSON may have more bytes; a quick look that ends once it is clear.
+    /// A quick estimate of whether its JSON may exceed the size. It returns early.
     fileprivate func mayExceed(_ limit: Int) -> Bool {
         var rest = limit
         return !fits(&rest)
@@ -96,7 +96,7 @@ extension CeleryValue {
     private func fits(_ rest: inout Int) -> Bool {
         switch self {
         case .null, .bool, .int, .double: rest -= 24
-        // A byte may take six, as \u0000 does.
+        // An escaped byte may take six bytes, as in \u0000.
         case .string(let text), .bigInt(let text), .datetime(let text), .date(let text), .time(let text),
             .decimal(let text), .uuid(let text):
             rest -= text.utf8.count * 6 + 50

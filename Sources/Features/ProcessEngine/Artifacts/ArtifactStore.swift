@@ -4,7 +4,7 @@ import ChardCrypto
 import ChardDurableProcesses
 import ChardPostgres
 
-/// Large values of processes. One never changes, so what was read or written lately is still known.
+/// Reads the large values of processes. They are immutable, so recently used ones are cached.
 final class ArtifactStore: Sendable {
     /// A value with more bytes of JSON is an artifact.
     let limit: Int
@@ -20,8 +20,8 @@ final class ArtifactStore: Sendable {
     /// Forgets what has not been used since the previous call.
     func forgetUnused() { known.age() }
 
-    /// - Parameter ask: Asks the database.
-    /// - Throws: `ProcessRefusal` when one is not there.
+    /// - Parameter ask: Runs a query.
+    /// - Throws: `ProcessRefusal` if an artifact is missing.
     func read(
         _ ids: Set<String>,
         _ ask: (PostgresStatement) async throws -> PostgresRows

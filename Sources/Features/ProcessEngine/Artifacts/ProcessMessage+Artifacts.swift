@@ -2,7 +2,7 @@ import CeleryProtocol
 import OrderedCollections
 
 extension ProcessMessage {
-    /// A signature with other values where the artifacts are.
+    /// The signature with its artifact arguments replaced.
     func replacing(_ signature: Signature, _ value: (String) -> CeleryValue) -> Signature {
         var signature = signature
         for (name, id) in artifacts {
@@ -15,7 +15,7 @@ extension ProcessMessage {
         return signature
     }
 
-    /// As it was before it was stored.
+    /// The message with the values of its artifacts restored.
     func filled(_ values: [String: CeleryValue]) -> ProcessMessage {
         guard !artifacts.isEmpty, case .task(let signature, let call) = content else { return self }
         return ProcessMessage(

@@ -1,3 +1,3 @@
-// A program that starts processes defines them, too, and needs the words of tasks.
+// A program that starts processes also defines them, and needs the task API.
 @_exported public import CeleryWorker
 @_exported public import ChardDurableProcesses

@@ -2,14 +2,14 @@ public import CeleryWorker
 public import ChardDurableProcesses
 
 extension ProcessBuilder {
-    /// Sends a task that is written in Swift, and waits for its end; what it returns has the task's own type.
+    /// Sends a Swift task and waits for it to finish. The result has the task's output type.
     ///
     /// - Parameters:
-    ///   - name: The step's.
-    ///   - task: Its type; it goes to its own queue.
-    ///   - args: Its parameters, in order.
-    ///   - file: Named in complaints.
-    ///   - line: Named in complaints.
+    ///   - name: The name of the step.
+    ///   - task: The task's type. It is sent to its own queue.
+    ///   - args: Its positional arguments.
+    ///   - file: Reported in errors.
+    ///   - line: Reported in errors.
     @discardableResult
     public func task<T: CeleryTask>(
         _ name: String,

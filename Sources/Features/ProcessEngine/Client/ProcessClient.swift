@@ -15,12 +15,12 @@ public final class ProcessClient: Sendable {
 
     private let engine: ProcessEngine
 
-    /// Connects when it is first needed.
+    /// Connects on first use.
     ///
     /// - Parameters:
     ///   - celery: Supplies the settings and the logger. Workers send the steps, not this client.
-    ///   - database: As in `postgres://user@host:5432/database`; nil: what `CHARD_PROCESSES_URL` says.
-    /// - Throws: An error that says what is wrong with the address.
+    ///   - database: A URL such as `postgres://user@host:5432/database`. The default is `CHARD_PROCESSES_URL`.
+    /// - Throws: An error if the URL is invalid.
     public init(_ celery: Celery, database: String? = nil) throws {
         guard let url = database ?? ProcessInfo.processInfo.environment[Self.variable], !url.isEmpty else {
             throw ProcessRefusal("no database is configured for processes; pass its URL, or set \(Self.variable)")
@@ -32,29 +32,29 @@ public final class ProcessClient: Sendable {
         engine = ProcessEngine(celery, try PostgresURL(url, in: configuration.environment, tls: block))
     }
 
-    /// Makes a definition known to all workers.
+    /// Publishes a definition for all workers.
     ///
     /// - Parameters:
     ///   - process: The definition.
-    ///   - publisher: Who does it; nil: this program.
-    /// - Returns: Whether it is new: a version that is there already stays as it is.
-    /// - Throws: An error when that version says something else, or the database does not answer.
+    ///   - publisher: Recorded as the publisher. The default is this program.
+    /// - Returns: Whether the version is new. A published version never changes.
+    /// - Throws: An error if the version is published with different content, or the database is unavailable.
     @discardableResult
     public func publish(_ process: DurableProcess, by publisher: String? = nil) async throws -> Bool {
         let who = publisher ?? ProcessInfo.processInfo.processName
         return try await engine.publish(process.yaml, file: process.definition.title, by: who).isNew
     }
 
-    /// Starts a process as it is defined here.
+    /// Starts a process from a definition in this program.
     ///
     /// - Parameters:
-    ///   - process: What was published.
+    ///   - process: A published definition.
     ///   - input: Its input.
-    ///   - project: Whose it is.
+    ///   - project: The project that it belongs to.
     ///   - id: Any string of 1 to 255 bytes, or nil for a new UUID. Repeating a start with the same ID returns the same
     ///     process. With a different name, project or input it throws ``ProcessConflict``.
     ///   - signal: Sent atomically with the start. If the process exists, it gets the signal, whatever its input is.
-    /// - Throws: An error when the input is wrong, or the database does not answer.
+    /// - Throws: An error if the input is invalid, or the database is unavailable.
     @discardableResult
     public func start(
         _ process: DurableProcess,
@@ -66,17 +66,17 @@ public final class ProcessClient: Sendable {
         try await start(process.name, version: process.version, input, project: project, id: id, signal: signal)
     }
 
-    /// Starts a process that somebody has published.
+    /// Starts a published process by name.
     ///
     /// - Parameters:
-    ///   - name: What it is called.
-    ///   - version: One or a range, such as `^2`; nil: the latest release.
+    ///   - name: The name of the process.
+    ///   - version: A version, or a range such as `^2`. The default is the latest release.
     ///   - input: Its input.
-    ///   - project: Whose it is.
+    ///   - project: The project that it belongs to.
     ///   - id: Any string of 1 to 255 bytes, or nil for a new UUID. Repeating a start with the same ID returns the same
     ///     process. With a different name, project or input it throws ``ProcessConflict``.
     ///   - signal: Sent atomically with the start. If the process exists, it gets the signal, whatever its input is.
-    /// - Throws: An error when there is none, the input is wrong, or the database does not answer.
+    /// - Throws: An error if no version matches, the input is invalid, or the database is unavailable.
     @discardableResult
     public func start(
         _ name: String,
@@ -91,9 +91,9 @@ public final class ProcessClient: Sendable {
         return ProcessRun(id: try await engine.start(start, id: id), engine: engine)
     }
 
-    /// A process that was started before, by whomever.
+    /// A handle for a process that any client has started.
     ///
-    /// - Parameter id: As ``ProcessRun/id`` was, or that of the task `chard.process.start`.
+    /// - Parameter id: A ``ProcessRun/id``, or the ID of the task `chard.process.start`.
     public func run(_ id: String) -> ProcessRun { ProcessRun(id: id, engine: engine) }
 
     /// Closes the connections to the database.

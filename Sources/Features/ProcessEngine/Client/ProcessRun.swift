@@ -2,14 +2,14 @@ public import CeleryProtocol
 import ChardDurableProcesses
 import ChardPostgres
 
-/// A process that was started, and what becomes of it.
+/// A handle for a started process.
 public struct ProcessRun: Sendable {
     public let id: String
     let engine: ProcessEngine
 
-    /// What it is now: `queued`, `running`, `undoing`, `stuck`, `completed`, `failed`, `cancelled` or `undone`.
+    /// Its status: `queued`, `running`, `undoing`, `stuck`, `completed`, `failed`, `cancelled` or `undone`.
     ///
-    /// - Throws: An error when there is no such process, or the database does not answer.
+    /// - Throws: An error if the process does not exist, or the database is unavailable.
     public func status() async throws -> String { try await summary().status.rawValue }
 
     /// Sends a signal that a step waits for, or will wait for.
@@ -40,20 +40,20 @@ public struct ProcessRun: Sendable {
         try await engine.perform(.reject(step: step, by: user, comment: comment), on: id)
     }
 
-    /// Ends it; what it has done is undone.
+    /// Cancels the process and compensates its finished steps.
     ///
     /// - Parameters:
-    ///   - who: Stands in its history.
-    ///   - reason: Stands there, too.
-    /// - Throws: An error when it is over or not there, or the database does not answer.
+    ///   - who: Recorded in its history.
+    ///   - reason: Recorded in its history.
+    /// - Throws: An error if the process has ended or does not exist, or the database is unavailable.
     public func cancel(by who: String, reason: String? = nil) async throws {
         try await engine.perform(.cancel(by: who, reason: reason), on: id)
     }
 
-    /// Waits for its end, also while the database is away for a moment, and returns its output.
+    /// Waits for the process to end and returns its output. It tolerates short database outages.
     ///
-    /// - Parameter timeout: How long.
-    /// - Throws: ``ProcessFailure`` when it failed, was cancelled, or is not over in time.
+    /// - Parameter timeout: How long to wait.
+    /// - Throws: ``ProcessFailure`` if it failed, was cancelled, or did not end in time.
     public func output(timeout: Duration = .seconds(60)) async throws -> CeleryValue {
         let end = ContinuousClock.now + timeout
         var pause = Duration.milliseconds(10)
@@ -80,11 +80,11 @@ public struct ProcessRun: Sendable {
         }
     }
 
-    /// Waits for its end, and returns its output as a value of that type.
+    /// Waits for the process to end and decodes its output.
     ///
     /// - Parameters:
-    ///   - type: What its output is.
-    ///   - timeout: How long.
+    ///   - type: The type of the output.
+    ///   - timeout: How long to wait.
     /// - Throws: ``ProcessFailure``, or a decoding error.
     public func output<Output: Decodable>(
         as type: Output.Type,
@@ -102,7 +102,7 @@ public struct ProcessRun: Sendable {
 /// A process that has no output: it did not complete, or not yet.
 public struct ProcessFailure: Error, Sendable, Hashable, CustomStringConvertible {
     public var id: String
-    /// `failed`, `cancelled`, `undone`; or what it was when the time was up.
+    /// `failed`, `cancelled` or `undone`, or its status at the timeout.
     public var status: String
     public var reason: String?
     /// The type of the error that failed it, such as `Timeout` or an exception's class.

@@ -1,9 +1,9 @@
 import ChardDurableProcesses
 import ChardPostgres
 
-/// Which processes are cleared away with their parts. Those that are not over, or are a part of one that is not, never are.
+/// Selects ended processes to delete with their subprocesses. Those with an unfinished parent are never selected.
 package struct HistoryFilter: Sendable {
-    /// They ended longer ago than that.
+    /// The minimum time since they ended.
     package var age: Duration
     package var name: String?
     package var project: String?
@@ -11,9 +11,9 @@ package struct HistoryFilter: Sendable {
 
     package init(olderThan age: Duration) { self.age = age }
 
-    /// The next thousand by their start, each with whether it is meant.
+    /// Selects the next thousand processes by start time, each with whether it matches.
     ///
-    /// - Parameter place: Where the thousand before ended.
+    /// - Parameter place: The end of the previous page.
     func statement(after place: HistoryPlace) -> PostgresStatement {
         var values: [PostgresValue] = [.text(place.started), .text(place.id), .int(Int(age / .milliseconds(1)))]
         var conditions = [
@@ -42,7 +42,7 @@ package struct HistoryFilter: Sendable {
     }
 }
 
-/// How far somebody is who goes through all processes, the oldest first.
+/// A cursor for a scan of all processes, oldest first.
 struct HistoryPlace: Sendable {
     var started = "-infinity"
     var id = ProcessID.least

@@ -1,20 +1,20 @@
 import CeleryWorker
 import ChardPostgres
 
-/// Takes processes out of the history, with all that is known of them.
+/// Deletes processes and all their data from the history.
 extension ProcessEngine {
-    /// Processes of one transaction, but for the parts of the last.
+    /// Processes per transaction. The subprocesses of the last one may exceed it.
     private static let most = 200
-    /// Who clears by itself does it alone.
+    /// Only one engine at a time deletes automatically.
     private static let lock = "SELECT pg_try_advisory_xact_lock(7235413)"
 
-    /// In small steps, with pauses in which others have the database.
+    /// Deletes in small batches, with pauses that limit the load on the database.
     ///
     /// - Parameters:
     ///   - isTrial: Only counts them.
-    ///   - share: The part of the time that it works.
-    ///   - isAlone: Whether it leaves the work to somebody else who does the same.
-    /// - Returns: How many they are, their parts included.
+    ///   - share: The fraction of the time spent working.
+    ///   - isAlone: Whether to stop if another engine is already deleting.
+    /// - Returns: The number of processes, including subprocesses.
     package func clear(
         _ filter: HistoryFilter,
         isTrial: Bool = false,
@@ -45,7 +45,7 @@ extension ProcessEngine {
         }
     }
 
-    /// By process, itself and its parts, and their parts: where all of them are over.
+    /// Each process with all its descendants, if all of them have ended.
     private func families(of roots: [String]) async throws -> [String: [String]] {
         let rows = try await pool.query(
             """
@@ -65,11 +65,11 @@ extension ProcessEngine {
         return families.filter { !open.contains($0.key) }
     }
 
-    /// - Returns: How many there were; nil: somebody else is at it.
+    /// - Returns: The number deleted, or nil if another engine holds the lock.
     private func remove(_ families: [String: [String]], isAlone: Bool) async throws -> Int? {
         try await pool.transaction { connection in
             if isAlone, try await !connection.query(Self.lock)[0].bool(0) { return nil }
-            // Somebody may try one again at this moment, or see to it that it goes on.
+            // A concurrent retry or command may be reopening one of them.
             let locked = try await connection.query(
                 """
                 SELECT id::text FROM chard.processes WHERE id = ANY ($1::uuid[]) AND ended IS NOT NULL
@@ -97,7 +97,7 @@ extension ProcessEngine {
         }
     }
 
-    /// Whoever uses one from now on waits for the lock; the second statement sees all who did before.
+    /// New users of an artifact wait for the lock, and the second statement sees all earlier ones.
     private static func removeUnused(_ artifacts: Set<String>, _ connection: PostgresConnection) async throws {
         let those = [ArrayText.of(artifacts)]
         let ids = "SELECT id FROM chard.process_artifacts WHERE id = ANY ($1::text[]) ORDER BY id FOR UPDATE"

@@ -44,7 +44,7 @@ extension ProcessEngine {
             courier.send(try await read(rows).sorted { $0.id < $1.id }, mayRepeat: mayRepeat)
             return rows.count
         } catch {
-            // They may belong to this driver now, unsent. Under a new number it finds them again.
+            // They may belong to this driver now, unsent. It finds them again under a new driver ID.
             await driver.renew()
             throw error
         }

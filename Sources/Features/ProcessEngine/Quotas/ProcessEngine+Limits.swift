@@ -1,11 +1,11 @@
 import ChardDurableProcesses
 import ChardPostgres
 
-/// How many processes of a project run at once, and begin on a day: what is above that waits in turn.
+/// Per-project quotas for concurrent processes and starts per day. Processes over a quota are queued.
 extension ProcessEngine {
     private static let today = "(now() AT TIME ZONE 'UTC')::date"
 
-    /// The limits and what is used of them, by project.
+    /// The limits and their usage, by project.
     package func limits(of project: String? = nil) async throws -> [ProjectLimit] {
         try await prepare(makes: false)
         func count(_ statuses: String) -> String {
@@ -34,10 +34,10 @@ extension ProcessEngine {
         }
     }
 
-    /// Sets limits or takes them away.
+    /// Sets or removes limits.
     package func limit(_ project: String, running: LimitChange = .keep, aDay: LimitChange = .keep) async throws {
         try await prepare()
-        // What began today before there was a limit counts as well.
+        // Processes that started today before the limit was set count too.
         let sql = """
             INSERT INTO chard.process_limits AS l (project, running, a_day, day, begun)
             SELECT $1::text, $3::integer, $5::integer, \(Self.today), (
@@ -63,9 +63,9 @@ extension ProcessEngine {
         ])
     }
 
-    /// Lets those begin whose turn it is.
+    /// Starts the queued processes that fit into their quota.
     ///
-    /// Whoever else does the same at the same moment finds the same ones: the oldest, as many as there is room for.
+    /// Concurrent engines select the same processes: the oldest that fit.
     func admit() async throws {
         let rows = try await pool.query(
             """
@@ -83,10 +83,10 @@ extension ProcessEngine {
         await tell(try rows.map { try $0.text(0) }, .admit)
     }
 
-    /// Counts those that begin.
+    /// Adds started processes to the daily counts.
     ///
     /// - Parameters:
-    ///   - begun: By project.
+    ///   - begun: The number for each project.
     ///   - now: Milliseconds since 1970.
     static func counting(_ begun: [String: Int], now: Int) -> PostgresStatement {
         let sorted = begun.sorted { $0.key < $1.key }

@@ -1,16 +1,16 @@
-/// How many processes of a project may run, and how many do. Parts of others don't count, and never wait.
+/// A project's quota and its usage. Subprocesses do not count, and are never queued.
 package struct ProjectLimit: Sendable {
     package var project: String
-    /// At once; nil: as many as are started.
+    /// Concurrent processes; nil for no limit.
     package var running: Int?
-    /// Begun on one day, UTC.
+    /// Starts per day, in UTC.
     package var aDay: Int?
     package var runningNow = 0
     package var begunToday = 0
     package var waiting = 0
 }
 
-/// A number that is set, taken away, or left as it is.
+/// Sets, removes or keeps a limit.
 package enum LimitChange: Sendable, Hashable {
     case keep
     case none

@@ -2,7 +2,7 @@ import CeleryProtocol
 import ChardPostgres
 
 extension PostgresRow {
-    /// Of a column that counts microseconds since 1970.
+    /// Reads a column of microseconds since 1970.
     func nullableTime(_ column: Int) throws -> Timestamp? {
         try nullableInt(.number(column)).map { Timestamp(microsecondsSince1970: Int64($0)) }
     }

@@ -2,14 +2,14 @@ import CeleryProtocol
 import ChardDurableProcesses
 import ChardPostgres
 
-/// What pages and commands show. Reading changes nothing and holds up no process.
+/// Queries for pages and commands. They change nothing and block no process.
 extension ProcessEngine {
     /// The newest processes first.
     ///
     /// - Parameters:
-    ///   - filter: Which.
-    ///   - last: The last one of the page before; nil: from the beginning.
-    ///   - limit: How many at most.
+    ///   - filter: Selects the processes.
+    ///   - last: The last process of the previous page; nil for the first page.
+    ///   - limit: The maximum number.
     package func processes(
         _ filter: ProcessFilter = ProcessFilter(),
         after last: ProcessSummary? = nil,
@@ -29,7 +29,7 @@ extension ProcessEngine {
         return try rows.map(ProcessSummary.init)
     }
 
-    /// How one process is; nil when there is none of that id.
+    /// The summary of one process, or nil if it does not exist.
     package func summary(of id: String) async throws -> ProcessSummary? {
         try await prepare(makes: false)
         let id = ProcessID.of(task: id)
@@ -93,11 +93,11 @@ extension ProcessEngine {
         return latest.compactMapValues { ($0.artifact.flatMap { large[$0] } ?? $0.value)?.mapValue }
     }
 
-    /// One process with all that has happened to it; nil when there is none of that id.
+    /// One process with its history, or nil if it does not exist.
     package func process(_ id: String) async throws -> ProcessDetails? {
         try await prepare(makes: false)
         let id = ProcessID.of(task: id)
-        // Both belong to the same moment.
+        // Both come from the same snapshot.
         let answers = try await readers.pipeline([
             "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY",
             PostgresStatement("SELECT \(ProcessSummary.columns) FROM chard.processes WHERE id = $1::uuid", [.text(id)]),
@@ -130,7 +130,7 @@ extension ProcessEngine {
         return ProcessDetails(summary: summary, definition: definition, state: state, changes: changes)
     }
 
-    /// Puts large values where they were before they became artifacts.
+    /// Replaces references to artifacts with their values.
     private func fillIn(_ changes: inout [ProcessDetails.Change]) async throws {
         let ids = Set(changes.flatMap(\.events).compactMap(\.artifact))
         guard !ids.isEmpty else { return }
@@ -144,11 +144,11 @@ extension ProcessEngine {
         }
     }
 
-    /// The decisions that are waited for, the oldest first.
+    /// The pending approvals, oldest first.
     ///
     /// - Parameters:
-    ///   - roles: Those that one of these may take; nil: all.
-    ///   - limit: How many at most.
+    ///   - roles: Only approvals that one of these roles may decide; nil for all.
+    ///   - limit: The maximum number.
     package func approvals(for roles: Set<String>? = nil, limit: Int = 100) async throws -> [WaitingApproval] {
         try await prepare(makes: false)
         let rows = try await readers.query(
@@ -172,7 +172,7 @@ extension ProcessEngine {
         }
     }
 
-    /// How many are in each state of those that are not completed.
+    /// The number of processes in each status other than completed.
     package func counts() async throws -> [ProcessState.Status: Int] {
         let rows = try await readers.query(
             "SELECT status, count(*) FROM chard.processes WHERE status <> 'completed' GROUP BY 1"

@@ -3,7 +3,7 @@ import ChardCrypto
 import ChardDurableProcesses
 import ChardPostgres
 
-/// A process as lists have it.
+/// A process as a row of a list.
 package struct ProcessSummary: Sendable {
     /// The row key, a UUID.
     package var id: String
@@ -12,11 +12,11 @@ package struct ProcessSummary: Sendable {
     package var name: String
     package var version: String
     package var project: String?
-    /// The process that it is a part of.
+    /// The parent of a subprocess.
     package var parent: String?
     package var status: ProcessState.Status
     package var started: Timestamp
-    /// When anything last happened.
+    /// The time of its last event.
     package var changed: Timestamp
     package var ended: Timestamp?
     /// Why it fails, or is stuck.
@@ -28,7 +28,7 @@ package struct ProcessSummary: Sendable {
         id::text, name, version, project, parent::text, status, reason, (extract(epoch FROM started) * 1000000)::bigint,
           (extract(epoch FROM changed) * 1000000)::bigint, (extract(epoch FROM ended) * 1000000)::bigint, label
         """
-    /// How many there are.
+    /// The number of columns.
     static let width = 11
 
     init(_ row: PostgresRow) throws {
@@ -41,7 +41,7 @@ package struct ProcessSummary: Sendable {
     }
 }
 
-/// Which processes a list has; what is nil or empty leaves none out.
+/// Selects the processes of a list. A nil or empty field matches all.
 package struct ProcessFilter: Sendable {
     package var name: String?
     /// Any of these names.
@@ -51,15 +51,15 @@ package struct ProcessFilter: Sendable {
     package var statuses: Set<ProcessState.Status> = []
     package var startedAfter: Timestamp?
     package var startedBefore: Timestamp?
-    /// The processes that were started by this one.
+    /// Only the subprocesses of this process.
     package var parent: String?
-    /// What their input says: all of it.
+    /// Conditions on the input, all of which must hold.
     package var inputs: [InputCondition] = []
 
     package init() {}
 }
 
-/// All that is known of one process.
+/// A process with its state and history.
 package struct ProcessDetails: Sendable {
     /// What one transition has changed.
     package struct Change: Sendable {
@@ -72,21 +72,21 @@ package struct ProcessDetails: Sendable {
     package var definition: ProcessDefinition
     /// Its steps with their times, results and errors.
     package var state: ProcessState
-    /// What has happened, the first at the beginning.
+    /// Its history, oldest first.
     package var changes: [Change]
 
-    /// The id of the task, or of the process, that a job has called last; nil before that.
+    /// The ID of a job's latest task or subprocess; nil before its first call.
     package func called(_ job: Job) -> String? {
         let call = state[job].call
         return call > 0 ? ProcessID.of(call: call, by: summary.id) : nil
     }
 }
 
-/// A decision that somebody waits for.
+/// A pending approval.
 package struct WaitingApproval: Sendable {
     package var process: ProcessSummary
     package var step: String
-    /// Who may decide; nil: anybody.
+    /// The role that may decide; nil for any.
     package var role: String?
     package var since: Timestamp
     package var until: Timestamp?

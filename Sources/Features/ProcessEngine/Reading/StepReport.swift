@@ -41,7 +41,7 @@ package struct StepReport: Sendable {
 
     package var definition: StepDefinition
     package var state: StepState
-    /// Of all items and rounds, the first at the beginning.
+    /// Of all items and rounds, oldest first.
     package var attempts: [Attempt]
     /// The attempts, their compensations, and the waits of approvals, timers and signals.
     package var runs: [Attempt]

@@ -5,7 +5,7 @@ import OrderedCollections
 struct ProcessCaller: Sendable {
     /// The task ID.
     let id: String
-    /// Tells a redelivered message from another canvas with the same task ID. Empty without a canvas.
+    /// Distinguishes a redelivery from another canvas with the same task ID. Empty without a canvas.
     let fingerprint: String
     let storesResult: Bool
     /// The options that put a task in the start's place in its canvas. nil once the canvas has continued.

@@ -27,7 +27,7 @@ final class ProcessRequest: Sendable {
         var task: String
         /// Whether the command is kept for a process that has not started yet.
         var mayBeEarly = false
-        /// The sender has given up by then, so the request must not be applied later.
+        /// The sender times out then, so the request must not be applied later.
         var expires: Timestamp?
     }
 

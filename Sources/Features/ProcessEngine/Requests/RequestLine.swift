@@ -14,7 +14,7 @@ struct RequestLine {
     private var busy: Set<String> = []
     private var activeLanes = 0
 
-    /// - Returns: Whether the caller must start a lane, which calls `next` until it returns nil.
+    /// - Returns: Whether the caller must start a loop that calls `next` until it returns nil.
     mutating func add(_ request: ProcessRequest) -> Bool {
         if case .command(.look) = request.wish { urgent.append(request) } else { waiting.append(request) }
         guard activeLanes < Self.lanes, !busy.contains(request.key) else { return false }
@@ -22,7 +22,7 @@ struct RequestLine {
         return true
     }
 
-    /// - Parameter finished: The lane's previous batch.
+    /// - Parameter finished: The loop's previous batch.
     mutating func next(after finished: [ProcessRequest]) -> [ProcessRequest]? {
         for request in finished { busy.remove(request.key) }
         var batch: [ProcessRequest] = []

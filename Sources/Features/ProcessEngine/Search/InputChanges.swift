@@ -1,6 +1,6 @@
 import ChardPostgres
 
-/// What a transaction changes about how processes are found by their input.
+/// What one transaction changes in the index of inputs.
 struct InputChanges {
     private var found = (processes: ArrayText(), started: ArrayText(), keys: ArrayText(), count: 0)
     private var corrected: [String] = []
@@ -18,7 +18,7 @@ struct InputChanges {
         found.count += 1
     }
 
-    /// To be carried out once the processes are stored.
+    /// Run these after the processes are stored.
     var statements: [PostgresStatement] {
         var statements: [PostgresStatement] = []
         let values = [found.processes.value, found.started.value, found.keys.value]
@@ -36,7 +36,7 @@ struct InputChanges {
         ) p WHERE i.key = p.key AND i.started = p.started AND i.process = p.id
         """
 
-    /// Writes them beside their processes.
+    /// Stores the keys in the rows of their processes.
     static func noting(_ keys: [(process: String, keys: String)]) -> PostgresStatement {
         PostgresStatement(update, [ArrayText.of(keys.map(\.process)), ArrayText.of(keys.map(\.keys))])
     }

@@ -1,12 +1,12 @@
 import CeleryProtocol
 
-/// What the input of a process must say: `customer_id=42`, `order.lines.0.id=7`.
+/// A condition on the input of a process: `customer_id=42`, `order.lines.0.id=7`.
 package struct InputCondition: Sendable, Hashable, CustomStringConvertible {
-    /// The name of the input, and keys and places of lists below it.
+    /// The name of the input, and the keys and list indexes below it.
     package let path: String
     package let value: String
 
-    /// Nil for what has no name or no `=`.
+    /// Nil if the name or the `=` is missing.
     package init?(_ text: String) {
         let parts = text.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
         guard parts.count == 2, !parts[0].isEmpty else { return nil }
@@ -15,7 +15,7 @@ package struct InputCondition: Sendable, Hashable, CustomStringConvertible {
 
     package var description: String { "\(path)=\(value)" }
 
-    /// What an input may have there: `1.50` is 1.5, too, and `"a"` also a.
+    /// The values that match: `1.50` also matches 1.5, and `"a"` also matches a.
     private var texts: Set<String> {
         let parsed = (try? JSONParser.parse(Array(value.utf8))).flatMap(InputKeys.text)
         return Set([value, parsed ?? value])

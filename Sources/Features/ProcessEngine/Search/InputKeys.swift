@@ -3,14 +3,14 @@ import ChardCrypto
 import ChardIO
 import OrderedCollections
 
-/// What an input says, as numbers for an index: one for each value with its place, as in `order.lines.0.id=7`.
+/// The index keys of an input: one hash for each value and its path, as in `order.lines.0.id=7`.
 enum InputKeys {
-    /// So many values of an input are found, those of the upper levels first.
+    /// The maximum number of indexed values. Upper levels come first.
     static let most = 64
-    /// Lists and maps that are looked into.
+    /// The maximum number of lists and maps to visit.
     private static let mostParts = 1000
 
-    /// One key of each value for all processes of that name, and one for those of the project: a page of either takes the same time.
+    /// Each value has one key for the process name and one for the project, so both searches are equally fast.
     static func of(_ input: CeleryMap, of process: String, in project: String?, keys: KeyRing?) -> [Int] {
         // With encryption the hash is keyed, or the index would confirm a guessed value.
         func key(_ process: String, _ project: String?, _ path: String, _ text: String) -> Int {
@@ -62,7 +62,7 @@ enum InputKeys {
 
     private static func number(_ digest: [UInt8]) -> Int { digest.prefix(8).reduce(0) { $0 << 8 | Int($1) } }
 
-    /// Numbers and texts that look alike are the same: nobody knows which of them a client has sent. Nil: nothing to look for.
+    /// A number and its string index alike, because a client may send either. Nil if the value is not indexed.
     static func text(_ value: CeleryValue) -> String? {
         switch value {
         case .null, .bytes, .array, .map: nil

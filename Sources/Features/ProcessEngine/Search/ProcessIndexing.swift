@@ -2,17 +2,17 @@ import CeleryProtocol
 import ChardPostgres
 import OrderedCollections
 
-/// Makes processes that earlier versions have started known by their input, the oldest first.
+/// Indexes the inputs of processes that earlier versions started, oldest first.
 extension ProcessEngine {
-    /// So many at a time, which takes some milliseconds.
+    /// The batch size. A batch takes a few milliseconds.
     private static let step = 100
-    /// Transactions that began earlier are over by then.
+    /// Transactions that began earlier have ended by then.
     private static let settled = "now() - interval '1 min'"
 
-    /// - Returns: Whether there is more to do at once.
+    /// - Returns: Whether more work is ready.
     func indexEarlier() async throws -> Bool {
         try await pool.transaction { connection in
-            // One keeper is enough.
+            // Only one engine needs to do this.
             let places = try await connection.query(
                 """
                 SELECT started::text, process::text, least(until, \(Self.settled))::text, until < \(Self.settled)
@@ -30,7 +30,7 @@ extension ProcessEngine {
                 [.text(try place.text(0)), .text(try place.text(1)), .text(end)]
             )
             let found = try rows.map { row in
-                // PostgreSQL itself can't look into JSON with a \u0000 in it.
+                // PostgreSQL cannot query JSON that contains \u0000.
                 let input = try StoredJSON.parse(try row.bytes(3))["input"]?.mapValue ?? [:]
                 let (name, project) = (try row.text(1), try row.nullableText(5))
                 let keys = ArrayText.text(

@@ -2,24 +2,24 @@ import CeleryProtocol
 import ChardDurableProcesses
 import ChardPostgres
 
-/// The statement of a page of processes, the newest first.
+/// The query for one page of processes, newest first.
 struct ProcessQuery {
-    /// What the page is found by; all else is looked up for each process.
+    /// The index that drives the query. Other conditions are checked for each process.
     enum Lead: Hashable {
-        /// An index of the processes themselves.
+        /// An index of the processes table.
         case processes
-        /// The input condition at this place.
+        /// The input condition with this index.
         case input(Int)
     }
 
     private static let mostCounted = 5000
 
     private let filter: ProcessFilter
-    /// For each input condition, the keys of which one must be there.
+    /// For each input condition, the keys of which one must match.
     private let keys: [[Int]]
     private var values: [PostgresValue] = []
 
-    /// - Parameter names: Of all processes that there are.
+    /// - Parameter names: The names of all processes.
     init(_ filter: ProcessFilter, names: [String]) {
         self.filter = filter
         keys = filter.inputs.map { $0.keys(of: filter.name.map { [$0] } ?? names, in: filter.project) }
@@ -30,9 +30,9 @@ struct ProcessQuery {
         return "$\(values.count)"
     }
 
-    // MARK: Which way
+    // MARK: Choosing an index
 
-    /// Counts, up to a limit, what each way would have to look at. nil: there is but one way.
+    /// Counts, up to a limit, the rows that each index would yield. nil if there is only one choice.
     static func counting(_ filter: ProcessFilter, names: [String]) -> PostgresStatement? {
         var query = ProcessQuery(filter, names: names)
         let others = query.narrowing
@@ -46,7 +46,7 @@ struct ProcessQuery {
         return PostgresStatement("SELECT unnest(ARRAY[\(counts.joined(separator: ", "))])", query.values)
     }
 
-    /// Conditions that have an index and may leave few.
+    /// Indexed conditions that may be selective.
     private var narrowing: [String] {
         mutating get {
             var conditions: [String] = []
@@ -61,7 +61,7 @@ struct ProcessQuery {
         }
     }
 
-    /// - Parameter counts: As `counting` has asked for them.
+    /// - Parameter counts: The result of `counting`.
     static func lead(_ counts: [Int], _ filter: ProcessFilter) -> Lead {
         guard let least = counts.indices.min(by: { counts[$0] < counts[$1] }) else {
             return filter.inputs.isEmpty ? .processes : .input(0)
@@ -92,9 +92,9 @@ struct ProcessQuery {
     }
 
     /// - Parameters:
-    ///   - started: The column with that time in the index that leads.
-    ///   - id: Its column with the id.
-    ///   - place: The input condition that is met already.
+    ///   - started: The start time column of the driving index.
+    ///   - id: Its ID column.
+    ///   - place: The input condition that the index already satisfies.
     private mutating func conditions(
         _ started: String,
         _ id: String,
@@ -115,7 +115,7 @@ struct ProcessQuery {
         if !filter.statuses.isEmpty {
             let statuses = ArrayText.of(filter.statuses.map(\.rawValue))
             conditions.append("p.status = ANY (\(parameter(statuses))::text[])")
-            // Lets the index be used that leaves these out.
+            // Allows the partial index that excludes these.
             if !filter.statuses.contains(.completed) { conditions.append("p.status <> 'completed'") }
         }
         if let time = filter.startedAfter { conditions.append("\(started) >= \(moment(time))") }

@@ -11,7 +11,7 @@ final class ProcessCourier: Sendable {
     typealias Refusal = @Sendable (ProcessMessage, _ error: String) async throws -> Void
 
     private struct State {
-        /// Batches on their way.
+        /// Batches in flight.
         var flying = 0
         var sent: [Int] = []
         var isSweeping = false
@@ -115,7 +115,7 @@ final class ProcessCourier: Sendable {
         }
     }
 
-    /// - Returns: Whether its process has been told.
+    /// - Returns: Whether its process has been notified.
     private func giveUp(_ item: Item, _ error: Celery.Undelivered) async -> Bool {
         celery.logger.error("processes: a message of process \(item.message.process) cannot be sent: \(error)")
         do {
@@ -127,7 +127,7 @@ final class ProcessCourier: Sendable {
         }
     }
 
-    // MARK: Forgetting
+    // MARK: Deleting
 
     private func forget(_ ids: [Int]) {
         guard !ids.isEmpty else { return }

@@ -20,7 +20,7 @@ actor ProcessDriver {
         (self.pool, self.name, self.celery) = (pool, name, celery)
     }
 
-    /// Its number; registers it first.
+    /// Its ID. Registers the driver if necessary.
     func id() async throws -> Int {
         if let registration { return try await registration.value }
         let (pool, name) = (pool, name)
@@ -29,7 +29,7 @@ actor ProcessDriver {
             do {
                 return try await pool.query(sql, [.text(name)])[0].int(0)
             } catch let error as PostgresError where error.isMissingTable {
-                // Nobody has published anything yet.
+                // No definition has been published yet.
                 try await ProcessSchema.install(pool)
                 return try await pool.query(sql, [.text(name)])[0].int(0)
             }
@@ -45,7 +45,7 @@ actor ProcessDriver {
         }
     }
 
-    /// Continues under a new number. The messages of a transaction whose COMMIT got no answer are then taken over
+    /// Continues under a new ID. The messages of a transaction whose COMMIT got no response are then taken over
     /// like those of a dead worker.
     func renew() {
         signs?.cancel()
@@ -59,7 +59,7 @@ actor ProcessDriver {
         }.run()
     }
 
-    /// A number for a message that no other has.
+    /// A unique message ID.
     nonisolated func nextMessage(of driver: Int) -> Int { driver << 36 | messages.add(1, ordering: .relaxed).newValue }
 
     func close() async {

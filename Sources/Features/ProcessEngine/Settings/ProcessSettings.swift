@@ -2,7 +2,7 @@ import CeleryWorker
 import ChardIO
 import ChardPostgres
 
-/// Where processes are kept (`processes:` in queues.yaml).
+/// Where processes are stored (`processes:` in queues.yaml).
 package struct ProcessSettings: SettingsSection {
     package static let key = ConfigKey(
         "processes",
@@ -31,7 +31,7 @@ package struct ProcessSettings: SettingsSection {
     let tls: TLSBlock
     /// Bytes of JSON.
     var artifactsAbove = 64 << 10
-    /// nil: the history is the record of what has happened, and nobody has said that it may go.
+    /// How long the history is kept; nil for ever.
     var keep: Duration?
 
     package init(reading reader: SettingsReader) {
@@ -44,10 +44,10 @@ package struct ProcessSettings: SettingsSection {
 }
 
 extension WorkerConfiguration {
-    /// Reports wait for each other's transaction and for nothing else, so many may.
+    /// Reports wait only for shared transactions, so many can run at once.
     private static let reportsAtOnce = 1000
 
-    /// With the queue of what processes are told, for a worker that drives them: one without `-Q`, or with that queue in it.
+    /// Adds the queue of requests and reports, if the worker has no `-Q` or names that queue in it.
     package var drivingProcesses: WorkerConfiguration {
         guard section(ProcessSettings.self).url != nil else { return self }
         var queue = catalogue[ProcessEngine.queue] ?? QueueSettings(name: ProcessEngine.queue)

@@ -14,7 +14,7 @@ struct ArrayText {
     mutating func append(_ text: some Collection<UInt8>) {
         separate()
         bytes.append(UInt8(ascii: "\""))
-        // PostgreSQL has no texts with U+0000; JSON has it escaped.
+        // PostgreSQL strings cannot contain U+0000. JSON escapes it.
         for byte in text where byte != 0 {
             if byte == UInt8(ascii: "\"") || byte == UInt8(ascii: "\\") { bytes.append(UInt8(ascii: "\\")) }
             bytes.append(byte)

@@ -3,7 +3,7 @@ import ChardDurableProcesses
 import ChardPostgres
 import Synchronization
 
-/// Published definitions: a version never changes, so what was read once stays known.
+/// A cache of published definitions, which are immutable.
 final class DefinitionStore: Sendable {
     struct Key: Hashable, Sendable {
         let name: String
@@ -16,7 +16,7 @@ final class DefinitionStore: Sendable {
         known.withLock { $0[Key(name: name, version: version)] }
     }
 
-    /// Reads those that are not known yet.
+    /// Loads those that are not cached.
     func load(_ keys: Set<Key>, _ connection: PostgresConnection) async throws {
         let missing = known.withLock { known in keys.filter { known[$0] == nil } }
         guard !missing.isEmpty else { return }

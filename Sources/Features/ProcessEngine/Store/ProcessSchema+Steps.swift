@@ -1,8 +1,8 @@
-/// The steps from an empty database to today's. None is ever changed, since databases stand at any of them.
+/// The migrations, in order. Never change one, because a database may be at any of them.
 extension ProcessSchema {
     static let steps = [tables, search, artifacts, quotas, ends, requests]
 
-    /// May be run again: databases from before there were steps have these tables.
+    /// Idempotent, because databases that predate the migrations have these tables.
     private static let tables = """
         CREATE TABLE IF NOT EXISTS chard.process_definitions (
           name text NOT NULL,
@@ -80,7 +80,7 @@ extension ProcessSchema {
         );
         """
 
-    /// Finds processes by their input, and those of a version. `keys`: what a process has in `process_inputs`.
+    /// Indexes processes by input and by version. `keys` holds a process's keys in `process_inputs`.
     private static let search = """
         ALTER TABLE chard.processes ADD COLUMN keys bigint[];
         CREATE TABLE chard.process_inputs (
@@ -98,7 +98,7 @@ extension ProcessSchema {
         WHERE EXISTS (SELECT 1 FROM chard.processes);
         """
 
-    /// Large values, packed by zstd, under the SHA-256 of their JSON, and who uses them.
+    /// Large values, compressed with zstd and keyed by the SHA-256 of their JSON, and their users.
     private static let artifacts = """
         CREATE TABLE chard.process_artifacts (id text PRIMARY KEY, value bytea NOT NULL);
         ALTER TABLE chard.process_artifacts ALTER value SET STORAGE EXTERNAL;
@@ -110,13 +110,13 @@ extension ProcessSchema {
         CREATE INDEX process_artifact_uses_artifact ON chard.process_artifact_uses (artifact);
         """
 
-    /// How many processes of a project begin on a day, and how many have on the last one.
+    /// A project's daily quota, and its count for the latest day.
     private static let quotas = """
         ALTER TABLE chard.process_limits ALTER running DROP NOT NULL, ADD COLUMN a_day integer,
           ADD COLUMN day date NOT NULL DEFAULT '-infinity', ADD COLUMN begun integer NOT NULL DEFAULT 0;
         """
 
-    /// What has ended lately, for those who are told.
+    /// Recently ended processes, for alerts.
     private static let ends = """
         CREATE INDEX processes_ended ON chard.processes (ended) WHERE ended IS NOT NULL AND parent IS NULL;
         """

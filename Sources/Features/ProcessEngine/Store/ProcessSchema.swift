@@ -1,21 +1,21 @@
 import ChardPostgres
 import Synchronization
 
-/// What processes need in their database, brought up to date step by step.
+/// The database schema of processes, and its migration.
 enum ProcessSchema {
-    /// An index over a long history takes its time.
+    /// Indexing a long history is slow.
     private static let patience = Duration.seconds(1800)
 
-    /// Whether the database has all that this version needs.
+    /// Whether all migrations have been applied.
     static func isCurrent(_ pool: PostgresPool) async throws -> Bool {
         let rows = try await pool.query("SELECT version FROM chard.process_schema")
         return try rows.first.map { try $0.int(0) >= steps.count } ?? false
     }
 
-    /// Does the steps that are missing, in one transaction.
+    /// Applies the missing migrations in one transaction.
     static func install(_ pool: PostgresPool) async throws {
         try await pool.transaction { connection in
-            // Two at a time would get into each other's way.
+            // Concurrent migrations would conflict.
             _ = try await connection.query("SELECT pg_advisory_xact_lock(7235412)", timeout: patience)
             // CREATE SCHEMA IF NOT EXISTS needs the CREATE permission on the database even if the schema exists.
             if try await connection.query("SELECT 1 FROM pg_namespace WHERE nspname = 'chard'").isEmpty {
@@ -32,9 +32,9 @@ enum ProcessSchema {
 }
 
 extension ProcessEngine {
-    /// Brings the tables up to date before they are first used.
+    /// Migrates the tables before their first use.
     ///
-    /// - Parameter makes: Whether there need not be any yet; otherwise that is an error, as for any statement.
+    /// - Parameter makes: Whether to create the tables. Otherwise missing tables are an error.
     func prepare(makes: Bool = true) async throws {
         guard !isPrepared.load(ordering: .relaxed) else { return }
         do {

@@ -102,7 +102,7 @@ struct ProcessTransition {
         )
     }
 
-    // MARK: What follows
+    // MARK: Effects
 
     mutating func finish(into outcome: inout BatchOutcome) {
         if isHeldBack, machine.state.status == .queued { try? machine.handle(.admit) }

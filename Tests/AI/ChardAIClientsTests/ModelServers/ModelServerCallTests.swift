@@ -24,7 +24,7 @@ struct ModelServerCallTests {
         return .init("HTTP/1.1 \(status)\r\n\(header)\r\nContent-Length: \(body.utf8.count)\r\n\r\n\(body)")
     }
 
-    /// What was asked for, and the answer.
+    /// Returns the requests that the server received, and the response.
     private func ask(
         _ limits: ModelServerLimits = .init(),
         _ reply: @escaping @Sendable (HTTPTestServer.Request) async -> HTTPTestServer.Reply

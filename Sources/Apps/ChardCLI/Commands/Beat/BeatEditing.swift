@@ -1,7 +1,7 @@
 import ArgumentParser
 import CeleryWorker
 
-/// `chard beat set`: makes or changes a periodic task while beats run.
+/// `chard beat set`: creates or changes a periodic task at run time.
 struct BeatSetCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "set",
@@ -21,7 +21,7 @@ struct BeatSetCommand: AsyncParsableCommand {
     func run() async throws { try await entry.steer("set") { try await $0.set(entry.name, to: definition) } }
 }
 
-/// `chard beat delete`: takes back what was set.
+/// `chard beat delete`: removes what `set` has stored.
 struct BeatDeleteCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "delete",

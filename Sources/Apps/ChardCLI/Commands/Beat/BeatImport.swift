@@ -3,7 +3,7 @@ import CeleryWorker
 import ChardRedis
 import Foundation
 
-/// `chard beat import`: takes over the periodic tasks of other schedulers.
+/// `chard beat import`: imports the periodic tasks of other schedulers.
 struct BeatImportCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "import",

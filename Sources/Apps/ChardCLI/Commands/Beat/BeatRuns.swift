@@ -30,7 +30,7 @@ struct BeatRunsCommand: AsyncParsableCommand {
     }
 }
 
-/// A moment on the command line.
+/// A time on the command line.
 struct TimeArgument: ExpressibleByArgument {
     let time: Timestamp
     private let hasZone: Bool
@@ -41,7 +41,7 @@ struct TimeArgument: ExpressibleByArgument {
         hasZone = argument.drop { !"Tt ".contains($0) }.contains { "Zz+-".contains($0) }
     }
 
-    /// The moment that it would be if a time without an offset were in that zone.
+    /// The time, in this zone unless it has an offset.
     func time(in zone: TimeZone) -> Timestamp {
         guard !hasZone else { return time }
         func shifted(byOffsetAt moment: Timestamp) -> Timestamp {
@@ -51,7 +51,7 @@ struct TimeArgument: ExpressibleByArgument {
     }
 }
 
-/// `chard beat backfill`: sends the runs of a span of the past.
+/// `chard beat backfill`: sends the runs of a past period.
 struct BeatBackfillCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "backfill",

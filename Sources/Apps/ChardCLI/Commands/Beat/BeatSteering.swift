@@ -1,14 +1,14 @@
 import ArgumentParser
 import CeleryWorker
 
-/// Which periodic task is steered.
+/// The periodic task that a command applies to.
 struct SteeredEntry: ParsableArguments {
     @OptionGroup var settings: SettingsOptions
 
     @Argument(help: "The name of the periodic task.")
     var name: String
 
-    /// - Parameter action: As the monitor's audit log calls it; nil: nothing is changed.
+    /// - Parameter action: The name for the audit log; nil if nothing changes.
     func steer(_ action: String? = nil, details: String = "", _ work: (BeatControl) async throws -> Void) async throws {
         let celery = Celery(configuration: try settings.load().quiet)
         defer { celery.close() }
@@ -18,7 +18,7 @@ struct SteeredEntry: ParsableArguments {
     }
 }
 
-/// `chard beat pause`: leaves out what falls due of a periodic task.
+/// `chard beat pause`: skips the runs of a periodic task.
 struct BeatPauseCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "pause",
@@ -41,7 +41,7 @@ struct BeatPauseCommand: AsyncParsableCommand {
     }
 }
 
-/// `chard beat resume`: lets it go on.
+/// `chard beat resume`: ends the pause.
 struct BeatResumeCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "resume",

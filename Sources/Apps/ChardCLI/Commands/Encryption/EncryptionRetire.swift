@@ -24,7 +24,7 @@ struct EncryptionReencrypt: EncryptionSubcommand {
     func run() async throws {
         let (configuration, keys) = (try settings.load().quiet, try KeyRing.load(path()))
         let before = try await scan(configuration, to: dryRun ? nil : keys)
-        // A second look proves the outcome, as workers may have moved or copied values meanwhile.
+        // A second scan verifies the outcome, as workers may have moved or copied values meanwhile.
         let after = dryRun ? before : try await scan(configuration, to: nil)
         var table = TextTable("store", "key", "found", "left")
         for use in Set(before.keys).union(after.keys).sorted() where use.keyID != keys.activeID {

@@ -1,7 +1,7 @@
 import ArgumentParser
 import CeleryWorker
 
-/// `chard flow`: how tasks are held back so that others get their turn.
+/// `chard flow`: pauses and limits that hold tasks back.
 struct FlowCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "flow",
@@ -11,7 +11,7 @@ struct FlowCommand: AsyncParsableCommand {
     )
 }
 
-/// `chard flow list`: rules and pauses, and who waits.
+/// `chard flow list`: rules, pauses and held tasks.
 struct FlowList: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "list",
@@ -73,7 +73,7 @@ struct FlowList: AsyncParsableCommand {
     }
 }
 
-/// `chard flow set`: rules that go before those of queues.yaml.
+/// `chard flow set`: rules that override those of queues.yaml.
 struct FlowSet: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "set",
@@ -102,7 +102,7 @@ struct FlowSet: AsyncParsableCommand {
     }
 }
 
-/// `chard flow reset`: takes them back.
+/// `chard flow reset`: removes the overrides.
 struct FlowReset: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "reset",

@@ -2,7 +2,7 @@ import ArgumentParser
 import CeleryMonitor
 import CeleryWorker
 
-/// `chard pause`: lets a queue, a kind of task or a customer's tasks begin nowhere.
+/// `chard pause`: stops all workers from starting the tasks of a queue, name or customer.
 struct PauseCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "pause",
@@ -73,7 +73,7 @@ struct PauseCommand: AsyncParsableCommand {
     }
 }
 
-/// `chard resume`: lets it go on.
+/// `chard resume`: ends a pause.
 struct ResumeCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "resume",

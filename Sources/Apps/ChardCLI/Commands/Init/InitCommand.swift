@@ -2,7 +2,7 @@ import ArgumentParser
 import CeleryWorker
 import Foundation
 
-/// `chard init`: a first queues.yaml, or the one that an existing Celery app asks for.
+/// `chard init`: writes a first queues.yaml, or one that matches an existing Celery app.
 struct InitCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "init",
@@ -41,7 +41,7 @@ struct InitCommand: AsyncParsableCommand {
         print("wrote \(output); run `chard check` to test it, and `chard settings` to list all settings")
     }
 
-    /// For an app that says nothing of its queues.
+    /// For an app that configures no queues.
     private static let plain: CeleryMap = [
         "broker": ["url": "amqp://guest:guest@localhost:5672//"],
         "result_backend": ["url": "redis://localhost:6379/0", "expires": "1d"],

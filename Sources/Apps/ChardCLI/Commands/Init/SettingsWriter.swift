@@ -1,8 +1,8 @@
 import CeleryWorker
 
-/// Writes settings as a queues.yaml that explains itself: each kind of setting once, in the words of `chard settings`.
+/// Writes a queues.yaml, with the description from `chard settings` above the first use of each setting.
 struct SettingsWriter {
-    /// Below them stand names of the user's choice; what `SettingsOverview` has in their place.
+    /// Sections whose keys the user chooses, with their placeholders in `SettingsOverview`.
     private static let named = ["queues": "Q", "tasks": "T", "beat.entries": "E"]
 
     private let summaries = Dictionary(uniqueKeysWithValues: SettingsOverview.all().map { ($0.path, $0.key.summary) })
@@ -20,7 +20,7 @@ struct SettingsWriter {
         return writer.lines.joined(separator: "\n") + "\n"
     }
 
-    /// - Parameter path: As `SettingsOverview` has it.
+    /// - Parameter path: The path in `SettingsOverview`.
     private mutating func write(_ name: String, _ value: CeleryValue, path: String, indent: String) {
         if let summary = summaries[path], explained.insert(path).inserted { explain(summary, indent) }
         guard case .map(let map) = value, !map.isEmpty, summaries[path] == nil else {
@@ -45,7 +45,7 @@ struct SettingsWriter {
         lines.append(line)
     }
 
-    /// Quoted where YAML would take it for something else.
+    /// Quoted if YAML would not read it as a string.
     private static func word(_ name: String) -> String {
         let isPlain = name.wholeMatch(of: /[A-Za-z][A-Za-z0-9_.-]*/) != nil
         let words = ["true", "false", "yes", "no", "on", "off", "null", "y", "n"]
