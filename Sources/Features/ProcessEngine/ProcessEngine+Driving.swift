@@ -11,7 +11,7 @@ extension ProcessEngine {
         else { return nil }
         let engine = ProcessEngine(celery, url, sendsMessages: true)
         engine.register(in: celery)
-        engine.beginKeeping()
+        engine.startLoops()
         return engine
     }
 }

@@ -1,17 +1,17 @@
-import ChardPostgres
-
 /// Arrays in PostgreSQL's input syntax (manual, §8.15.2), as one parameter for many rows.
-struct ArrayText {
+package struct ArrayText {
     private var bytes: [UInt8] = [UInt8(ascii: "{")]
 
-    var value: PostgresValue { .text(String(decoding: bytes + [UInt8(ascii: "}")], as: UTF8.self)) }
+    package init() {}
 
-    mutating func append(_ text: String?) {
+    package var value: PostgresValue { .text(String(decoding: bytes + [UInt8(ascii: "}")], as: UTF8.self)) }
+
+    package mutating func append(_ text: String?) {
         guard let text else { return appendPlain("NULL") }
         append(text.utf8)
     }
 
-    mutating func append(_ text: some Collection<UInt8>) {
+    package mutating func append(_ text: some Collection<UInt8>) {
         separate()
         bytes.append(UInt8(ascii: "\""))
         // PostgreSQL strings cannot contain U+0000. JSON escapes it.
@@ -22,13 +22,13 @@ struct ArrayText {
         bytes.append(UInt8(ascii: "\""))
     }
 
-    mutating func append(json: [UInt8]?) {
+    package mutating func append(json: [UInt8]?) {
         if let json { append(json) } else { appendPlain("NULL") }
     }
 
-    mutating func append(_ number: Int?) { appendPlain(number.map(String.init) ?? "NULL") }
+    package mutating func append(_ number: Int?) { appendPlain(number.map(String.init) ?? "NULL") }
 
-    mutating func append(_ flag: Bool) { appendPlain(flag ? "t" : "f") }
+    package mutating func append(_ flag: Bool) { appendPlain(flag ? "t" : "f") }
 
     private mutating func appendPlain(_ text: String) {
         separate()
@@ -37,15 +37,15 @@ struct ArrayText {
 
     private mutating func separate() { if bytes.count > 1 { bytes.append(UInt8(ascii: ",")) } }
 
-    static func of(_ texts: some Sequence<String>) -> PostgresValue {
+    package static func of(_ texts: some Sequence<String>) -> PostgresValue {
         var array = ArrayText()
         for text in texts { array.append(text) }
         return array.value
     }
 
-    static func of(_ numbers: some Sequence<Int>) -> PostgresValue { .text(text(numbers)) }
+    package static func of(_ numbers: some Sequence<Int>) -> PostgresValue { .text(text(numbers)) }
 
-    static func text(_ numbers: some Sequence<Int>) -> String {
+    package static func text(_ numbers: some Sequence<Int>) -> String {
         "{\(numbers.map(String.init).joined(separator: ","))}"
     }
 }

@@ -84,7 +84,7 @@ struct ProcessMachineTests {
         var process = try TrialProcess("a: {task: a, undo: {task: undo}}\nb: {task: b, after: a}")
         try process.answer("a", 1)
         try process.answer("b", error: "no")
-        for _ in 0..<ProcessMachine.patience {
+        for _ in 0..<ProcessMachine.maxUndoFailures {
             process.now = max(process.now, process.state.due ?? 0)
             try process.handle(.look)
             try process.answer("undo", error: "down")

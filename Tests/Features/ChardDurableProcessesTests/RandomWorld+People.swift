@@ -47,7 +47,7 @@ extension RandomWorld {
             commands += failed.map { .skip(step: $0.name, by: "ann") }
         }
         // `skip` would then claim that the compensation was done by hand.
-        let isWaiting = process.state.formers.values.contains { $0.state.undoTries >= ProcessMachine.patience }
+        let isWaiting = process.state.formers.values.contains { $0.state.undoTries >= ProcessMachine.maxUndoFailures }
         return !isWaiting && commands.shuffled(using: &random).contains { perform($0, on: id) }
     }
 

@@ -16,7 +16,7 @@ struct RandomWorld {
         case start(String, CeleryMap, ProcessState.Parent?)
         case command(String, ProcessCommand)
         /// `expires` is nil once a worker has begun it.
-        case task(String, TaskOrder, expires: Int?)
+        case task(String, StepTask, expires: Int?)
     }
 
     static let root = "root"
@@ -107,7 +107,7 @@ struct RandomWorld {
         }
     }
 
-    private mutating func execute(_ order: TaskOrder, of id: String, isSlow: Bool) {
+    private mutating func execute(_ order: StepTask, of id: String, isSlow: Bool) {
         let fate = Int.random(in: 0..<20, using: &random)
         guard fate > 2 else { return send(.command(id, .failed(call: order.call, "no"))) }
         let key = order.args.first?.stringValue ?? ""

@@ -15,7 +15,7 @@ struct TrialProcess {
     var others: [ProcessEffect] = []
     /// The same process with all values as artifacts. It must behave identically.
     private var twin = ProcessState()
-    private let shelf = FullShelf()
+    private let storage = MemoryArtifacts()
 
     init(
         _ steps: String,
@@ -46,7 +46,7 @@ struct TrialProcess {
     mutating func change(_ body: (inout ProcessMachine) throws -> Void) throws {
         var machine = ProcessMachine(definition, state, id: "p-1", now: now)
         try body(&machine)
-        var other = ProcessMachine(definition, twin, id: "p-1", now: now, shelf: shelf)
+        var other = ProcessMachine(definition, twin, id: "p-1", now: now, storage: storage)
         try body(&other)
         #expect(other.effects.map(\.withoutArtifacts) == machine.effects && other.output == machine.state.output)
         twin = other.state
@@ -113,7 +113,7 @@ extension ProcessEffect {
 }
 
 /// Stores every value as an artifact.
-private final class FullShelf: ArtifactShelf {
+private final class MemoryArtifacts: ArtifactStorage {
     private var values: [CeleryValue] = []
 
     func keep(_ value: CeleryValue, among count: Int) -> String? {

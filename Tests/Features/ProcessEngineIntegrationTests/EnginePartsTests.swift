@@ -19,16 +19,16 @@ struct EnginePartsTests {
 
     @Test func aProcessIsInOneBatchAtATimeAndTimersComeFirst() throws {
         func request(_ id: String, _ command: ProcessCommand = .admit) -> ProcessRequest {
-            ProcessRequest(id, .command(command), isPatient: false)
+            ProcessRequest(id, .command(command), waitsForDatabase: false)
         }
-        var line = RequestLine()
-        var lanes = [line.add(request("a"))]
-        let first = line.next(after: []) ?? []
-        lanes += [line.add(request("a")), line.add(request("b")), line.add(request("c", .look))]
-        #expect(lanes == [true, false, true, false])
-        let second = line.next(after: []) ?? []
+        var pending = RequestQueue()
+        var startsLoop = [pending.add(request("a"))]
+        let first = pending.next(after: []) ?? []
+        startsLoop += [pending.add(request("a")), pending.add(request("b")), pending.add(request("c", .look))]
+        #expect(startsLoop == [true, false, true, false])
+        let second = pending.next(after: []) ?? []
         #expect(second.map(\.id) == ["c", "b"])
-        let (blocked, third) = (line.next(after: second), line.next(after: first))
+        let (blocked, third) = (pending.next(after: second), pending.next(after: first))
         #expect(blocked == nil && third?.map(\.id) == ["a"])
     }
 

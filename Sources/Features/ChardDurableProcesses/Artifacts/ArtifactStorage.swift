@@ -2,7 +2,7 @@ import CeleryProtocol
 import OrderedCollections
 
 /// Content-addressed storage for large values. Events and states hold only the ID.
-package protocol ArtifactShelf {
+package protocol ArtifactStorage {
     /// - Parameter count: How many such values a state may hold.
     /// - Returns: The ID if the value is large, or nil if it stays inline.
     func keep(_ value: CeleryValue, among count: Int) -> String?
@@ -13,20 +13,20 @@ package protocol ArtifactShelf {
 
 extension ProcessMachine {
     /// The event, without its value if that becomes an artifact.
-    func shelved(_ event: ProcessEvent) -> ProcessEvent {
+    func offloaded(_ event: ProcessEvent) -> ProcessEvent {
         switch event.kind {
         case .started, .corrected, .listed, .ended, .late, .repeated, .finished: break
         default: return event
         }
-        guard let shelf, let value = event.value else { return event }
+        guard let storage, let value = event.value else { return event }
         let count = event.item == nil ? 1 : state.steps[event.step ?? ""]?.items.count ?? 1
-        guard let id = shelf.keep(value, among: count) else { return event }
+        guard let id = storage.keep(value, among: count) else { return event }
         var event = event
         (event.value, event.artifact) = (nil, id)
         return event
     }
 
-    private func value(_ artifact: String) -> CeleryValue { shelf?.value(artifact) ?? .null }
+    private func value(_ artifact: String) -> CeleryValue { storage?.value(artifact) ?? .null }
 
     func value(_ kept: KeptValue) -> CeleryValue {
         switch kept {

@@ -39,7 +39,7 @@ package struct ProcessRefusal: Error, Sendable, Hashable, CustomStringConvertibl
 
 /// What a transition causes outside the process.
 package enum ProcessEffect: Sendable, Hashable {
-    case task(TaskOrder)
+    case task(StepTask)
     /// The process no longer waits for this task, so it should not start.
     case revoke(call: Int)
     /// Starts a subprocess, whose ID follows from the call. Its depth is this process's plus one.
@@ -55,7 +55,7 @@ package enum ProcessEffect: Sendable, Hashable {
 }
 
 /// A task to be sent.
-package struct TaskOrder: Sendable, Hashable {
+package struct StepTask: Sendable, Hashable {
     package var call: Int
     package var job: Job
     package var isUndo = false

@@ -17,7 +17,7 @@ extension ProcessMachine {
             // The compensation of a subprocess goes to the job's last call.
             if state[job].call != call { record(ProcessEvent(.began, job, call: call)) }
             succeed(job, result)
-            if wasFailed, job.item == nil { goOn() }
+            if wasFailed, job.item == nil { clearStuck() }
             return
         }
         guard step.canBeUndone else {

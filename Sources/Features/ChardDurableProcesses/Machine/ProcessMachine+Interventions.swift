@@ -10,7 +10,7 @@ extension ProcessMachine {
         try ensureOpen(step, "skip")
         note("skip \(name)", who)
         passOver(Job(name), ProcessEvent.Note.manual)
-        goOn()
+        clearStuck()
     }
 
     mutating func resolve(_ name: String, _ value: CeleryValue, _ who: String) throws(ProcessRefusal) {
@@ -20,7 +20,7 @@ extension ProcessMachine {
         note("resolve \(name)", who)
         leave(step)
         succeed(Job(name), value, note: ProcessEvent.Note.manual)
-        goOn()
+        clearStuck()
     }
 
     mutating func compensate(_ name: String, _ who: String) throws(ProcessRefusal) {
@@ -35,7 +35,7 @@ extension ProcessMachine {
         guard !held.isEmpty, state.outcome == nil else { return false }
         note(what, who)
         for job in held { record(ProcessEvent(.released, job, text: fate.rawValue)) }
-        goOn()
+        clearStuck()
         return true
     }
 
@@ -67,7 +67,7 @@ extension ProcessMachine {
         var found = jobs.filter { [.undoing, .undoResting].contains(state[$0].status) }
         // An operator who deals with a step does not mean a compensation that is going well beside it.
         if state.outcome == nil, state.status == .stuck || (try? ensureOpen(step, verb)) != nil {
-            found.removeAll { state[$0].undoTries < Self.patience }
+            found.removeAll { state[$0].undoTries < Self.maxUndoFailures }
         }
         guard !found.isEmpty else {
             guard state.outcome != nil, !jobs.contains(where: { state[$0].status == .running }) else { return false }

@@ -4,7 +4,7 @@ import OrderedCollections
 /// Compensation: finished steps are compensated one at a time, in reverse order.
 extension ProcessMachine {
     /// Failed attempts of a compensation before the process is stuck.
-    static let patience = 5
+    static let maxUndoFailures = 5
     private static let firstRest = 1000
 
     mutating func beginUndoing(_ outcome: ProcessState.Status, _ reason: String, type: String? = nil) {
@@ -65,9 +65,9 @@ extension ProcessMachine {
     }
 
     mutating func markUndone(_ job: Job) {
-        let wasStuck = state[job].undoTries >= Self.patience || state[job].isHalfUndone
+        let wasStuck = state[job].undoTries >= Self.maxUndoFailures || state[job].isHalfUndone
         record(ProcessEvent(.undone, job))
-        if wasStuck { goOn() }
+        if wasStuck { clearStuck() }
     }
 
     mutating func undoFailed(_ job: Job, _ error: String, lapsed call: Int? = nil) {
@@ -76,7 +76,7 @@ extension ProcessMachine {
             ProcessEvent(.undoFailed, job, call: call, until: rest(after: tries, first: Self.firstRest), text: error)
         )
         // It is still retried, eventually once an hour.
-        if tries == Self.patience { getStuck("cannot compensate \(job): \(error)") }
+        if tries == Self.maxUndoFailures { getStuck("cannot compensate \(job): \(error)") }
     }
 
     /// Ends the jobs that only wait.

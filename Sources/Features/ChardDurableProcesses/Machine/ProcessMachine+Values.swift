@@ -74,7 +74,7 @@ extension ProcessMachine {
     }
 
     /// A task with its arguments filled in.
-    func order(_ task: TaskDefinition, _ call: Int, within: Int?, in scope: Scope) throws(TemplateError) -> TaskOrder {
+    func order(_ task: TaskDefinition, _ call: Int, within: Int?, in scope: Scope) throws(TemplateError) -> StepTask {
         var args: [CeleryValue] = []
         if let template = task.args {
             guard case .array(let values) = try value(of: template, in: scope) else {
@@ -93,7 +93,7 @@ extension ProcessMachine {
             kwargs = values
         }
         let job = scope.job ?? Job("")
-        return TaskOrder(
+        return StepTask(
             call: call,
             job: job,
             isUndo: scope.result != nil,
@@ -108,7 +108,7 @@ extension ProcessMachine {
     }
 
     /// The task that compensates a job; nil if its step has none.
-    func undoOrder(of job: Job, _ call: Int) throws(TemplateError) -> TaskOrder? {
+    func undoOrder(of job: Job, _ call: Int) throws(TemplateError) -> StepTask? {
         guard let step = definition[job.step], var undo = step.undo else { return nil }
         if case .task(let task) = step.work {
             (undo.queue, undo.priority) = (undo.queue ?? task.queue, undo.priority ?? task.priority)

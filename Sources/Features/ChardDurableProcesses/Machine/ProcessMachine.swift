@@ -17,7 +17,7 @@ package struct ProcessMachine {
     /// Whether its project has a quota, for which a process that starts again must queue.
     package var hasQuota = false
     /// Where large values are kept; nil: in the state.
-    let shelf: (any ArtifactShelf)?
+    let storage: (any ArtifactStorage)?
     package private(set) var state: ProcessState
     package private(set) var events: [ProcessEvent] = []
     package private(set) var effects: [ProcessEffect] = []
@@ -28,9 +28,9 @@ package struct ProcessMachine {
         id: String,
         project: String? = nil,
         now: Int,
-        shelf: (any ArtifactShelf)? = nil
+        storage: (any ArtifactStorage)? = nil
     ) {
-        self.shelf = shelf
+        self.storage = storage
         (self.definition, self.state, self.id, self.project, self.now) = (definition, state, id, project, now)
     }
 
@@ -81,7 +81,7 @@ package struct ProcessMachine {
     // MARK: For its extensions
 
     mutating func record(_ event: ProcessEvent) {
-        let event = shelved(event)
+        let event = offloaded(event)
         state.apply(event, at: now)
         events.append(event)
     }
@@ -119,7 +119,7 @@ package struct ProcessMachine {
     }
 
     /// Continues a stuck process. If it is stuck for another reason as well, it gets stuck again.
-    mutating func goOn() {
+    mutating func clearStuck() {
         guard state.status == .stuck, state.outcome == nil else { return }
         record(ProcessEvent(.resumed, until: deadline))
     }

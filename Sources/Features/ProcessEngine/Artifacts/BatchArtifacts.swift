@@ -8,7 +8,7 @@ import OrderedCollections
 import Synchronization
 
 /// The artifacts that one transaction reads or creates.
-final class ArtifactDesk: ArtifactShelf, Sendable {
+final class BatchArtifacts: ArtifactStorage, Sendable {
     /// Smaller values are always stored inline.
     private static let least = 1 << 10
 

@@ -11,15 +11,15 @@ extension ProcessEngine {
     /// Deletes in small batches, with pauses that limit the load on the database.
     ///
     /// - Parameters:
-    ///   - isTrial: Only counts them.
+    ///   - isDryRun: Only counts them.
     ///   - share: The fraction of the time spent working.
-    ///   - isAlone: Whether to stop if another engine is already deleting.
+    ///   - isExclusive: Whether to stop if another engine is already deleting.
     /// - Returns: The number of processes, including subprocesses.
     package func clear(
         _ filter: HistoryFilter,
-        isTrial: Bool = false,
+        isDryRun: Bool = false,
         share: Double = 0.5,
-        isAlone: Bool = false
+        isExclusive: Bool = false
     ) async throws -> Int {
         try await prepare(makes: false)
         var (place, count) = (HistoryPlace(), 0)
@@ -33,10 +33,10 @@ extension ProcessEngine {
             let found = try rows.filter { try $0.bool(2) }.map { try $0.text(0) }
             for start in stride(from: 0, to: found.count, by: Self.most) {
                 let families = try await families(of: Array(found[start..<min(found.count, start + Self.most)]))
-                if isTrial {
+                if isDryRun {
                     count += families.values.reduce(0) { $0 + $1.count }
                 } else {
-                    guard let cleared = try await remove(families, isAlone: isAlone) else { return count }
+                    guard let cleared = try await remove(families, isExclusive: isExclusive) else { return count }
                     count += cleared
                 }
                 try await Task.sleep(for: (ContinuousClock.now - began) * (1 / share - 1))
@@ -66,9 +66,9 @@ extension ProcessEngine {
     }
 
     /// - Returns: The number deleted, or nil if another engine holds the lock.
-    private func remove(_ families: [String: [String]], isAlone: Bool) async throws -> Int? {
+    private func remove(_ families: [String: [String]], isExclusive: Bool) async throws -> Int? {
         try await pool.transaction { connection in
-            if isAlone, try await !connection.query(Self.lock)[0].bool(0) { return nil }
+            if isExclusive, try await !connection.query(Self.lock)[0].bool(0) { return nil }
             // A concurrent retry or command may be reopening one of them.
             let locked = try await connection.query(
                 """

@@ -19,14 +19,14 @@ extension ProcessEngine {
             },
             loop("recovering the messages of durable processes", every: .seconds(1)) { [self] round in
                 try await takeOverFromDead()
-                if round.isMultiple(of: 5) { try await reviewKeptRequests() }
+                if round.isMultiple(of: 5) { try await reviewStoredRequests() }
                 if round.isMultiple(of: 30) { try await forgetUnused() }
                 return nil
             },
             loop("pruning the history of durable processes", every: .seconds(5)) { [self] _ in
                 let isBusy = try await indexEarlier()
                 if let age = settings.keep, nextClearing.withLock({ $0 <= .now }) {
-                    let count = try await clear(HistoryFilter(olderThan: age), share: 0.2, isAlone: true)
+                    let count = try await clear(HistoryFilter(olderThan: age), share: 0.2, isExclusive: true)
                     if count > 0 { celery.logger.info("processes: deleted \(count) old processes from the history") }
                     nextClearing.withLock { $0 = .now + min(max(age / 100, .seconds(1)), .seconds(600)) }
                 }
@@ -66,12 +66,12 @@ extension ProcessEngine {
               UPDATE chard.processes SET wake_at = now() + interval '10 s' WHERE id = ANY (ARRAY(
                 SELECT id FROM chard.processes WHERE wake_at <= now() ORDER BY wake_at LIMIT 500 FOR UPDATE SKIP LOCKED
               )) RETURNING id
-            ) SELECT id::text FROM due UNION ALL (\(KeptRequest.overlooked(within: "3 s")))
+            ) SELECT id::text FROM due UNION ALL (\(StoredRequest.overlooked(within: "3 s")))
             UNION ALL (SELECT NULL FROM chard.process_messages WHERE driver = \(ProcessDriver.anyWorker) LIMIT 1)
             """
         )
         let keys = try rows.compactMap { try $0.nullableText(0) }
-        let requests = keys.map { ProcessRequest($0, .command(.look), isPatient: true) }
+        let requests = keys.map { ProcessRequest($0, .command(.look), waitsForDatabase: true) }
         enqueue(requests)
         let hasMoreMessages = keys.count < rows.count ? try await takeOverFromClients() : false
         guard keys.count >= 500 else { return hasMoreMessages ? .zero : nil }
@@ -80,13 +80,16 @@ extension ProcessEngine {
     }
 
     /// Applies early requests that the timer loop has missed, and drops those whose process never started.
-    private func reviewKeptRequests() async throws {
-        await tell(try await pool.query(KeptRequest.overlooked(within: "100 years")).map { try $0.text(0) }, .look)
+    private func reviewStoredRequests() async throws {
+        await applyToEach(
+            try await pool.query(StoredRequest.overlooked(within: "100 years")).map { try $0.text(0) },
+            .look
+        )
         while !Task.isCancelled {
             let rows = try await pool.query(
                 """
                 DELETE FROM chard.process_requests WHERE (process, task) IN (
-                  SELECT process, task FROM chard.process_requests WHERE received < now() - interval '\(KeptRequest.lifetime)'
+                  SELECT process, task FROM chard.process_requests WHERE received < now() - interval '\(StoredRequest.lifetime)'
                   ORDER BY received LIMIT 500 FOR UPDATE SKIP LOCKED
                 ) RETURNING label, task, request::text
                 """
@@ -96,7 +99,7 @@ extension ProcessEngine {
                 guard !task.isEmpty, let request = try row.nullableBytes(2).map(StoredJSON.parse) else { continue }
                 let what = [request["kind"], request["name"]].compactMap { $0?.stringValue }.joined(separator: " ")
                 celery.logger.warning(
-                    "processes: dropped the \(what) (task \(task)), because process \(id) did not start within \(KeptRequest.lifetime)"
+                    "processes: dropped the \(what) (task \(task)), because process \(id) did not start within \(StoredRequest.lifetime)"
                 )
             }
             if rows.count < 500 { return }

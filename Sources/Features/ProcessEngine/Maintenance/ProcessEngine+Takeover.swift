@@ -16,7 +16,7 @@ extension ProcessEngine {
     func takeOverFromDead() async throws {
         let isAbandoned = """
             driver NOT IN ($1, \(ProcessDriver.anyWorker)) AND NOT EXISTS (
-              SELECT 1 FROM chard.process_drivers d WHERE d.id = m.driver AND d.seen > now() - interval '\(ProcessDriver.patience)'
+              SELECT 1 FROM chard.process_drivers d WHERE d.id = m.driver AND d.seen > now() - interval '\(ProcessDriver.takeoverTimeout)'
             )
             """
         while !Task.isCancelled {
@@ -41,7 +41,7 @@ extension ProcessEngine {
                 """,
                 [.int(own)]
             )
-            courier.send(try await read(rows).sorted { $0.id < $1.id }, mayRepeat: mayRepeat)
+            sender.send(try await read(rows).sorted { $0.id < $1.id }, mayRepeat: mayRepeat)
             return rows.count
         } catch {
             // They may belong to this driver now, unsent. It finds them again under a new driver ID.
@@ -51,8 +51,8 @@ extension ProcessEngine {
     }
 
     /// - Parameter rows: IDs of messages, and their JSON.
-    private func read(_ rows: PostgresRows) async throws -> [ProcessCourier.Item] {
-        var items: [ProcessCourier.Item] = []
+    private func read(_ rows: PostgresRows) async throws -> [ProcessSender.Item] {
+        var items: [ProcessSender.Item] = []
         for row in rows {
             guard let message = ProcessMessage(json: try StoredJSON.parse(try row.bytes(1))) else { continue }
             do {

@@ -80,7 +80,7 @@ extension ProcessEngine {
             ) turn
             """
         )
-        await tell(try rows.map { try $0.text(0) }, .admit)
+        await applyToEach(try rows.map { try $0.text(0) }, .admit)
     }
 
     /// Adds started processes to the daily counts.

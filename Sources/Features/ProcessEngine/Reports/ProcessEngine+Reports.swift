@@ -10,7 +10,7 @@ extension ProcessEngine {
     /// A report that can never be stored is replaced by a short one that puts the step in doubt.
     func report(_ report: ProcessCommand, to process: String) async throws {
         do {
-            try await submit(ProcessRequest(process, .command(report), isPatient: true))
+            try await submit(ProcessRequest(process, .command(report), waitsForDatabase: true))
         } catch is ProcessMissing {
             celery.logger.info("processes: ignored a report to process \(process), which is no longer in the history")
         } catch let error as PostgresError {
@@ -20,7 +20,7 @@ extension ProcessEngine {
                 case .failed(let call, _, _, _): .unexplained(call: call, "its error could not be stored: \(error)")
                 default: throw error
                 }
-            try await submit(ProcessRequest(process, .command(substitute), isPatient: true))
+            try await submit(ProcessRequest(process, .command(substitute), waitsForDatabase: true))
         }
     }
 

@@ -3,7 +3,7 @@ import ChardDurableProcesses
 import Synchronization
 
 /// A process right after a request was applied to it.
-struct ProcessStanding: Sendable {
+struct ProcessResponse: Sendable {
     /// As the user gave it.
     var id: String
     var name: String
@@ -16,7 +16,7 @@ struct ProcessStanding: Sendable {
 
 /// One request to one process, and the task that waits for the answer.
 final class ProcessRequest: Sendable {
-    enum Wish: Sendable {
+    enum Operation: Sendable {
         case start(ProcessStart)
         case command(ProcessCommand)
     }
@@ -32,24 +32,26 @@ final class ProcessRequest: Sendable {
     }
 
     /// nil: the command was kept until the process starts.
-    typealias Answer = Result<ProcessStanding?, any Error>
+    typealias Answer = Result<ProcessResponse?, any Error>
 
     /// The process ID as the user gave it.
     let id: String
     let key: String
-    let wish: Wish
+    let operation: Operation
     let origin: Origin?
     /// Whether it waits while the database is unavailable. Messages do; interactive callers get an error.
-    let isPatient: Bool
+    let waitsForDatabase: Bool
     private let waiter = Mutex<(continuation: CheckedContinuation<Answer, Never>?, answer: Answer?)>((nil, nil))
 
-    init(_ id: String, _ wish: Wish, origin: Origin? = nil, isPatient: Bool) {
-        (self.id, key, self.wish, self.origin, self.isPatient) = (id, ProcessID.of(task: id), wish, origin, isPatient)
+    init(_ id: String, _ operation: Operation, origin: Origin? = nil, waitsForDatabase: Bool) {
+        (self.id, key, self.operation, self.origin, self.waitsForDatabase) = (
+            id, ProcessID.of(task: id), operation, origin, waitsForDatabase
+        )
     }
 
-    var start: ProcessStart? { if case .start(let start) = wish { start } else { nil } }
+    var start: ProcessStart? { if case .start(let start) = operation { start } else { nil } }
 
-    var command: ProcessCommand? { if case .command(let command) = wish { command } else { nil } }
+    var command: ProcessCommand? { if case .command(let command) = operation { command } else { nil } }
 
     /// Nobody waits for the answer any more.
     var isAnswered: Bool { waiter.withLock { $0.answer != nil } }
@@ -64,7 +66,7 @@ final class ProcessRequest: Sendable {
         continuation?.resume(returning: answer)
     }
 
-    func wait() async throws -> ProcessStanding? {
+    func wait() async throws -> ProcessResponse? {
         let answer = await withTaskCancellationHandler {
             await withCheckedContinuation { continuation in
                 let known = waiter.withLock { waiter in

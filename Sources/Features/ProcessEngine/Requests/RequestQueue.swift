@@ -2,23 +2,23 @@
 ///
 /// A process is in at most one of this engine's transactions at a time. That keeps its requests in order, and one
 /// transaction never waits for the row locks of another.
-struct RequestLine {
+struct RequestQueue {
     /// Requests in one transaction.
     private static let batchSize = 500
     /// Concurrent transactions.
-    static let lanes = 2
+    static let concurrency = 2
 
     /// Timers, which must not wait behind a backlog of reports.
     private var urgent: [ProcessRequest] = []
     private var waiting: [ProcessRequest] = []
     private var busy: Set<String> = []
-    private var activeLanes = 0
+    private var activeLoops = 0
 
     /// - Returns: Whether the caller must start a loop that calls `next` until it returns nil.
     mutating func add(_ request: ProcessRequest) -> Bool {
-        if case .command(.look) = request.wish { urgent.append(request) } else { waiting.append(request) }
-        guard activeLanes < Self.lanes, !busy.contains(request.key) else { return false }
-        activeLanes += 1
+        if case .command(.look) = request.operation { urgent.append(request) } else { waiting.append(request) }
+        guard activeLoops < Self.concurrency, !busy.contains(request.key) else { return false }
+        activeLoops += 1
         return true
     }
 
@@ -29,7 +29,7 @@ struct RequestLine {
         Self.move(from: &urgent, to: &batch, except: busy)
         Self.move(from: &waiting, to: &batch, except: busy)
         guard !batch.isEmpty else {
-            activeLanes -= 1
+            activeLoops -= 1
             return nil
         }
         for request in batch { busy.insert(request.key) }
@@ -37,16 +37,16 @@ struct RequestLine {
     }
 
     private static func move(
-        from line: inout [ProcessRequest],
+        from pending: inout [ProcessRequest],
         to batch: inout [ProcessRequest],
         except busy: Set<String>
     ) {
         var blocked: [ProcessRequest] = []
         var end = 0
-        while end < line.count, batch.count < batchSize {
-            if busy.contains(line[end].key) { blocked.append(line[end]) } else { batch.append(line[end]) }
+        while end < pending.count, batch.count < batchSize {
+            if busy.contains(pending[end].key) { blocked.append(pending[end]) } else { batch.append(pending[end]) }
             end += 1
         }
-        line.replaceSubrange(..<end, with: blocked)
+        pending.replaceSubrange(..<end, with: blocked)
     }
 }

@@ -4,7 +4,7 @@ import ChardDurableProcesses
 import ChardPostgres
 
 /// A row of `chard.process_requests`.
-struct KeptRequest: Sendable {
+struct StoredRequest: Sendable {
     enum Content: Sendable {
         /// A signal, cancel or undo that arrived before the start.
         case early(ProcessCommand)
@@ -77,14 +77,14 @@ struct KeptRequest: Sendable {
 }
 
 /// What one transaction changes in `chard.process_requests`.
-struct KeptRequestChanges {
+struct StoredRequestChanges {
     private var added = (processes: ArrayText(), tasks: ArrayText(), labels: ArrayText(), texts: ArrayText(), count: 0)
     private var removed = (processes: ArrayText(), tasks: ArrayText(), count: 0)
     private let keys: KeyRing?
 
     init(keys: KeyRing?) { self.keys = keys }
 
-    mutating func add(_ request: KeptRequest, key: String, id: String) {
+    mutating func add(_ request: StoredRequest, key: String, id: String) {
         added.processes.append(key)
         added.tasks.append(request.task)
         added.labels.append(id)

@@ -7,13 +7,13 @@ actor ProcessDriver {
     /// The owner of messages that clients leave for any worker to send.
     static let anyWorker = 0
     /// Others take over after this time without a heartbeat.
-    static let patience = "5 s"
+    static let takeoverTimeout = "5 s"
 
     private let pool: PostgresPool
     private let name: String
     private let celery: Celery
     private var registration: Task<Int, any Error>?
-    private var signs: Task<Void, Never>?
+    private var heartbeats: Task<Void, Never>?
     private let messages = Atomic(0)
 
     init(_ pool: PostgresPool, name: String, celery: Celery) {
@@ -37,7 +37,7 @@ actor ProcessDriver {
         registration = new
         do {
             let id = try await new.value
-            signs = signs ?? Task { await Self.showUp(pool, id, celery) }
+            heartbeats = heartbeats ?? Task { await Self.sendHeartbeats(pool, id, celery) }
             return id
         } catch {
             registration = nil
@@ -48,11 +48,11 @@ actor ProcessDriver {
     /// Continues under a new ID. The messages of a transaction whose COMMIT got no response are then taken over
     /// like those of a dead worker.
     func renew() {
-        signs?.cancel()
-        (signs, registration) = (nil, nil)
+        heartbeats?.cancel()
+        (heartbeats, registration) = (nil, nil)
     }
 
-    private static func showUp(_ pool: PostgresPool, _ id: Int, _ celery: Celery) async {
+    private static func sendHeartbeats(_ pool: PostgresPool, _ id: Int, _ celery: Celery) async {
         await BackgroundLoop("sending the heartbeat of the process engine", every: .seconds(1), for: celery) { _ in
             _ = try await pool.query("UPDATE chard.process_drivers SET seen = now() WHERE id = $1", [.int(id)])
             return nil
@@ -63,7 +63,7 @@ actor ProcessDriver {
     nonisolated func nextMessage(of driver: Int) -> Int { driver << 36 | messages.add(1, ordering: .relaxed).newValue }
 
     func close() async {
-        signs?.cancel()
+        heartbeats?.cancel()
         guard let id = try? await registration?.value else { return }
         _ = try? await pool.query("DELETE FROM chard.process_drivers WHERE id = $1", [.int(id)])
     }

@@ -24,17 +24,17 @@ extension ProcessMessage {
                 .string(name), .map(input), .string(range.text), project, [.string(key), .int(call)],
             ]
             let headers: CeleryMap = [Self.depthHeader: .int(process.state.depth + 1)]
-            self.init(key, tell: ProcessBegin.name, args, id: called(call), headers: headers)
-        case .cancel(let call): self.init(key, tell: ProcessCancel.name, [.string(called(call))], id: id)
+            self.init(key, control: ProcessBegin.name, args, id: called(call), headers: headers)
+        case .cancel(let call): self.init(key, control: ProcessCancel.name, [.string(called(call))], id: id)
         case .undo(let begun, let call):
-            self.init(key, tell: ProcessUndo.name, [.string(called(begun)), .int(call)], id: id)
+            self.init(key, control: ProcessUndo.name, [.string(called(begun)), .int(call)], id: id)
         case .report(let parent, let value): self = .done(key, parent, value, id: id)
         case .reportFailure(let parent, let text, let type): self = .broken(key, parent, text, type: type, id: id)
         case .alert: return nil
         }
     }
 
-    private init(_ process: String, _ order: TaskOrder) {
+    private init(_ process: String, _ order: StepTask) {
         // Failures are read from the result backend, so a step stores its result whatever its task prefers.
         var options: CeleryMap = [
             "task_id": .string(ProcessID.of(call: order.call, by: process)), "root_id": .string(process),
@@ -53,14 +53,14 @@ extension ProcessMessage {
     /// A message to another process.
     ///
     /// - Parameter id: The same for a repetition.
-    private init(_ process: String, tell task: String, _ args: [CeleryValue], id: String, headers: CeleryMap = [:]) {
+    private init(_ process: String, control task: String, _ args: [CeleryValue], id: String, headers: CeleryMap = [:]) {
         var options: CeleryMap = ["task_id": .string(id), "queue": .string(Self.queue), "root_id": .string(process)]
         if !headers.isEmpty { options["headers"] = .map(headers) }
         self.init(process, .task(Signature(task, args: args, options: options), call: nil))
     }
 
     static func done(_ process: String, _ parent: ProcessState.Parent, _ value: CeleryValue, id: String) -> Self {
-        Self(process, tell: ProcessDone.name, [value, .string(parent.process), .int(parent.call)], id: id)
+        Self(process, control: ProcessDone.name, [value, .string(parent.process), .int(parent.call)], id: id)
     }
 
     static func broken(
@@ -72,7 +72,7 @@ extension ProcessMessage {
     ) -> Self {
         let args: [CeleryValue] = [.string(parent.process), .int(parent.call), .string(text)]
         let headers: CeleryMap = type.map { [errorTypeHeader: .string($0)] } ?? [:]
-        return Self(process, tell: ProcessBroken.name, args, id: id, headers: headers)
+        return Self(process, control: ProcessBroken.name, args, id: id, headers: headers)
     }
 
     /// The report that replaces this message if the broker will never accept it, so that no process waits for it.

@@ -6,13 +6,13 @@ import Logging
 import Synchronization
 
 /// Delivers the messages of committed transitions, and then deletes them from the database.
-final class ProcessCourier: Sendable {
+final class ProcessSender: Sendable {
     typealias Item = (id: Int, message: ProcessMessage)
     typealias Refusal = @Sendable (ProcessMessage, _ error: String) async throws -> Void
 
     private struct State {
         /// Batches in flight.
-        var flying = 0
+        var inFlight = 0
         var sent: [Int] = []
         var isSweeping = false
         var isClosed = false
@@ -42,10 +42,10 @@ final class ProcessCourier: Sendable {
     func send(_ items: [Item], mayRepeat: Bool = false) {
         // Each kind has its own connection. Tasks must not wait for a result backend that is down.
         for items in Dictionary(grouping: items, by: \.message.content.route).values {
-            state.withLock { $0.flying += 1 }
+            state.withLock { $0.inFlight += 1 }
             Task {
                 await deliver(items, mayRepeat)
-                state.withLock { $0.flying -= 1 }
+                state.withLock { $0.inFlight -= 1 }
             }
         }
     }
@@ -60,7 +60,7 @@ final class ProcessCourier: Sendable {
             guard !failures.isEmpty else { return }
             var rest: [Item] = []
             for (place, error) in failures.sorted(by: { $0.key < $1.key }) {
-                if error.isFinal, await giveUp(items[place], error) { continue }
+                if error.isFinal, await reportFailure(items[place], error) { continue }
                 rest.append(items[place])
             }
             if let error = failures.values.first(where: { !$0.isFinal }) {
@@ -116,7 +116,7 @@ final class ProcessCourier: Sendable {
     }
 
     /// - Returns: Whether its process has been notified.
-    private func giveUp(_ item: Item, _ error: Celery.Undelivered) async -> Bool {
+    private func reportFailure(_ item: Item, _ error: Celery.Undelivered) async -> Bool {
         celery.logger.error("processes: a message of process \(item.message.process) cannot be sent: \(error)")
         do {
             try await refused?(item.message, error.description)
@@ -162,7 +162,7 @@ final class ProcessCourier: Sendable {
 
     /// Waits up to five seconds for deliveries in progress.
     func close() async {
-        for _ in 0..<1000 where state.withLock({ $0.flying > 0 || $0.isSweeping }) {
+        for _ in 0..<1000 where state.withLock({ $0.inFlight > 0 || $0.isSweeping }) {
             try? await Task.sleep(for: .milliseconds(5))
         }
         state.withLock { $0.isClosed = true }

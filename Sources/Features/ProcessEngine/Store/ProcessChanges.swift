@@ -19,7 +19,7 @@ struct ProcessChanges {
     /// Rare updates of single processes.
     private var updates: [PostgresStatement] = []
     var approvals = ApprovalChanges()
-    var requests: KeptRequestChanges
+    var requests: StoredRequestChanges
     /// By artifact, the processes that use it.
     private(set) var artifacts: [String: Set<String>] = [:]
     /// By project, how many queued processes are admitted.
@@ -30,7 +30,7 @@ struct ProcessChanges {
     private let encryption: KeyRing?
 
     init(now: Int, keys: KeyRing?) {
-        (self.now, encryption, requests) = (now, keys, KeptRequestChanges(keys: keys))
+        (self.now, encryption, requests) = (now, keys, StoredRequestChanges(keys: keys))
     }
 
     private struct Columns {

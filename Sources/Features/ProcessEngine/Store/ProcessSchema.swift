@@ -4,7 +4,7 @@ import Synchronization
 /// The database schema of processes, and its migration.
 enum ProcessSchema {
     /// Indexing a long history is slow.
-    private static let patience = Duration.seconds(1800)
+    private static let migrationTimeout = Duration.seconds(1800)
 
     /// Whether all migrations have been applied.
     static func isCurrent(_ pool: PostgresPool) async throws -> Bool {
@@ -16,7 +16,7 @@ enum ProcessSchema {
     static func install(_ pool: PostgresPool) async throws {
         try await pool.transaction { connection in
             // Concurrent migrations would conflict.
-            _ = try await connection.query("SELECT pg_advisory_xact_lock(7235412)", timeout: patience)
+            _ = try await connection.query("SELECT pg_advisory_xact_lock(7235412)", timeout: migrationTimeout)
             // CREATE SCHEMA IF NOT EXISTS needs the CREATE permission on the database even if the schema exists.
             if try await connection.query("SELECT 1 FROM pg_namespace WHERE nspname = 'chard'").isEmpty {
                 try await connection.script("CREATE SCHEMA chard")
@@ -24,7 +24,7 @@ enum ProcessSchema {
             try await connection.script("CREATE TABLE IF NOT EXISTS chard.process_schema (version integer NOT NULL)")
             let version = try await connection.query("SELECT version FROM chard.process_schema").first?.int(0) ?? 0
             guard version < steps.count else { return }
-            for step in steps[version...] { try await connection.script(step, timeout: patience) }
+            for step in steps[version...] { try await connection.script(step, timeout: migrationTimeout) }
             _ = try await connection.query("DELETE FROM chard.process_schema")
             _ = try await connection.query("INSERT INTO chard.process_schema VALUES ($1)", [.int(steps.count)])
         }

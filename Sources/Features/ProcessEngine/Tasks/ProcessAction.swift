@@ -36,15 +36,20 @@ struct ProcessAction: CeleryTask {
             try ProcessID.check(process)
             if action == "state" { return try await state(engine) }
             let origin = ProcessRequest.Origin(task: context.id, expires: context.message.expires)
-            let request = ProcessRequest(process, try wish(task: context.id), origin: origin, isPatient: true)
-            guard let standing = try await engine.submit(request) else { throw ProcessMissing(id: process) }
-            return .map(standing.fields)
+            let request = ProcessRequest(
+                process,
+                try operation(task: context.id),
+                origin: origin,
+                waitsForDatabase: true
+            )
+            guard let response = try await engine.submit(request) else { throw ProcessMissing(id: process) }
+            return .map(response.fields)
         } catch {
             throw ExceptionRecord(rejection: error) ?? error
         }
     }
 
-    func wish(task: String) throws -> ProcessRequest.Wish {
+    func operation(task: String) throws -> ProcessRequest.Operation {
         switch action {
         case "start": .start(try start(task: task))
         case "signal": .command(.signal(try required(name, "name"), value ?? .null, id: signalID ?? task))
@@ -88,7 +93,7 @@ struct ProcessAction: CeleryTask {
         try await engine.prepare()
         guard let details = try await engine.process(process) else { throw ProcessMissing(id: process) }
         let (summary, state) = (details.summary, details.state)
-        var fields = ProcessStanding(
+        var fields = ProcessResponse(
             id: summary.displayID,
             name: summary.name,
             version: summary.version,
@@ -109,7 +114,7 @@ struct ProcessAction: CeleryTask {
     }
 }
 
-extension ProcessStanding {
+extension ProcessResponse {
     fileprivate var fields: CeleryMap {
         [
             "id": .string(id), "name": .string(name), "version": .string(version), "project": .text(project),

@@ -49,9 +49,11 @@ extension ProcessEngine {
         let origin = ProcessRequest.Origin(task: context.id, mayBeEarly: true)
         do {
             try ProcessID.check(process)
-            if try await submit(ProcessRequest(process, .command(command), origin: origin, isPatient: true)) == nil {
+            if try await submit(ProcessRequest(process, .command(command), origin: origin, waitsForDatabase: true))
+                == nil
+            {
                 context.logger.info(
-                    "process \(process) has not started; keeping the request for \(KeptRequest.lifetime)"
+                    "process \(process) has not started; keeping the request for \(StoredRequest.lifetime)"
                 )
             }
         } catch let error where error is ProcessRefusal || error is TemplateError {
@@ -77,14 +79,14 @@ extension ExceptionRecord {
 }
 
 /// A message to a process whose sender expects no result.
-protocol ProcessNews: CeleryTask {}
+protocol ProcessNotification: CeleryTask {}
 
-extension ProcessNews {
+extension ProcessNotification {
     static var options: TaskOptions { TaskOptions(queue: ProcessMessage.queue, ignoreResult: true) }
 }
 
 /// A callback: a step's task or subprocess has succeeded.
-struct ProcessDone: ProcessNews {
+struct ProcessDone: ProcessNotification {
     static let name = "chard.process.done"
 
     var result: CeleryValue?
@@ -93,7 +95,7 @@ struct ProcessDone: ProcessNews {
 }
 
 /// An errback, which is called with the ID of the failed task.
-struct ProcessFailed: ProcessNews {
+struct ProcessFailed: ProcessNotification {
     static let name = "chard.process.failed"
 
     var task: String
@@ -102,7 +104,7 @@ struct ProcessFailed: ProcessNews {
 }
 
 /// A subprocess has failed.
-struct ProcessBroken: ProcessNews {
+struct ProcessBroken: ProcessNotification {
     static let name = "chard.process.broken"
 
     var process: String
@@ -110,7 +112,7 @@ struct ProcessBroken: ProcessNews {
     var error: String
 }
 
-struct ProcessCancel: ProcessNews {
+struct ProcessCancel: ProcessNotification {
     static let name = "chard.process.cancel"
 
     var process: String
@@ -118,14 +120,14 @@ struct ProcessCancel: ProcessNews {
 }
 
 /// The parent compensates this subprocess.
-struct ProcessUndo: ProcessNews {
+struct ProcessUndo: ProcessNotification {
     static let name = "chard.process.undo"
 
     var process: String
     var call: Int
 }
 
-struct ProcessSignal: ProcessNews {
+struct ProcessSignal: ProcessNotification {
     static let name = "chard.process.signal"
 
     var process: String

@@ -89,7 +89,7 @@ extension ProcessEngine {
             caller = try ProcessCaller(message, needsReply: isRPC)
             var start = try request()
             if start.parent == nil { (start.caller, start.replies) = (caller, storesResult && caller == nil) }
-            try await submit(ProcessRequest(context.id, .start(start), isPatient: true))
+            try await submit(ProcessRequest(context.id, .start(start), waitsForDatabase: true))
             await celery.note(message, in: .process, for: .seconds(90 * 86_400))
         } catch {
             guard let exception = ExceptionRecord(rejection: error) else { throw error }

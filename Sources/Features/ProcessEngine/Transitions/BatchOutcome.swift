@@ -16,7 +16,7 @@ struct BatchOutcome {
     var affectsQuotas = false
 
     init(_ batch: ProcessBatch) {
-        changes = ProcessChanges(now: batch.now, keys: batch.desk.keys)
+        changes = ProcessChanges(now: batch.now, keys: batch.artifacts.keys)
         for key in batch.keys { apply(batch.requests[key] ?? [], to: key, batch) }
     }
 
@@ -47,7 +47,7 @@ struct BatchOutcome {
                 answers.append((request, .failure(error)))
                 guard let parent = start.parent, transition == nil else { continue }
                 messages.append(.broken(key, parent, "\(error)", type: nil, id: ProcessID.of(task: "\(key).rejected")))
-                let note = KeptRequest(task: "", .rejectedStart(parent: parent.process))
+                let note = StoredRequest(task: "", .rejectedStart(parent: parent.process))
                 changes.requests.add(note, key: key, id: request.id)
                 kept.append(note)
             }
@@ -73,8 +73,8 @@ struct BatchOutcome {
             }
         }
         transition.finish(into: &self)
-        let standing = transition.standing
-        for request in accepted { answers.append((request, .success(standing))) }
+        let response = transition.response
+        for request in accepted { answers.append((request, .success(response))) }
     }
 
     /// Applies a command once for each task ID. The machine does that itself for signals.
@@ -94,13 +94,13 @@ struct BatchOutcome {
         }
         applied.insert(task)
         changes.requests.add(
-            KeptRequest(task: task, .applied),
+            StoredRequest(task: task, .applied),
             key: transition.process.key,
             id: transition.process.displayID
         )
     }
 
-    private mutating func answerWithoutProcess(_ requests: [ProcessRequest], _ key: String, _ kept: [KeptRequest]) {
+    private mutating func answerWithoutProcess(_ requests: [ProcessRequest], _ key: String, _ kept: [StoredRequest]) {
         let parent = kept.lazy.compactMap(\.parentOfRejectedStart).first
         for request in kept where parent != nil && request.command != nil {
             changes.requests.remove(task: request.task, key: key)
@@ -113,7 +113,7 @@ struct BatchOutcome {
                 continue
             }
             if parent == nil {
-                changes.requests.add(KeptRequest(task: origin.task, .early(command)), key: key, id: request.id)
+                changes.requests.add(StoredRequest(task: origin.task, .early(command)), key: key, id: request.id)
             }
             confirm(command, of: key, to: parent)
             answers.append((request, .success(nil)))

@@ -9,12 +9,12 @@ struct ProcessBatch {
     let keys: [String]
     let loader: ProcessLoader
     let definitions: DefinitionStore
-    let desk: ArtifactDesk
+    let artifacts: BatchArtifacts
 
     /// Milliseconds since 1970, by the database's clock.
     private(set) var now = 0
     private(set) var processes: [String: StoredProcess] = [:]
-    private(set) var kept: [String: [KeptRequest]] = [:]
+    private(set) var kept: [String: [StoredRequest]] = [:]
     /// The first event of each process that is started again.
     private(set) var firstEvents: [String: ProcessEvent] = [:]
     /// The versions that may be started, by name.
@@ -22,8 +22,13 @@ struct ProcessBatch {
     /// Projects with a quota.
     private(set) var limited: Set<String> = []
 
-    init(_ requests: [ProcessRequest], _ states: StateCache, _ definitions: DefinitionStore, _ desk: ArtifactDesk) {
-        (self.definitions, self.desk) = (definitions, desk)
+    init(
+        _ requests: [ProcessRequest],
+        _ states: StateCache,
+        _ definitions: DefinitionStore,
+        _ artifacts: BatchArtifacts
+    ) {
+        (self.definitions, self.artifacts) = (definitions, artifacts)
         self.requests = Dictionary(grouping: requests, by: \.key)
         keys = self.requests.keys.sorted()
         loader = ProcessLoader(keys, states)
@@ -35,7 +40,7 @@ struct ProcessBatch {
         let starts = all.compactMap(\.start)
         let names = Set(starts.map(\.name))
         let projects = Set(starts.filter { $0.parent == nil }.compactMap(\.project))
-        let retried = all.filter { if case .command(.retry) = $0.wish { true } else { false } }.map(\.key)
+        let retried = all.filter { if case .command(.retry) = $0.operation { true } else { false } }.map(\.key)
         let needsQuotas = !projects.isEmpty || !retried.isEmpty
         let addressed = all.filter { $0.command?.isReport != true }.map(\.key)
 
@@ -44,7 +49,7 @@ struct ProcessBatch {
         if needsQuotas {
             statements.append(PostgresStatement(Self.quotas, [ArrayText.of(projects), ArrayText.of(retried)]))
         }
-        if !addressed.isEmpty { statements.append(KeptRequest.select(addressed)) }
+        if !addressed.isEmpty { statements.append(StoredRequest.select(addressed)) }
         var answers = try await connection.pipeline(statements).dropFirst()
 
         processes = try await loader.load(answers.removeFirst(), connection)
@@ -59,7 +64,7 @@ struct ProcessBatch {
         if needsQuotas { limited = Set(try answers.removeFirst().map { try $0.text(0) }) }
         if !addressed.isEmpty {
             for row in answers.removeFirst() {
-                let request = KeptRequest(task: try row.text(1), json: try row.nullableBytes(2).map(StoredJSON.parse))
+                let request = StoredRequest(task: try row.text(1), json: try row.nullableBytes(2).map(StoredJSON.parse))
                 kept[try row.text(0), default: []].append(request)
             }
         }

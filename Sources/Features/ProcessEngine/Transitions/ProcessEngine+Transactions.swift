@@ -7,7 +7,7 @@ import Synchronization
 
 extension ProcessEngine {
     /// Retries until every request has its answer.
-    func carryOut(_ batch: [ProcessRequest]) async {
+    func execute(_ batch: [ProcessRequest]) async {
         var batch = batch
         var backoff = Backoff(from: .milliseconds(50), to: .seconds(5))
         while true {
@@ -20,14 +20,14 @@ extension ProcessEngine {
             guard !batch.isEmpty else { return }
             do {
                 try await transact(batch)
-                return noteTrouble(nil)
+                return logOutage(nil)
             } catch let error as PostgresError where !error.isFinal {
                 // 23505: another worker inserted the same process, which the next attempt sees. Class 40: a conflict.
                 if error.sqlState != "23505", error.sqlState?.hasPrefix("40") != true {
-                    noteTrouble(error)
+                    logOutage(error)
                     // The transaction may have committed although the COMMIT got no answer.
                     await driver.renew()
-                    for request in batch where !request.isPatient { request.answer(.failure(error)) }
+                    for request in batch where !request.waitsForDatabase { request.answer(.failure(error)) }
                     if batch.allSatisfy(\.isAnswered) { return }
                 }
                 try? await Task.sleep(for: backoff.pause)
@@ -35,8 +35,8 @@ extension ProcessEngine {
             } catch {
                 // One request is to blame, and must not fail the others.
                 guard batch.count > 1 else { return batch[0].answer(.failure(error)) }
-                await carryOut(Array(batch[..<(batch.count / 2)]))
-                return await carryOut(Array(batch[(batch.count / 2)...]))
+                await execute(Array(batch[..<(batch.count / 2)]))
+                return await execute(Array(batch[(batch.count / 2)...]))
             }
         }
     }
@@ -48,13 +48,13 @@ extension ProcessEngine {
             requests,
             states,
             definitions,
-            ArtifactDesk(artifacts, keys: celery.configuration.encryption.keys)
+            BatchArtifacts(artifacts, keys: celery.configuration.encryption.keys)
         )
         let (outcome, messages) = try await pool.withConnection { connection in
             try await batch.read(connection)
-            return try await commit(try await self.outcome(of: batch, connection), batch.desk, driver, connection)
+            return try await commit(try await self.outcome(of: batch, connection), batch.artifacts, driver, connection)
         }
-        if sendsMessages { courier.send(messages) }
+        if sendsMessages { sender.send(messages) }
         for (request, answer) in outcome.answers { request.answer(answer) }
         for process in outcome.processes { batch.loader.remember(process) }
         for alert in outcome.alerts { celery.logger.error("processes: \(alert)") }
@@ -64,14 +64,14 @@ extension ProcessEngine {
 
     private func commit(
         _ outcome: consuming BatchOutcome,
-        _ desk: ArtifactDesk,
+        _ artifacts: BatchArtifacts,
         _ driver: Int,
         _ connection: PostgresConnection
-    ) async throws -> (BatchOutcome, [ProcessCourier.Item]) {
+    ) async throws -> (BatchOutcome, [ProcessSender.Item]) {
         let messages = outcome.messages.map { (id: self.driver.nextMessage(of: driver), message: $0) }
         for (id, message) in messages { outcome.changes.add(message, id: id) }
         var statements = outcome.changes.statements(driver: sendsMessages ? driver : ProcessDriver.anyWorker)
-        statements += try desk.statements(for: outcome.changes.artifacts)
+        statements += try artifacts.statements(for: outcome.changes.artifacts)
         guard try await connection.pipeline(statements + ["COMMIT"]).last?.command == "COMMIT" else {
             throw PostgresError(.server(sqlState: "40000"), "the transaction was rolled back")
         }
@@ -82,15 +82,15 @@ extension ProcessEngine {
     private func outcome(of batch: ProcessBatch, _ connection: PostgresConnection) async throws -> BatchOutcome {
         while true {
             let outcome = BatchOutcome(batch)
-            let missing = batch.desk.takeMissing()
+            let missing = batch.artifacts.takeMissing()
             if missing.isEmpty { return outcome }
-            batch.desk.add(try await artifacts.read(missing) { try await connection.query($0.sql, $0.parameters) })
+            batch.artifacts.add(try await artifacts.read(missing) { try await connection.query($0.sql, $0.parameters) })
         }
     }
 
     /// Logs one line when an outage begins, and one when it ends.
-    private func noteTrouble(_ error: PostgresError?) {
-        guard isTroubled.exchange(error != nil, ordering: .relaxed) != (error != nil) else { return }
+    private func logOutage(_ error: PostgresError?) {
+        guard isInOutage.exchange(error != nil, ordering: .relaxed) != (error != nil) else { return }
         if let error {
             celery.logger.error("processes: \(error); retrying")
         } else {

@@ -6,7 +6,7 @@ import OrderedCollections
 struct ProcessTransition {
     private(set) var process: StoredProcess
     private(set) var machine: ProcessMachine
-    private let desk: ArtifactDesk
+    private let artifacts: BatchArtifacts
     private let approvalsBefore: [OpenApproval]
     private let hasQuota: Bool
     /// Whether it was started as queued only so that an early cancel comes before its first step.
@@ -18,7 +18,7 @@ struct ProcessTransition {
         guard let definition = batch.definitions[process.name, process.version] else {
             throw ProcessRefusal("the definition \(process.name) \(process.version) is missing; publish it again")
         }
-        (self.process, desk) = (process, batch.desk)
+        (self.process, artifacts) = (process, batch.artifacts)
         hasQuota = process.project.map(batch.limited.contains) ?? false
         approvalsBefore = OpenApproval.all(in: process.state, definition)
         machine = ProcessMachine(
@@ -27,7 +27,7 @@ struct ProcessTransition {
             id: process.displayID,
             project: process.project,
             now: batch.now,
-            shelf: batch.desk
+            storage: batch.artifacts
         )
         machine.hasQuota = hasQuota && process.state.parent == nil
     }
@@ -46,8 +46,8 @@ struct ProcessTransition {
         try self.init(process, batch)
     }
 
-    var standing: ProcessStanding {
-        ProcessStanding(
+    var response: ProcessResponse {
+        ProcessResponse(
             id: process.displayID,
             name: process.name,
             version: process.version.description,
@@ -79,7 +79,7 @@ struct ProcessTransition {
             )
             isHeldBack = isStopped && !waits
         } else if start.signal == nil, let event = firstEvent ?? machine.events.first, event.kind == .started {
-            let original = event.artifact.map(desk.value) ?? event.value
+            let original = event.artifact.map(artifacts.value) ?? event.value
             guard start.matches(original?.mapValue ?? [:], definition) else {
                 throw ProcessConflict(id: id, difference: "input")
             }

@@ -2,14 +2,15 @@ import ArgumentParser
 import CeleryWorker
 
 /// The periodic task that a command applies to.
-struct SteeredEntry: ParsableArguments {
+struct BeatEntryArgument: ParsableArguments {
     @OptionGroup var settings: SettingsOptions
 
     @Argument(help: "The name of the periodic task.")
     var name: String
 
     /// - Parameter action: The name for the audit log; nil if nothing changes.
-    func steer(_ action: String? = nil, details: String = "", _ work: (BeatControl) async throws -> Void) async throws {
+    func perform(_ action: String? = nil, details: String = "", _ work: (BeatControl) async throws -> Void) async throws
+    {
         let celery = Celery(configuration: try settings.load().quiet)
         defer { celery.close() }
         let control = try BeatControl(celery)
@@ -25,7 +26,7 @@ struct BeatPauseCommand: AsyncParsableCommand {
         abstract: "Pause a periodic task on all beats. Its runs are skipped until you resume it."
     )
 
-    @OptionGroup var entry: SteeredEntry
+    @OptionGroup var entry: BeatEntryArgument
 
     @Option(name: .customLong("for"), help: "How long to pause, e.g. 30m, 2h or 7d. Default: until resumed.")
     var time: Seconds?
@@ -35,7 +36,7 @@ struct BeatPauseCommand: AsyncParsableCommand {
 
     func run() async throws {
         let until = time.map { Timestamp.fromNow($0.duration) }
-        try await entry.steer("pause", details: reason) {
+        try await entry.perform("pause", details: reason) {
             try await $0.pause(entry.name, BeatPause(until: until, reason: reason))
         }
     }
@@ -48,10 +49,10 @@ struct BeatResumeCommand: AsyncParsableCommand {
         abstract: "Resume a paused periodic task from its next scheduled time."
     )
 
-    @OptionGroup var entry: SteeredEntry
+    @OptionGroup var entry: BeatEntryArgument
 
     func run() async throws {
-        try await entry.steer("resume") {
+        try await entry.perform("resume") {
             if try await !$0.resume(entry.name) { print("\(entry.name) was not paused") }
         }
     }
@@ -68,13 +69,13 @@ struct BeatTriggerCommand: AsyncParsableCommand {
             """
     )
 
-    @OptionGroup var entry: SteeredEntry
+    @OptionGroup var entry: BeatEntryArgument
 
     @Flag(help: "Send the task even if the previous run has not finished.")
     var force = false
 
     func run() async throws {
-        try await entry.steer("trigger", details: force ? "forced" : "") { control in
+        try await entry.perform("trigger", details: force ? "forced" : "") { control in
             print(try await control.trigger(entry.name, force: force) { StandardError.write("waiting: \($0)") })
         }
     }

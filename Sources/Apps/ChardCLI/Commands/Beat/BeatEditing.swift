@@ -13,12 +13,12 @@ struct BeatSetCommand: AsyncParsableCommand {
             """
     )
 
-    @OptionGroup var entry: SteeredEntry
+    @OptionGroup var entry: BeatEntryArgument
 
     @Argument(help: "The keys to set, in YAML.")
     var definition: String
 
-    func run() async throws { try await entry.steer("set") { try await $0.set(entry.name, to: definition) } }
+    func run() async throws { try await entry.perform("set") { try await $0.set(entry.name, to: definition) } }
 }
 
 /// `chard beat delete`: removes what `set` has stored.
@@ -28,10 +28,10 @@ struct BeatDeleteCommand: AsyncParsableCommand {
         abstract: "Delete a periodic task that was set at run time."
     )
 
-    @OptionGroup var entry: SteeredEntry
+    @OptionGroup var entry: BeatEntryArgument
 
     func run() async throws {
-        try await entry.steer("delete") {
+        try await entry.perform("delete") {
             if try await $0.delete(entry.name) { print("\(entry.name) now uses its definition in queues.yaml") }
         }
     }

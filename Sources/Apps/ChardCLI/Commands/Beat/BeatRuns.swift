@@ -10,12 +10,12 @@ struct BeatRunsCommand: AsyncParsableCommand {
         abstract: "Show the last 20 runs of a periodic task and their outcomes."
     )
 
-    @OptionGroup var entry: SteeredEntry
+    @OptionGroup var entry: BeatEntryArgument
     @OptionGroup var output: JSONOption
 
     func run() async throws {
         var table = TextTable("time", "id", "state", "ended")
-        try await entry.steer { control in
+        try await entry.perform { control in
             let zone = try await control.entries().first { $0.name == entry.name }?.zone ?? .gmt
             for run in try await control.runs(of: entry.name) {
                 table.add(
@@ -63,7 +63,7 @@ struct BeatBackfillCommand: AsyncParsableCommand {
             """
     )
 
-    @OptionGroup var entry: SteeredEntry
+    @OptionGroup var entry: BeatEntryArgument
 
     @Option(help: "The start of the period, in ISO 8601. The default time zone is UTC.")
     var from: TimeArgument
@@ -83,7 +83,7 @@ struct BeatBackfillCommand: AsyncParsableCommand {
     }
 
     func run() async throws {
-        try await entry.steer(dryRun ? nil : "backfill") { control in
+        try await entry.perform(dryRun ? nil : "backfill") { control in
             let now = Timestamp(microsecondsSince1970: WallClock.microseconds)
             let end = to?.time ?? now
             let times = try await control.times(of: entry.name, from: from.time, to: end, limit: limit)

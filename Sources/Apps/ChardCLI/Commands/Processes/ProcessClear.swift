@@ -38,7 +38,7 @@ struct ProcessClear: ProcessSubcommand {
         try await options.withEngine { engine, celery in
             let count: Int
             if dryRun {
-                count = try await engine.clear(filter, isTrial: true)
+                count = try await engine.clear(filter, isDryRun: true)
             } else {
                 count = try await celery.audited("process-clear", name ?? "all", details: words.joined(separator: " "))
                 {
