@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardAlerts
 
 extension ConfigKeys {
     enum Monitor {

@@ -1,4 +1,7 @@
 import CeleryWorker
+import ChardAlerts
+import ChardHistory
+import ChardMonitorModel
 import ChardWeb
 import Logging
 import ProcessEngine

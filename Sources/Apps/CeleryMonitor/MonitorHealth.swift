@@ -1,4 +1,6 @@
 import CeleryWorker
+import ChardHistory
+import ChardMonitorModel
 import Foundation
 
 /// How the monitor fares. Anybody may ask, so that it gives no reasons; the pages do.

@@ -1,4 +1,7 @@
 import CeleryWorker
+import ChardAlerts
+import ChardHistory
+import ChardMonitorModel
 import ChardWeb
 import Hummingbird
 import Logging
@@ -46,16 +49,17 @@ package struct MonitorServer: Service {
     ) throws -> Monitor {
         let changes = ChangeHub()
         var settings = settings
-        settings.history = settings.history ?? HistoryPlace.current.path(of: celery.configuration.broker.urls.first)
+        settings.history.path =
+            settings.history.path ?? HistoryPlace.current.path(of: celery.configuration.broker.urls.first)
         if let environment = celery.configuration.environment.name, settings.alerts.broker == nil {
             // Monitors of several environments may share a machine, their settings and their alert channels.
-            settings.history = settings.history.map { MonitorSettings.history($0, for: environment) }
+            settings.history.path = settings.history.path.map { MonitorSettings.history($0, for: environment) }
             settings.alerts.broker = environment
         }
         let redaction = settings.redaction
         let inspector = Inspector(celery: celery, changes: changes, redaction: redaction)
         let history = try History(
-            settings,
+            settings.history,
             logger: logger,
             keys: celery.configuration.encryption.keys,
             clock: celery.clock,
@@ -94,7 +98,9 @@ package struct MonitorServer: Service {
             proxies: TrustedProxies(settings.access.proxies, setting: "monitor.access.proxies", logger: logger),
             services: try ServicesWatch(celery: celery, settings: settings, changes: changes),
             inspector: inspector,
-            alerts: AlertWatch(settings.alerts, changes: changes, logger: logger, clock: celery.clock),
+            alerts: AlertWatch(settings.alerts, store: history, logger: logger, clock: celery.clock) {
+                changes.announce(.alerts)
+            },
             metrics: metrics,
             eventStream: eventStream,
             taps: [EventHub(metrics: metrics, stream: eventStream)],
@@ -123,7 +129,7 @@ package struct MonitorServer: Service {
         return [
             MonitorPart(name: "events") { await feed.run() },
             MonitorPart(name: "unfinished tasks") { try await TaskReconciler(monitor: monitor).run() },
-            MonitorPart(name: "alerts") { await monitor.alerts.run(monitor) },
+            MonitorPart(name: "alerts") { await monitor.watchAlerts() },
             MonitorPart(name: "broker") { await monitor.broker.run() },
             MonitorPart(name: "holds") { await monitor.holds.run() },
             MonitorPart(name: "doubts") { await monitor.doubts.run(monitor) },

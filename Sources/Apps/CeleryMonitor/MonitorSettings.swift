@@ -1,4 +1,6 @@
 import CeleryWorker
+import ChardAlerts
+import ChardHistory
 import ChardIO
 import ChardWeb
 
@@ -17,14 +19,7 @@ package struct MonitorSettings: SettingsSection {
     package var traceURL: String?
     /// Nothing can be changed through it.
     package var isReadOnly = false
-    /// The history's file; `:memory:` keeps none, nil stands for `HistoryPlace`.
-    package var history: String?
-    /// Tasks that are kept at most.
-    package var maxTasks = 1_000_000
-    /// How long tasks are kept.
-    package var maxAge = Duration.seconds(14 * 86_400)
-    /// Bytes of one text that are kept.
-    package var maxText = 8192
+    package var history = HistorySettings()
     /// Between two questions to the broker.
     var brokerInterval = Duration.seconds(5)
     var pageTimeout = Duration.milliseconds(750)
@@ -32,12 +27,10 @@ package struct MonitorSettings: SettingsSection {
     package var enablesEvents = true
     /// How long events wait in the broker while they are not read; then they are lost.
     package var eventPatience = Duration.seconds(60)
-    /// Workers of which nothing was heard for so long are forgotten.
-    package var forgetWorkersAfter = Duration.seconds(86_400)
     /// What people are told about, and how.
     package var alerts = AlertSettings()
     /// Names of arguments whose values nobody sees; `*` stands for any characters.
-    package var redactedFields = Self.usualSecrets
+    package var redactedFields = Redaction.usualSecrets
 
     /// Beside that of `broker.url`.
     package var brokers: [MonitoredBroker] = []
@@ -48,14 +41,6 @@ package struct MonitorSettings: SettingsSection {
     package var tls: TLSSettings? { access.tls }
     /// Of the shared `tls` block, for a certificate that Flower's variables name.
     var minimumTLSVersion = TLSSettings.Version.v1_2
-
-    /// Not `*token*`, which would hide how many tokens a model has used; not `*ssn*`, which is in `className`.
-    package static let usualSecrets = [
-        "*password*", "*passwd*", "*passphrase*", "pwd", "*_pwd", "*secret*", "*token", "*token_value", "*api_key*",
-        "*apikey*", "*authorization*", "*credential*", "*private_key*", "*privatekey*", "*access_key*", "*accesskey*",
-        "*cookie*", "sessionid", "*session_id", "jwt", "*_jwt", "*card_number*", "*cardnumber*", "cvv", "*_cvv", "cvc",
-        "*_cvc", "ssn", "*_ssn", "ssn_*",
-    ]
 
     /// `hosts`, and that of `access.publicURL`.
     var ownHosts: Set<String> {
@@ -73,17 +58,18 @@ package struct MonitorSettings: SettingsSection {
         assets = reader.text(keys.assets)?.text
         traceURL = Self.traceURL(reader)
         isReadOnly = reader.flag(keys.readOnly) ?? isReadOnly
-        history = reader.text(keys.history)?.text ?? history
-        maxTasks = reader.integer(keys.maxTasks, in: 100...1_000_000_000) ?? maxTasks
-        maxAge = reader.duration(keys.maxAge, in: .seconds(60) ... .seconds(315_360_000)) ?? maxAge
-        maxText = reader.size(keys.maxText, in: 64...(16 << 20)) ?? maxText
+        history.path = reader.text(keys.history)?.text
+        history.maxTasks = reader.integer(keys.maxTasks, in: 100...1_000_000_000) ?? history.maxTasks
+        history.maxAge = reader.duration(keys.maxAge, in: .seconds(60) ... .seconds(315_360_000)) ?? history.maxAge
+        history.maxText = reader.size(keys.maxText, in: 64...(16 << 20)) ?? history.maxText
         brokerInterval =
             reader.duration(keys.brokerInterval, in: .milliseconds(100) ... .seconds(600)) ?? brokerInterval
         pageTimeout = reader.duration(keys.pageTimeout, in: .milliseconds(100) ... .seconds(60)) ?? pageTimeout
         enablesEvents = reader.flag(keys.enableEvents) ?? enablesEvents
         eventPatience = reader.duration(keys.eventPatience, in: .seconds(1) ... .seconds(3600)) ?? eventPatience
-        forgetWorkersAfter =
-            reader.duration(keys.forgetWorkersAfter, in: .seconds(10) ... .seconds(315_360_000)) ?? forgetWorkersAfter
+        history.forgetWorkersAfter =
+            reader.duration(keys.forgetWorkersAfter, in: .seconds(10) ... .seconds(315_360_000))
+            ?? history.forgetWorkersAfter
         hosts = Set(reader.values(keys.hosts)?.map { $0.text.lowercased() } ?? [])
         brokers = MonitoredBroker.all(reader.section(keys.brokers, known: nil))
         access = AccessSettings(reading: reader.section(keys.access, known: ConfigKeys.Access.all))

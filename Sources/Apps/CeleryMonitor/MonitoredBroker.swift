@@ -1,4 +1,6 @@
 import CeleryWorker
+import ChardAlerts
+import ChardHistory
 
 /// A further broker that the monitor looks after (`monitor.brokers`), as the settings name it.
 package struct MonitoredBroker: Sendable, Hashable {
@@ -56,7 +58,7 @@ extension MonitorSettings {
         var settings = self
         settings.brokers = []
         settings.urlPrefix += broker.path
-        settings.history = history.map { Self.history($0, for: broker.name) }
+        settings.history.path = history.path.map { Self.history($0, for: broker.name) }
         settings.alerts.broker = broker.name
         settings.alerts.link = alerts.link.map { $0 + broker.path }
         return settings

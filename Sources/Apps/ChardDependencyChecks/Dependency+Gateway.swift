@@ -1,5 +1,6 @@
 import CeleryMonitor
 import CeleryWorker
+import ChardAlerts
 import ChardGateway
 
 extension Dependency {

@@ -1,6 +1,7 @@
 import CeleryMonitor
 import CeleryWorker
 import ChardAIClients
+import ChardAlerts
 import ChardBuiltinTasks
 import ChardInference
 

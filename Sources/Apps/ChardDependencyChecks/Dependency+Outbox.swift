@@ -1,5 +1,6 @@
 import CeleryMonitor
 import CeleryWorker
+import ChardAlerts
 import ChardOutbox
 import ChardPostgres
 import Synchronization

@@ -1,5 +1,6 @@
 import CeleryMonitor
 import CeleryWorker
+import ChardAlerts
 
 /// The dependencies whose settings the monitor does not know. To add a kind, add a line here.
 package enum MonitoredDependencies {

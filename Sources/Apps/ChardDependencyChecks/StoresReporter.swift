@@ -1,6 +1,7 @@
 import CeleryMonitor
 import CeleryWorker
 import ChardBuiltinTasks
+import ChardMonitorModel
 import ChardSharding
 import ChardTenantStore
 import Foundation

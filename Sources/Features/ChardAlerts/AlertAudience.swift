@@ -1,22 +1,24 @@
 import CeleryWorker
 
 /// Which process an alert is about: some want to hear of some only.
-struct AlertTopic: Sendable, Hashable, Codable {
+package struct AlertTopic: Sendable, Hashable, Codable {
     /// What the process is called.
-    var process: String
-    var project: String?
+    package var process: String
+    package var project: String?
+
+    package init(process: String, project: String?) { (self.process, self.project) = (process, project) }
 }
 
 /// Which alerts somebody is told of.
-struct AlertAudience: Sendable, Hashable {
+package struct AlertAudience: Sendable, Hashable {
     /// Names of rules; nil: all but `others`.
-    var rules: Set<String>?
+    package var rules: Set<String>?
     /// Rules that are looked at for somebody else.
     var others: Set<String> = []
     /// Names of processes, with `*`; empty: all, and alerts that are about none.
-    var processes: [GlobPattern] = []
+    package var processes: [GlobPattern] = []
     /// Likewise.
-    var projects: Set<String> = []
+    package var projects: Set<String> = []
 
     func hears(of rule: String) -> Bool { rules?.contains(rule) ?? !others.contains(rule) }
 

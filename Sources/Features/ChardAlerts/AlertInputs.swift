@@ -1,101 +1,121 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardMonitorModel
 
 /// All that rules look at, gathered at one moment.
-struct AlertInputs: Sendable {
+package struct AlertInputs: Sendable {
     /// Seconds since 1970.
-    var now: Double
+    package var now: Double
     /// When this monitor began to look.
-    var began = -Double.infinity
-    var broker = BrokerPicture()
-    var held = HeldCounts()
+    package var began = -Double.infinity
+    package var broker = BrokerPicture()
+    package var held = HeldCounts()
     /// Whether the settings name the broker's management API.
-    var hasManagement = true
+    package var hasManagement = true
     /// Whether workers can be heard.
-    var isListening = true
-    var dependencies: [DependencyStatus] = []
-    var workers: [WorkerStatus] = []
-    var reports: [String: WorkerReport] = [:]
+    package var isListening = true
+    package var dependencies: [DependencyStatus] = []
+    package var workers: [WorkerStatus] = []
+    package var reports: [String: WorkerReport] = [:]
     /// The monitor's own, in the form of a worker's `stats`.
-    var certificates: CeleryValue?
+    package var certificates: CeleryValue?
     /// Of the error rate's time: see `ErrorRateRule.window`; nil: the history did not answer.
-    var recent: TaskCounts?
+    package var recent: TaskCounts?
     /// Samples of the dead-letter queues, oldest first; nil: the history did not answer.
-    var deadLetters: [String: [QueueSample]]?
+    package var deadLetters: [String: [QueueSample]]?
     /// What the schedule's entries should have done; nil: nobody could tell.
-    var schedule: [ScheduledRun]?
+    package var schedule: [ScheduledRun]?
     /// Replicas of the result backend's Redis; nil: it did not answer, or there is none.
-    var replicas: [RedisReplica]?
+    package var replicas: [RedisReplica]?
     /// What inference caches were asked and answered since the rule's time began; nil: nobody counts.
-    var cache: CacheCounts?
+    package var cache: CacheCounts?
 
     /// Services of Consul that matter here; nil: it does not answer, or there is none.
-    var services: [ServicesPicture.Service]?
+    package var services: [ServicesPicture.Service]?
     /// What the autoscaler that leads says; nil: none does.
-    var scaled: Scaled?
+    package var scaled: Scaled?
 
     /// nil: their database did not answer, or none is named.
-    var stuckProcesses: [ProcessAtIssue]?
+    package var stuckProcesses: [ProcessAtIssue]?
     /// Those that have ended in the last hour.
-    var failedProcesses: [ProcessAtIssue]?
-    var completedProcesses: [ProcessAtIssue]?
-    var decisions: [Decision]?
+    package var failedProcesses: [ProcessAtIssue]?
+    package var completedProcesses: [ProcessAtIssue]?
+    package var decisions: [Decision]?
 
-    struct ProcessAtIssue: Sendable, Hashable {
-        var id: String
+    package init(now: Double, began: Double = -Double.infinity) { (self.now, self.began) = (now, began) }
+
+    package struct ProcessAtIssue: Sendable, Hashable {
+        package var id: String
         /// `order 2.1.0`.
-        var title: String
-        var reason: String
-        var topic: AlertTopic?
+        package var title: String
+        package var reason: String
+        package var topic: AlertTopic?
+
+        package init(id: String, title: String, reason: String, topic: AlertTopic?) {
+            (self.id, self.title, self.reason, self.topic) = (id, title, reason, topic)
+        }
     }
 
-    struct Decision: Sendable, Hashable {
-        var process: String
-        var title: String
-        var step: String
-        var role: String
+    package struct Decision: Sendable, Hashable {
+        package var process: String
+        package var title: String
+        package var step: String
+        package var role: String
         /// Seconds since 1970.
-        var since: Double
-        var topic: AlertTopic?
+        package var since: Double
+        package var topic: AlertTopic?
+
+        package init(process: String, title: String, step: String, role: String, since: Double, topic: AlertTopic?) {
+            (self.process, self.title, self.step, self.role, self.since) = (process, title, step, role, since)
+            self.topic = topic
+        }
     }
 
-    struct Scaled: Sendable, Hashable {
-        var services: [ScaledService]
+    package struct Scaled: Sendable, Hashable {
+        package var services: [ScaledService]
         /// Messages that waited for each five minutes ago.
-        var waitingBefore: [String: Double] = [:]
+        package var waitingBefore: [String: Double] = [:]
+
+        package init(services: [ScaledService]) { self.services = services }
     }
 
-    struct TaskCounts: Sendable, Hashable {
-        var succeeded = 0
-        var failed = 0
+    package struct TaskCounts: Sendable, Hashable {
+        package var succeeded = 0
+        package var failed = 0
         /// The name of which most have failed, and how many of it.
-        var worst: String?
-        var worstFailed = 0
+        package var worst: String?
+        package var worstFailed = 0
+
+        package init(succeeded: Int, failed: Int) { (self.succeeded, self.failed) = (succeeded, failed) }
     }
 
-    struct ScheduledRun: Sendable, Hashable {
-        var name: String
+    package struct ScheduledRun: Sendable, Hashable {
+        package var name: String
         /// Seconds since 1970.
-        var next: Double?
+        package var next: Double?
         var hasRun: Bool
+
+        package init(name: String, next: Double?, hasRun: Bool) {
+            (self.name, self.next, self.hasRun) = (name, next, hasRun)
+        }
     }
 
-    struct RedisReplica: Sendable, Hashable {
+    package struct RedisReplica: Sendable, Hashable {
         /// `10.0.0.7:6379`.
-        var address: String
+        package var address: String
         /// Seconds since it was last heard of by its master.
         var lag: Double
         /// It was there, and is no more.
         var isGone = false
     }
 
-    struct CacheCounts: Sendable, Hashable {
+    package struct CacheCounts: Sendable, Hashable {
         var requests: Int
         var hits: Int
     }
 
     /// Seconds since then.
-    var watched: Double { now - began }
+    package var watched: Double { now - began }
 
     /// Whether all of the broker's figures are there and of now.
     var hasBroker: Bool { broker.time > 0 && broker.problem == nil }

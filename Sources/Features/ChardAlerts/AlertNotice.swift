@@ -1,22 +1,23 @@
+import ChardMonitorModel
 import Foundation
 
 /// What is told at once: all alerts that began or ended in one look.
-struct AlertNotice: Sendable, Hashable, Codable {
+package struct AlertNotice: Sendable, Hashable, Codable {
     /// Alerts of a kind that are listed at most; of more, their number is told.
     static let maxListed = 50
 
     /// The same however often it is told, so that whoever gets it twice can know.
-    var id = UUID().uuidString
+    package var id = UUID().uuidString
     /// Seconds since 1970.
-    var time: Double
-    private(set) var fired: [FiringAlert] = []
+    package var time: Double
+    package private(set) var fired: [FiringAlert] = []
     private(set) var firedCount = 0
-    private(set) var resolved: [PastAlert] = []
+    package private(set) var resolved: [PastAlert] = []
     private(set) var resolvedCount = 0
     /// Of the page Alerts; nil: nobody told us our address.
-    var link: String?
+    package var link: String?
     /// Whose alerts they are; nil: there is only one.
-    var broker: String?
+    package var broker: String?
     /// It is only to see whether it arrives.
     var isTest = false
 
@@ -32,10 +33,10 @@ struct AlertNotice: Sendable, Hashable, Codable {
         isTest = true
     }
 
-    var isEmpty: Bool { fired.isEmpty && resolved.isEmpty && !isTest }
+    package var isEmpty: Bool { fired.isEmpty && resolved.isEmpty && !isTest }
 
     /// One line: what it is about.
-    var title: String {
+    package var title: String {
         "\(broker.map { "Chard, \($0)" } ?? "Chard"): \(summary)"
     }
 
@@ -51,7 +52,7 @@ struct AlertNotice: Sendable, Hashable, Codable {
     }
 
     /// For people, a line for each alert; plain text.
-    var lines: [String] {
+    package var lines: [String] {
         var lines: [String] = []
         if isTest { lines.append("This is a test. Alerts will arrive here.") }
         for alert in fired {
@@ -67,5 +68,5 @@ struct AlertNotice: Sendable, Hashable, Codable {
     }
 
     /// Alerts that are not listed.
-    var more: Int { firedCount + resolvedCount - fired.count - resolved.count }
+    package var more: Int { firedCount + resolvedCount - fired.count - resolved.count }
 }

@@ -5,24 +5,24 @@ import Synchronization
 
 /// Tells people, one queue for each notifier: retried with growing pauses, bounded, and what went wrong is remembered
 /// for the page.
-final class AlertPost: Sendable {
+package final class AlertPost: Sendable {
     /// Notices that wait for one notifier at most; the oldest make room.
-    static let maxWaiting = 100
+    package static let maxWaiting = 100
     /// After that long nobody wants to hear it any more, in seconds.
-    static let maxAge = 3600.0
+    package static let maxAge = 3600.0
 
     /// How it goes with one notifier.
-    struct Status: Sendable, Hashable {
-        var name: String
-        var destination: String
-        var waiting = 0
+    package struct Status: Sendable, Hashable {
+        package var name: String
+        package var destination: String
+        package var waiting = 0
         /// Seconds since 1970.
-        var delivered: Double?
-        var deliveredCount = 0
-        var problem: String?
+        package var delivered: Double?
+        package var deliveredCount = 0
+        package var problem: String?
         var problemTime: Double?
         /// Notices that nobody got.
-        var lost = 0
+        package var lost = 0
     }
 
     private struct Box: Sendable {
@@ -38,7 +38,7 @@ final class AlertPost: Sendable {
     private let logger: Logger
     private let onChange: @Sendable () -> Void
     /// Told of every notice that need not be kept any more.
-    typealias Forget = @Sendable (_ notice: AlertNotice, _ notifier: String) async -> Void
+    package typealias Forget = @Sendable (_ notice: AlertNotice, _ notifier: String) async -> Void
 
     init(
         _ receivers: [AlertReceiver],
@@ -56,7 +56,7 @@ final class AlertPost: Sendable {
         wakers = streams.map(\.continuation)
     }
 
-    var status: [Status] {
+    package var status: [Status] {
         boxes.withLock { boxes in
             boxes.map { box in
                 var status = box.status
@@ -66,7 +66,7 @@ final class AlertPost: Sendable {
         }
     }
 
-    var names: [String] { receivers.map(\.name) }
+    package var names: [String] { receivers.map(\.name) }
 
     /// What each is to hear of these, by its name.
     func notices(of fired: [FiringAlert], _ resolved: [PastAlert], at time: Double) -> [String: AlertNotice] {
@@ -110,7 +110,7 @@ final class AlertPost: Sendable {
     }
 
     /// Delivers until it is cancelled.
-    func run(forget: @escaping Forget) async {
+    package func run(forget: @escaping Forget) async {
         await withTaskGroup(of: Void.self) { group in
             for index in receivers.indices { group.addTask { await self.run(index, forget) } }
         }

@@ -1,8 +1,10 @@
+import ChardMonitorModel
+
 /// Something that must not be, and how it is seen. Pure: a rule reads what was gathered and asks nobody.
 ///
 /// One rule is one type in AlertRules/ and a line in `AlertRules.all`; its threshold, its time and its severity can be
 /// changed, or it can be switched off, under `monitor.alerts.rules.<name>`.
-protocol AlertRule: Sendable {
+package protocol AlertRule: Sendable {
     /// E.g. `error-rate`.
     static var name: String { get }
     /// One line for the page: what is measured, and when that is too much. The figures stand beside it.
@@ -23,23 +25,23 @@ protocol AlertRule: Sendable {
 }
 
 extension AlertRule {
-    static var isEvent: Bool { false }
+    package static var isEvent: Bool { false }
 
-    static func canTell(_ subject: String, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool { true }
+    package static func canTell(_ subject: String, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool { true }
 
     /// Whether an alert may be over: this monitor has seen it begin, or knows enough.
-    static func mayEnd(_ alert: Alert, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
+    package static func mayEnd(_ alert: Alert, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
         alert.since >= inputs.began || canTell(alert.subject, inputs, settings)
     }
 }
 
 /// What a rule's threshold and values count.
-enum AlertUnit: Sendable, Hashable {
+package enum AlertUnit: Sendable, Hashable {
     case percent, seconds, messages
     /// It is so, or it is not: there is no threshold.
     case flag
 
-    func text(_ value: Double) -> String {
+    package func text(_ value: Double) -> String {
         switch self {
         case .percent: Format.percent(value / 100)
         case .seconds: Format.duration(value)
@@ -50,8 +52,8 @@ enum AlertUnit: Sendable, Hashable {
 }
 
 /// A figure of one subject at a moment.
-struct AlertReading: Sendable, Hashable {
-    enum Level: Sendable, Hashable {
+package struct AlertReading: Sendable, Hashable {
+    package enum Level: Sendable, Hashable {
         case good
         /// Not bad enough to begin an alert, and not good enough to end one.
         case near
@@ -59,13 +61,13 @@ struct AlertReading: Sendable, Hashable {
     }
 
     /// A queue, a worker, …; empty for the whole.
-    var subject: String
-    var value: Double
-    var level: Level
+    package var subject: String
+    package var value: Double
+    package var level: Level
     /// One line: what is so, with the figure.
-    var text: String
-    var advice: String
-    var topic: AlertTopic?
+    package var text: String
+    package var advice: String
+    package var topic: AlertTopic?
     /// Lowers the severity of the rule for this subject.
     var severityLimit = Finding.Severity.critical
 
@@ -81,13 +83,13 @@ struct AlertReading: Sendable, Hashable {
 }
 
 /// How a rule is set.
-struct AlertRuleSettings: Sendable, Hashable {
-    var isEnabled = true
+package struct AlertRuleSettings: Sendable, Hashable {
+    package var isEnabled = true
     /// In the rule's unit.
-    var threshold: Double
+    package var threshold: Double
     /// Seconds that it must be so before it fires.
-    var hold: Double
-    var severity: Finding.Severity
+    package var hold: Double
+    package var severity: Finding.Severity
 
     init(isEnabled: Bool = true, threshold: Double = 0, hold: Double, severity: Finding.Severity) {
         self.isEnabled = isEnabled

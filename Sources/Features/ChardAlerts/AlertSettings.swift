@@ -1,19 +1,20 @@
 import CeleryWorker
 import ChardHTTP
+import ChardMonitorModel
 
 /// Which rules are looked at and who is told (`monitor.alerts:` in queues.yaml).
 package struct AlertSettings: Sendable, Hashable {
-    var isEnabled = true
+    package var isEnabled = true
     /// Seconds between two looks.
     var interval = 5.0
     /// Seconds.
     var resolveAfter = 30.0
     /// In front of links, without a slash at its end.
-    var link: String?
+    package var link: String?
     /// The name of the broker in notifications; nil: there is only one.
-    var broker: String?
+    package var broker: String?
     /// Every rule's, by its name.
-    var rules = Dictionary(uniqueKeysWithValues: AlertRules.all.map { ($0.name, $0.defaults) })
+    package var rules = Dictionary(uniqueKeysWithValues: AlertRules.all.map { ($0.name, $0.defaults) })
     var webhook: Webhook?
     var slack: Webhook?
     var email: EmailSettings?
@@ -30,11 +31,11 @@ package struct AlertSettings: Sendable, Hashable {
 
     package init() {}
 
-    init(reading reader: SettingsReader) {
+    package init(reading reader: SettingsReader) {
         let keys = ConfigKeys.Alerts.self
         isEnabled = reader.flag(keys.enabled) ?? isEnabled
-        interval = reader.duration(keys.interval, in: .milliseconds(100) ... .seconds(600))?.inSeconds ?? interval
-        resolveAfter = reader.duration(keys.resolveAfter, in: .zero ... .seconds(86_400))?.inSeconds ?? resolveAfter
+        interval = reader.duration(keys.interval, in: .milliseconds(100) ... .seconds(600))?.totalSeconds ?? interval
+        resolveAfter = reader.duration(keys.resolveAfter, in: .zero ... .seconds(86_400))?.totalSeconds ?? resolveAfter
         link = reader.text(keys.link).map { String($0.text.reversed().drop { $0 == "/" }.reversed()) }
         readRules(reader.section(keys.rules, known: nil))
         (webhook, slack) = (Webhook(webhookOf: reader), Webhook(slackOf: reader))
@@ -88,7 +89,7 @@ package struct AlertSettings: Sendable, Hashable {
     }
 
     /// Those of all who hear of a rule.
-    func audiences(of rule: String) -> [AlertAudience] {
+    package func audiences(of rule: String) -> [AlertAudience] {
         receivers.map(\.audience).filter { $0.hears(of: rule) }
     }
 }
@@ -125,11 +126,11 @@ extension AlertRuleSettings {
         case .percent: threshold = reader.number(keys.threshold, in: 0...100_000) ?? threshold
         case .messages: threshold = reader.number(keys.threshold, in: 0...1e12) ?? threshold
         case .seconds:
-            threshold = reader.duration(keys.threshold, in: .zero ... .seconds(31_536_000))?.inSeconds ?? threshold
+            threshold = reader.duration(keys.threshold, in: .zero ... .seconds(31_536_000))?.totalSeconds ?? threshold
         case .flag:
             if reader.has(keys.threshold) { reader.problem("this rule has no threshold", keys.threshold) }
         }
-        hold = reader.duration(keys.hold, in: .zero ... .seconds(86_400))?.inSeconds ?? hold
+        hold = reader.duration(keys.hold, in: .zero ... .seconds(86_400))?.totalSeconds ?? hold
         if let choice = reader.choice(keys.severity, of: SeverityName.self) { severity = choice.severity }
     }
 
@@ -143,13 +144,5 @@ extension AlertRuleSettings {
             case .critical: .critical
             }
         }
-    }
-}
-
-extension Duration {
-    /// Whole and fractional seconds.
-    var inSeconds: Double {
-        let (seconds, attoseconds) = components
-        return Double(seconds) + Double(attoseconds) / 1e18
     }
 }

@@ -1,16 +1,20 @@
 /// Nobody is told of these alerts for a while; they are shown all the same.
-struct AlertSilence: Sendable, Hashable {
-    var rule: String
+package struct AlertSilence: Sendable, Hashable {
+    package var rule: String
     /// Empty: all of the rule's.
-    var subject: String
+    package var subject: String
     /// Seconds since 1970.
-    var until: Double
+    package var until: Double
     /// Who wanted it.
-    var who: String
+    package var who: String
     /// In their words; may be empty.
-    var reason = ""
+    package var reason = ""
 
-    func covers(_ alert: AlertKey, at now: Double) -> Bool {
+    package init(rule: String, subject: String, until: Double, who: String, reason: String = "") {
+        (self.rule, self.subject, self.until, self.who, self.reason) = (rule, subject, until, who, reason)
+    }
+
+    package func covers(_ alert: AlertKey, at now: Double) -> Bool {
         now < until && rule == alert.rule && (subject.isEmpty || subject == alert.subject)
     }
 }

@@ -1,13 +1,14 @@
 import CeleryWorker
+import ChardMonitorModel
 import Logging
 import Synchronization
 
 /// Looks at the rules every few seconds, keeps what is firing, and tells those who are to know.
 ///
 /// Of several monitors on one history only the writer looks and tells; the others show what it has written.
-final class AlertWatch: Sendable {
+package final class AlertWatch: Sendable {
     /// What is shown of the rules: the newest readings of each.
-    typealias Readings = [String: [AlertReading]?]
+    package typealias Readings = [String: [AlertReading]?]
 
     private struct State {
         var states: AlertStates
@@ -23,23 +24,31 @@ final class AlertWatch: Sendable {
     /// At the same time.
     private static let maxSilences = 1000
 
-    let settings: AlertSettings
-    let post: AlertPost
-    private let gatherer = AlertGatherer()
+    package let settings: AlertSettings
+    package let post: AlertPost
+    private let store: any AlertStore
+    private let changed: @Sendable () -> Void
     private let state: Mutex<State>
     private let logger: Logger
     private let clock: any EngineClock
 
-    init(_ settings: AlertSettings, changes: ChangeHub, logger: Logger, clock: any EngineClock) {
+    package init(
+        _ settings: AlertSettings,
+        store: any AlertStore,
+        logger: Logger,
+        clock: any EngineClock,
+        changed: @escaping @Sendable () -> Void
+    ) {
+        (self.store, self.changed) = (store, changed)
         self.clock = clock
         self.settings = settings
         self.logger = logger
-        post = AlertPost(settings.receivers, logger: logger, clock: clock) { changes.announce(.alerts) }
+        post = AlertPost(settings.receivers, logger: logger, clock: clock, onChange: changed)
         state = Mutex(State(states: AlertStates(resolveAfter: settings.resolveAfter)))
     }
 
     /// The gravest first.
-    var firing: [FiringAlert] {
+    package var firing: [FiringAlert] {
         state.withLock { state in
             state.states.alerts.values.filter { alert in
                 alert.phase == .firing && !AlertRules.events.contains(alert.rule)
@@ -50,13 +59,13 @@ final class AlertWatch: Sendable {
     }
 
     /// Those that fire, without those that only wait for `resolve_after`.
-    var ongoing: [FiringAlert] {
+    package var ongoing: [FiringAlert] {
         let recovered = state.withLock { Set($0.states.alerts.values.filter { $0.goodSince != nil }.map(\.key)) }
         return firing.filter { !recovered.contains($0.key) }
     }
 
     /// Those that fire and that somebody should look at: nobody has acknowledged or silenced them.
-    var open: [FiringAlert] {
+    package var open: [FiringAlert] {
         let (now, silences) = (clock.seconds, silences)
         return firing.filter { alert in
             !alert.isAcknowledged && !silences.contains { $0.covers(alert.key, at: now) }
@@ -64,40 +73,40 @@ final class AlertWatch: Sendable {
     }
 
     /// Those that are bad and not yet for long enough.
-    var pending: [Alert] {
+    package var pending: [Alert] {
         state.withLock { $0.states.alerts.values.filter { $0.phase == .pending } }.sorted {
             ($0.since, $0.rule, $0.subject) < ($1.since, $1.rule, $1.subject)
         }
     }
 
-    var silences: [AlertSilence] { state.withLock { $0.silences }.sorted { $0.until < $1.until } }
+    package var silences: [AlertSilence] { state.withLock { $0.silences }.sorted { $0.until < $1.until } }
 
-    var readings: Readings { state.withLock { $0.readings } }
+    package var readings: Readings { state.withLock { $0.readings } }
 
     /// When the rules were looked at last; seconds since 1970, 0: not yet.
     var looked: Double { state.withLock { $0.looked } }
 
     /// Whether this process looks at the rules; else it shows what another one has found.
-    var isWriter: Bool { state.withLock { $0.isWriter } }
+    package var isWriter: Bool { state.withLock { $0.isWriter } }
 
     // MARK: Running
 
     /// Looks until it is cancelled.
-    func run(_ monitor: Monitor) async {
+    package func run(gather: @escaping @Sendable (_ now: Double) async -> AlertInputs) async {
         await withTaskGroup(of: Void.self) { group in
-            group.addTask { await self.post.run { await self.forget($0, $1, monitor) } }
+            group.addTask { await self.post.run { await self.forget($0, $1) } }
             group.addTask {
                 while !Task.isCancelled {
-                    await self.look(monitor)
+                    await self.look(gather)
                     try? await self.clock.sleep(for: .seconds(self.settings.interval))
                 }
             }
         }
     }
 
-    private func forget(_ notice: AlertNotice, _ notifier: String, _ monitor: Monitor) async {
+    private func forget(_ notice: AlertNotice, _ notifier: String) async {
         do {
-            try await monitor.history.forget(notice, notifier)
+            try await store.forget(notice, notifier)
         } catch {
             logger.error(
                 "cannot record a notification by \(notifier) as delivered, so a restart will resend it: \(error)"
@@ -105,29 +114,23 @@ final class AlertWatch: Sendable {
         }
     }
 
-    private func look(_ monitor: Monitor) async {
-        let isWriter = monitor.history.isWriter && settings.isEnabled
+    private func look(_ gather: (Double) async -> AlertInputs) async {
+        let isWriter = store.isWriter && settings.isEnabled
         do {
             // Whoever does not write, or writes from now on, knows what the writer has stored.
             let isLoaded = state.withLock { $0.isLoaded && $0.isWriter == isWriter }
-            if !isLoaded || !isWriter { try await load(monitor, isWriter) }
+            if !isLoaded || !isWriter { try await load(isWriter) }
             guard isWriter else { return }
-            let now = clock.seconds
-            // A server that hangs must not delay the alert about it.
-            let inputs = await Impatience.$current.withValue(Impatience(limit: .seconds(5))) {
-                await gatherer.gather(monitor, settings, now: now)
-            }
-            try await step(inputs, monitor)
+            try await step(gather(clock.seconds))
         } catch {
             if !Task.isCancelled { logger.error("cannot evaluate the alert rules: \(error)") }
         }
     }
 
-    private func load(_ monitor: Monitor, _ isWriter: Bool) async throws {
-        let (alerts, silences) = try await monitor.history.alerts()
+    private func load(_ isWriter: Bool) async throws {
+        let (alerts, silences) = try await store.alerts()
         let undelivered =
-            isWriter
-            ? try await monitor.history.undelivered(since: clock.seconds - AlertPost.maxAge, by: post.names) : [:]
+            isWriter ? try await store.undelivered(since: clock.seconds - AlertPost.maxAge, by: post.names) : [:]
         let isDifferent = state.withLock { state in
             var states = AlertStates(alerts, resolveAfter: settings.resolveAfter)
             if isWriter { states.keepOnly(Set(AlertRules.all.map { $0.name })) }
@@ -139,10 +142,10 @@ final class AlertWatch: Sendable {
             return isDifferent
         }
         post.restore(undelivered)
-        if isDifferent || !undelivered.isEmpty { monitor.changes.announce(.alerts) }
+        if isDifferent || !undelivered.isEmpty { changed() }
     }
 
-    private func step(_ inputs: AlertInputs, _ monitor: Monitor) async throws {
+    private func step(_ inputs: AlertInputs) async throws {
         let now = inputs.now
         let (changes, notices) = state.withLock { state in
             var all = AlertStates.Changes()
@@ -168,11 +171,11 @@ final class AlertWatch: Sendable {
         // What is told is stored first, so that it is told even when this process ends before it has been.
         if changes.isChanged || !notices.isEmpty {
             do {
-                guard try await save(monitor, past: changes.resolved, notices: notices) else { return }
+                guard try await save(past: changes.resolved, notices: notices) else { return }
             } catch {
                 if !Task.isCancelled { logger.error("cannot store alerts, but notifications are still sent: \(error)") }
             }
-            monitor.changes.announce(.alerts)
+            changed()
         }
         post.tell(notices)
     }
@@ -201,29 +204,25 @@ final class AlertWatch: Sendable {
         return (fired, changes.resolved.filter { $0.wasTold && !AlertRules.events.contains($0.rule) })
     }
 
-    private func save(
-        _ monitor: Monitor,
-        past: [PastAlert] = [],
-        notices: [String: AlertNotice] = [:]
-    ) async throws -> Bool {
+    private func save(past: [PastAlert] = [], notices: [String: AlertNotice] = [:]) async throws -> Bool {
         let (alerts, silences) = state.withLock { (Array($0.states.alerts.values), $0.silences) }
-        return try await monitor.history.store(alerts, silences, past: past, notices: notices)
+        return try await store.store(alerts, silences, past: past, notices: notices)
     }
 
     // MARK: What operators do
 
     /// - Throws: `PageError` when it does not fire, or another monitor looks at the rules.
-    func acknowledge(_ key: AlertKey, by who: String, _ monitor: Monitor) async throws {
+    package func acknowledge(_ key: AlertKey, by who: String) async throws {
         try expectWriter()
         guard state.withLock({ $0.states.acknowledge(key, by: who) }) else {
             throw PageError.notFound("\(key.rule) \(key.subject) is not firing")
         }
-        _ = try await save(monitor)
-        monitor.changes.announce(.alerts)
+        _ = try await save()
+        changed()
     }
 
     /// - Parameter silence: Until now or earlier: it ends.
-    func silence(_ silence: AlertSilence, _ monitor: Monitor) async throws {
+    package func silence(_ silence: AlertSilence) async throws {
         try expectWriter()
         try state.withLock { state in
             var silences = state.silences.filter { $0.rule != silence.rule || $0.subject != silence.subject }
@@ -237,12 +236,12 @@ final class AlertWatch: Sendable {
             }
             state.silences = silences
         }
-        _ = try await save(monitor)
-        monitor.changes.announce(.alerts)
+        _ = try await save()
+        changed()
     }
 
     /// Tells all notifiers that it is only a test.
-    func test(now: Double) -> [AlertPost.Status] {
+    package func test(now: Double) -> [AlertPost.Status] {
         let notice = addressed(AlertNotice(testAt: now))
         post.tell(Dictionary(post.names.map { ($0, notice) }) { $1 })
         return post.status
@@ -255,20 +254,20 @@ final class AlertWatch: Sendable {
     }
 }
 
-struct FiringAlert: Sendable, Hashable, Codable {
+package struct FiringAlert: Sendable, Hashable, Codable {
     /// The rule's name, as in the settings.
-    var rule: String
+    package var rule: String
     /// What it is about: a queue, a worker, …; empty for the whole.
-    var subject: String
-    var severity: Finding.Severity
+    package var subject: String
+    package var severity: Finding.Severity
     /// One line: what is wrong, with the figure.
-    var text: String
-    var advice: String
+    package var text: String
+    package var advice: String
     /// Seconds since 1970.
-    var since: Double
+    package var since: Double
     /// Somebody said that he knows.
-    var isAcknowledged: Bool
-    var topic: AlertTopic?
+    package var isAcknowledged: Bool
+    package var topic: AlertTopic?
 
-    var key: AlertKey { AlertKey(rule: rule, subject: subject) }
+    package var key: AlertKey { AlertKey(rule: rule, subject: subject) }
 }

@@ -2,7 +2,7 @@ import ChardRedis
 
 /// What inference services have counted, over the last while. They count in Redis under `metrics:inference:requests`,
 /// `…:local_hits` and `…:redis_hits`, as `ChardTenantStore.Metrics` writes them: hashes of `node:p` and `node:n`.
-struct CacheMemory: Sendable {
+package struct CacheMemory: Sendable {
     private struct Sample: Sendable {
         var time: Double
         var requests: Int
@@ -14,8 +14,10 @@ struct CacheMemory: Sendable {
     /// A larger count is nobody's: sums of such must not overflow.
     private static let maxAmount = 1 << 48
 
+    package init() {}
+
     /// - Returns: What came within `window` seconds; nil: nobody ever counted.
-    mutating func update(requests: Int, hits: Int, now: Double, window: Double) -> AlertInputs.CacheCounts? {
+    package mutating func update(requests: Int, hits: Int, now: Double, window: Double) -> AlertInputs.CacheCounts? {
         guard requests > 0 else { return nil }
         // Redis has lost what it had.
         if let last = samples.last, requests < last.requests || hits < last.hits { samples = [] }
@@ -31,7 +33,7 @@ struct CacheMemory: Sendable {
     }
 
     /// The sum of a metric's hash; nil: it is none.
-    static func total(_ reply: RedisValue) -> Int? {
+    package static func total(_ reply: RedisValue) -> Int? {
         guard let fields = reply.array, reply.firstError == nil else { return nil }
         var total = 0
         for index in stride(from: 0, to: fields.count - 1, by: 2) {

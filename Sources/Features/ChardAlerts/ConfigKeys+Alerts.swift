@@ -1,15 +1,15 @@
 import CeleryWorker
 
 extension ConfigKeys {
-    enum Alerts {
-        static let section = ConfigKey("alerts", "Alert rules and notifications.", isScalar: false)
+    package enum Alerts {
+        package static let section = ConfigKey("alerts", "Alert rules and notifications.", isScalar: false)
         static let enabled = ConfigKey("enabled", "Whether alert rules are evaluated. Default: true.")
         static let interval = ConfigKey("interval", "How often the rules are evaluated, 100ms to 10m. Default: 5s.")
         static let resolveAfter = ConfigKey(
             "resolve_after",
             "How long a condition must stay clear before its alert resolves. Default: 30s."
         )
-        static let link = ConfigKey(
+        package static let link = ConfigKey(
             "link",
             "The monitor's URL for links in notifications, for example https://chard.example."
         )
@@ -22,7 +22,7 @@ extension ConfigKeys {
             "Additional recipients for selected alerts, by subscription name.",
             isScalar: false
         )
-        static let all = [enabled, interval, resolveAfter, link, rules, webhook, slack, email, subscriptions]
+        package static let all = [enabled, interval, resolveAfter, link, rules, webhook, slack, email, subscriptions]
     }
 
     enum AlertRuleKeys {

@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardHTTP
+import ChardMonitorModel
 import ChardWeb
 import Foundation
 
@@ -61,7 +62,7 @@ struct EmailOAuth: Sendable, Hashable {
                 ("Content-Type", "application/x-www-form-urlencoded"), ("Accept", "application/json"),
                 ("User-Agent", "chard"),
             ],
-            body: Array(OpenIDConnect.form(fields).utf8),
+            body: Array(Format.form(fields).utf8),
             timeout: .seconds(10),
             maxBytes: 1 << 20
         ).using(client)

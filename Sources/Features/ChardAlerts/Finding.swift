@@ -1,44 +1,66 @@
 /// A place where two sources disagree, or something is not as it should be; shown, and never resolved by guessing.
-struct Finding: Sendable, Hashable {
-    enum Severity: Int, Sendable, Comparable, Codable {
+package struct Finding: Sendable, Hashable {
+    package enum Severity: Int, Sendable, Comparable, Codable {
         case note, warning, critical
 
-        static func < (one: Severity, other: Severity) -> Bool { one.rawValue < other.rawValue }
+        package static func < (one: Severity, other: Severity) -> Bool { one.rawValue < other.rawValue }
     }
 
-    var severity: Severity
+    package var severity: Severity
     /// One line: what is wrong.
-    var text: String
+    package var text: String
     /// What to do.
-    var advice: String
+    package var advice: String
     /// Where to look, below the prefix.
-    var link: String?
+    package var link: String?
     /// The alert that says the same.
-    var alert: AlertKey?
+    package var alert: AlertKey?
     /// How many are held up.
-    var messages = 0
+    package var messages = 0
     /// When it began, if that is known; seconds since 1970.
-    var since: Double?
+    package var since: Double?
     /// A time at which it already existed, if its beginning is unknown.
-    var seen: Double?
+    package var seen: Double?
     /// For a root cause: the alert rules whose symptoms it explains.
-    var explains: Set<String> = []
+    package var explains: Set<String> = []
     /// If not empty, it explains only symptoms of these queues.
-    var queues: Set<String> = []
-    var fix: Fix?
+    package var queues: Set<String> = []
+    package var fix: Fix?
+
+    package init(
+        severity: Severity,
+        text: String,
+        advice: String,
+        link: String? = nil,
+        alert: AlertKey? = nil,
+        messages: Int = 0,
+        since: Double? = nil,
+        seen: Double? = nil,
+        explains: Set<String> = [],
+        queues: Set<String> = [],
+        fix: Fix? = nil
+    ) {
+        (self.severity, self.text, self.advice, self.link, self.alert) = (severity, text, advice, link, alert)
+        (self.messages, self.since, self.seen, self.explains, self.queues) = (messages, since, seen, explains, queues)
+        self.fix = fix
+    }
 
     /// An action that fixes it, as a form with one field.
-    struct Fix: Sendable, Hashable {
+    package struct Fix: Sendable, Hashable {
         var fixTitle: String
         var fixPath: String
         var fixField: String
         var fixValue: String
+
+        package init(fixTitle: String, fixPath: String, fixField: String, fixValue: String) {
+            (self.fixTitle, self.fixPath, self.fixField, self.fixValue) = (fixTitle, fixPath, fixField, fixValue)
+        }
     }
 
     /// The rules that any sick server can trigger.
-    static let symptoms: Set = [
+    package static let symptoms: Set = [
         NoProgressRule.name, OldestMessageRule.name, ErrorRateRule.name, DeadLettersRule.name, ScheduleRule.name,
     ]
     /// Takes the place of a rule's name in findings that the monitor hears no worker.
-    static let noWorkers = "no-workers"
+    package static let noWorkers = "no-workers"
 }

@@ -1,5 +1,5 @@
 /// The replicas that a Redis has or had: one that stops is dropped by its master after a while, and is behind all the same.
-struct ReplicaMemory: Sendable {
+package struct ReplicaMemory: Sendable {
     /// Seconds after which one that has gone is forgotten: somebody has taken it away.
     static let memory = 3600.0
 
@@ -8,8 +8,10 @@ struct ReplicaMemory: Sendable {
     /// Addresses whose place a new one has taken, as when a container restarts. They read as no lag, which ends their alerts.
     private var replaced: Set<String> = []
 
+    package init() {}
+
     /// - Parameter info: What `INFO replication` answers: `slave0:ip=10.0.0.7,port=6379,state=online,offset=1,lag=0`.
-    mutating func update(_ info: String, now: Double) -> [AlertInputs.RedisReplica] {
+    package mutating func update(_ info: String, now: Double) -> [AlertInputs.RedisReplica] {
         var present: [String: Double] = [:]
         var replicas: [AlertInputs.RedisReplica] = []
         for line in info.split(whereSeparator: \.isNewline) {

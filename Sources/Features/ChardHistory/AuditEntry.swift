@@ -1,15 +1,29 @@
 /// Who did what.
-struct AuditEntry: Sendable, Hashable {
+package struct AuditEntry: Sendable, Hashable {
     /// Seconds since 1970.
-    var time: Double
-    var who: String
+    package var time: Double
+    package var who: String
     /// Of the connection.
-    var address: String
+    package var address: String
     /// The action's name, or `login`, `login-refused`, …
-    var action: String
-    var subject: String
-    var details: String
+    package var action: String
+    package var subject: String
+    package var details: String
     /// What came of it: the line that the person saw, or the error.
-    var outcome: String
-    var isError: Bool
+    package var outcome: String
+    package var isError: Bool
+
+    package init(
+        time: Double,
+        who: String,
+        address: String,
+        action: String,
+        subject: String,
+        details: String,
+        outcome: String,
+        isError: Bool
+    ) {
+        (self.time, self.who, self.address, self.action, self.subject) = (time, who, address, action, subject)
+        (self.details, self.outcome, self.isError) = (details, outcome, isError)
+    }
 }

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardCrypto
+import ChardMonitorModel
 import GRDB
 import OrderedCollections
 
@@ -188,7 +189,7 @@ extension TaskEventReading {
 }
 
 extension EventCounts {
-    static func path(_ subject: String) -> (any WritableKeyPath<EventCounts, Int> & Sendable)? { paths[subject] }
+    package static func path(_ subject: String) -> (any WritableKeyPath<EventCounts, Int> & Sendable)? { paths[subject] }
 
     private static let paths: [String: any WritableKeyPath<EventCounts, Int> & Sendable] = [
         "received": \.received, "started": \.started, "succeeded": \.succeeded, "failed": \.failed,

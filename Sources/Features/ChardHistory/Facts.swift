@@ -1,8 +1,8 @@
 import GRDB
 
 /// Single values that the history keeps of itself.
-enum Facts {
-    static func add(_ difference: Int, to name: String, _ db: Database) throws {
+package enum Facts {
+    package static func add(_ difference: Int, to name: String, _ db: Database) throws {
         guard difference != 0 else { return }
         try db.cachedStatement(
             sql: "INSERT INTO facts VALUES (?, ?) ON CONFLICT (name) DO UPDATE SET value = value + excluded.value"
@@ -17,7 +17,7 @@ enum Facts {
         try add(states.values.reduce(0, +), to: "tasks", db)
     }
 
-    static func tasks(in state: String) -> String { "tasks in \(state)" }
+    package static func tasks(in state: String) -> String { "tasks in \(state)" }
 
     static func set(_ value: Double, _ name: String, _ db: Database) throws {
         try db.cachedStatement(

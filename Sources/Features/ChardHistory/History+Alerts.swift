@@ -1,3 +1,4 @@
+import ChardAlerts
 import Foundation
 import GRDB
 
@@ -34,12 +35,12 @@ extension HistorySchema {
         """
 }
 
-extension History {
+extension History: AlertStore {
     /// Alerts that are over at most; the oldest make room.
     private static let maxPast = 10_000
 
     /// What is pending or fires, as it was stored, and what is silenced.
-    func alerts() async throws -> (alerts: [Alert], silences: [AlertSilence]) {
+    package func alerts() async throws -> (alerts: [Alert], silences: [AlertSilence]) {
         try await database.read { db in
             let alerts = try Row.fetchAll(db, sql: "SELECT * FROM alerts").map(Alert.init)
             let silences = try Row.fetchAll(db, sql: "SELECT * FROM silences").map { row in
@@ -56,7 +57,7 @@ extension History {
     }
 
     /// The newest first.
-    func pastAlerts(limit: Int) async throws -> [PastAlert] {
+    package func pastAlerts(limit: Int) async throws -> [PastAlert] {
         try await database.read { db in
             try Row.fetchAll(db, sql: "SELECT * FROM past_alerts ORDER BY number DESC LIMIT ?", arguments: [limit]).map(
                 PastAlert.init
@@ -67,7 +68,7 @@ extension History {
     /// Writes all alerts as they are, those that are over, and what each notifier is to tell of it, by its name.
     ///
     /// - Returns: Whether this process is the writer.
-    func store(
+    package func store(
         _ alerts: [Alert],
         _ silences: [AlertSilence],
         past: [PastAlert],
@@ -97,7 +98,7 @@ extension History {
     }
 
     /// What was not delivered and is not older than that, by notifier, the oldest first.
-    func undelivered(since time: Double, by notifiers: [String]) async throws -> [String: [AlertNotice]] {
+    package func undelivered(since time: Double, by notifiers: [String]) async throws -> [String: [AlertNotice]] {
         try await database.read { db in
             let rows = try Row.fetchAll(
                 db,
@@ -115,7 +116,7 @@ extension History {
     }
 
     /// It was delivered, or given up.
-    func forget(_ notice: AlertNotice, _ notifier: String) async throws {
+    package func forget(_ notice: AlertNotice, _ notifier: String) async throws {
         _ = try await write("recording a delivered notification") { db in
             try db.execute(
                 sql: "DELETE FROM undelivered WHERE notifier = ? AND id = ?",

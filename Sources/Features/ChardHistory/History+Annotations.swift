@@ -2,8 +2,8 @@ import ChardCrypto
 import GRDB
 
 /// What was changed, and may be why a chart looks as it does.
-struct Annotation: Sendable, Hashable {
-    enum Kind: String, Sendable {
+package struct Annotation: Sendable, Hashable {
+    package enum Kind: String, Sendable {
         /// A worker came, went or is another one.
         case worker
         /// Somebody did it here.
@@ -13,12 +13,16 @@ struct Annotation: Sendable, Hashable {
     }
 
     /// Seconds since 1970.
-    var time: Double
-    var kind: Kind
+    package var time: Double
+    package var kind: Kind
     /// A worker, a queue, a service.
-    var subject: String
+    package var subject: String
     /// What became of a worker or a service; a whole sentence for an action.
-    var text: String
+    package var text: String
+
+    package init(time: Double, kind: Kind, subject: String, text: String) {
+        (self.time, self.kind, self.subject, self.text) = (time, kind, subject, text)
+    }
 }
 
 extension History {
@@ -27,7 +31,7 @@ extension History {
     private static let keptAnnotations = 100_000
 
     /// Writes down what became of workers.
-    func annotate(_ annotations: [Annotation]) async throws {
+    package func annotate(_ annotations: [Annotation]) async throws {
         guard !annotations.isEmpty else { return }
         _ = try await write("recording worker changes") { db in
             for one in annotations {
@@ -40,7 +44,7 @@ extension History {
     /// The newest first.
     ///
     /// - Parameter subject: A worker or a queue; what was done to all workers is there too. nil: everything.
-    func annotations(from: Double, to: Double, of subject: String? = nil) async throws -> [Annotation] {
+    package func annotations(from: Double, to: Double, of subject: String? = nil) async throws -> [Annotation] {
         try await database.read { db in
             try Row.fetchAll(
                 db,

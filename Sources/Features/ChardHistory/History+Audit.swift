@@ -2,18 +2,22 @@ import ChardCrypto
 import GRDB
 
 /// Which entries of the audit log.
-struct AuditFilter: Sendable, Hashable {
+package struct AuditFilter: Sendable, Hashable {
     /// Exactly; nil: all.
-    var who: String?
-    var action: String?
+    package var who: String?
+    package var action: String?
     /// Earlier than this; seconds since 1970.
     var before: Double?
-    var failuresOnly = false
+    package var failuresOnly = false
+
+    package init(who: String? = nil, action: String? = nil, before: Double? = nil, failuresOnly: Bool = false) {
+        (self.who, self.action, self.before, self.failuresOnly) = (who, action, before, failuresOnly)
+    }
 }
 
 extension History {
     /// The newest first.
-    func audit(_ filter: AuditFilter, limit: Int) async throws -> [AuditEntry] {
+    package func audit(_ filter: AuditFilter, limit: Int) async throws -> [AuditEntry] {
         let limit = min(max(limit, 1), 1000)
         return try await database.read { db in
             let rows = try Row.fetchAll(
@@ -44,7 +48,7 @@ extension History {
     }
 
     /// Who and what is in the audit log, for filters; each sorted, at most 200.
-    func auditNames() async throws -> (who: [String], actions: [String]) {
+    package func auditNames() async throws -> (who: [String], actions: [String]) {
         try await database.read { db in
             (
                 try String.fetchAll(db, sql: "SELECT DISTINCT who FROM audit ORDER BY who LIMIT 200"),

@@ -1,9 +1,10 @@
+import ChardMonitorModel
 import GRDB
 
 /// Which failure came first, and which one caused another.
 extension History {
     /// The time of the first failure of any of these tasks since `from`.
-    func firstFailure(of names: [String], from: Double) async throws -> Double? {
+    package func firstFailure(of names: [String], from: Double) async throws -> Double? {
         let names = Array(names.prefix(100))
         return try await database.read { db in
             try Double.fetchOne(
@@ -21,7 +22,7 @@ extension History {
     /// The task whose failure was copied to this one, which only the result backend knows.
     ///
     /// A worker stores a task's error for the rest of its chain too, just before it reports the failure.
-    func origin(ofFailure task: TaskRecord) async throws -> TaskRecord? {
+    package func origin(ofFailure task: TaskRecord) async throws -> TaskRecord? {
         guard task.state == "FAILURE", task.worker == nil, let time = task.failed else { return nil }
         return try await database.read { db in
             try String.fetchAll(

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardMonitorModel
 import GRDB
 
 extension History {
@@ -8,7 +9,7 @@ extension History {
     ]
 
     /// Of each queue the first sample of a span is kept, in spans of seconds for some hours, of minutes for days.
-    func add(_ samples: [QueueSample]) async throws {
+    package func add(_ samples: [QueueSample]) async throws {
         guard !samples.isEmpty else { return }
         _ = try await write("recording queue depths") { db in
             let statement = try db.cachedStatement(
@@ -28,7 +29,7 @@ extension History {
     }
 
     /// Of one queue or of all, oldest first, at most one sample per step and queue; its rates are the step's mean.
-    func depths(from: Double, to: Double, step: Double, queue: String?) async throws -> [QueueSample] {
+    package func depths(from: Double, to: Double, step: Double, queue: String?) async throws -> [QueueSample] {
         guard let source = samples(from: from, to: to, step: step) else { return [] }
         return try await database.read { db in
             // SQLite takes the other columns from the row that has the minimum (https://sqlite.org/lang_select.html
@@ -58,7 +59,7 @@ extension History {
     }
 
     /// Which samples are fine enough and kept for so long, and how wide a span of one is then; nil: no such time.
-    func samples(from: Double, to: Double, step: Double) -> (step: Int, width: Double)? {
+    package func samples(from: Double, to: Double, step: Double) -> (step: Int, width: Double)? {
         guard from.isFinite, to.isFinite, from < to else { return nil }
         let age = clock.seconds - from
         let kept = Self.thinning.filter { age <= $0.kept }

@@ -1,38 +1,39 @@
+import ChardMonitorModel
 import GRDB
 
 /// Failed tasks of one name and one kind of exception.
-struct FailureGroup: Sendable, Hashable {
-    var name: String
+package struct FailureGroup: Sendable, Hashable {
+    package var name: String
     /// Without what it says: `ValueError`. Empty: no event has told.
-    var exception: String
-    var count: Int
+    package var exception: String
+    package var count: Int
     /// Seconds since 1970.
-    var first: Double
-    var last: Double
+    package var first: Double
+    package var last: Double
     /// Of the newest.
-    var exampleID: String
-    var exampleText: String
+    package var exampleID: String
+    package var exampleText: String
 }
 
 extension History {
     /// How many failures are looked at, the newest: some hundredths of a second.
-    static let mostFailures = 20_000
+    package static let mostFailures = 20_000
     private static let mostGroups = 200
 
     /// The kind of an exception, which events tell as Python writes it: `ValueError('bad')`.
     static let exceptionKind =
         "coalesce(substr(x.exception, 1, coalesce(nullif(instr(x.exception, '('), 0) - 1, 100)), '')"
 
-    /// Those of a span of `TaskSearch.spans`; many who look at once share one answer, which is some seconds old at most.
-    func failures(of span: (key: String, text: String, length: Double), now: Double) async throws -> [FailureGroup] {
-        guard let remembered = causes[span.key] else { return try await failures(from: now - span.length) }
+    /// Those of a span of time; many who look at once share one answer, which is some seconds old at most.
+    package func failures(of span: TimeRange, now: Double) async throws -> [FailureGroup] {
+        guard let remembered = causes[span] else { return try await failures(from: now - span.length) }
         return try await remembered.recent(age: .seconds(3), atMost: .seconds(15)) { [self] in
             try await failures(from: now - span.length)
         }
     }
 
     /// The newest of a span of the Overview, some seconds old at most; whoever goes on looking need not wait for them.
-    func newestFailures(of range: TimeRange, most: Int, now: Double) async throws -> [FailureGroup] {
+    package func newestFailures(of range: TimeRange, most: Int, now: Double) async throws -> [FailureGroup] {
         guard let remembered = newestCauses[range] else {
             return try await failures(from: now - range.length, most: most)
         }
@@ -44,7 +45,7 @@ extension History {
     /// - Parameters:
     ///   - from: Failures of then and later; seconds since 1970.
     ///   - most: How many are looked at, the newest.
-    func failures(from: Double, most: Int = mostFailures) async throws -> [FailureGroup] {
+    package func failures(from: Double, most: Int = mostFailures) async throws -> [FailureGroup] {
         try await database.read { db in
             try Row.fetchAll(
                 db,

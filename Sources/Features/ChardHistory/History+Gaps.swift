@@ -2,17 +2,19 @@ import Foundation
 import GRDB
 
 /// A time in which nobody listened, so that counts have a hole there.
-struct ListeningGap: Sendable, Hashable {
+package struct ListeningGap: Sendable, Hashable {
     /// Seconds since 1970.
-    var from: Double
-    var to: Double
+    package var from: Double
+    package var to: Double
     /// Why, in words for a person.
-    var reason: String
+    package var reason: String
+
+    package init(from: Double, to: Double, reason: String) { (self.from, self.to, self.reason) = (from, to, reason) }
 }
 
 extension History {
     /// The newest first, at most a hundred.
-    func gaps(from: Double, to: Double) async throws -> [ListeningGap] {
+    package func gaps(from: Double, to: Double) async throws -> [ListeningGap] {
         try await database.read { db in
             try Row.fetchAll(
                 db,
@@ -25,28 +27,7 @@ extension History {
         }
     }
 
-    /// What can't be written, and what was lost: figures are too low by that.
-    var findings: [Finding] {
-        var findings: [Finding] = []
-        if let problem {
-            let patience = Format.duration(settings.eventPatience.inSeconds)
-            let advice = "Until this is fixed, events wait in the broker for up to \(patience) and are then lost."
-            findings.append(Finding(severity: .critical, text: problem, advice: advice))
-        }
-        if dropped > 0 {
-            findings.append(
-                Finding(
-                    severity: .warning,
-                    text: "\(FindingRules.count(dropped, "event")) lost since this monitor started (unreadable or not "
-                        + "stored)",
-                    advice: "Counts are too low by that number. See the monitor's log."
-                )
-            )
-        }
-        return findings
-    }
-
-    func add(_ gap: ListeningGap) async throws {
+    package func add(_ gap: ListeningGap) async throws {
         _ = try await write("recording a gap") { db in
             try db.execute(
                 sql: "INSERT INTO gaps (begins, ends, reason) VALUES (?, ?, ?)",
@@ -56,7 +37,7 @@ extension History {
     }
 
     /// Notes that everything up to now was heard, so that whoever writes next knows since when it was not.
-    func listened(until time: Double) async throws {
+    package func listened(until time: Double) async throws {
         _ = try await write("recording the time") { db in
             try Facts.set(time, "listened", db)
             try db.cachedStatement(sql: "INSERT OR IGNORE INTO facts VALUES ('since', ?)").execute(arguments: [time])
@@ -64,7 +45,7 @@ extension History {
     }
 
     /// Since when somebody has listened; nil in a new history. Before that nothing is known.
-    func listenedSince() async throws -> Double? {
+    package func listenedSince() async throws -> Double? {
         try await database.read { db in
             let since = try Facts.number("since", db)
             // Histories of versions that did not note it: from the first hour in which something happened.
@@ -75,5 +56,5 @@ extension History {
     }
 
     /// Until when somebody has listened; nil in a new history.
-    func listenedUntil() async throws -> Double? { try await database.read { try Facts.number("listened", $0) } }
+    package func listenedUntil() async throws -> Double? { try await database.read { try Facts.number("listened", $0) } }
 }

@@ -1,18 +1,19 @@
 import CeleryProtocol
 import ChardCrypto
+import ChardMonitorModel
 import Foundation
 import GRDB
 import OrderedCollections
 
 /// A line that a task has logged, as Chard's workers tell it.
-struct LogLine: Sendable, Hashable {
+package struct LogLine: Sendable, Hashable {
     /// How often the task was tried before.
-    var attempt: Int
+    package var attempt: Int
     /// Seconds since 1970.
-    var time: Double
+    package var time: Double
     /// Celery's name: INFO, WARNING, …
-    var level: String
-    var text: String
+    package var level: String
+    package var text: String
 }
 
 extension History {
@@ -55,7 +56,7 @@ extension History {
     }
 
     /// What a task has logged, in order.
-    func lines(of id: String) async throws -> [LogLine] {
+    package func lines(of id: String) async throws -> [LogLine] {
         try await database.read { db in
             try Row.fetchAll(
                 db,

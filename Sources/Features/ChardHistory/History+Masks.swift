@@ -1,5 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardMonitorModel
 import GRDB
 import OrderedCollections
 
@@ -34,7 +35,7 @@ extension History {
         }
     }
 
-    func hasMaskedArguments(_ id: String) async throws -> Bool {
+    package func hasMaskedArguments(_ id: String) async throws -> Bool {
         try await database.read { db in
             try Bool.fetchOne(
                 db,

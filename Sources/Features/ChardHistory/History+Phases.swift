@@ -1,27 +1,31 @@
 import GRDB
 
 /// A page of tasks, with the counts of all phases for the same search.
-struct PhasedPage: Sendable {
-    var page: TaskPage
+package struct PhasedPage: Sendable {
+    package var page: TaskPage
     /// nil when counting would take too long.
-    var counts: [TaskPhase: Int]?
+    package var counts: [TaskPhase: Int]?
     /// See `OpenTasks.isPartial`.
-    var isPartial = false
+    package var isPartial = false
+
+    package init(page: TaskPage, isPartial: Bool = false) { (self.page, self.isPartial) = (page, isPartial) }
 }
 
 /// What the history knows about the tasks of each queue.
-struct QueueActivity: Sendable {
-    static let longestSpan = 3600.0
+package struct QueueActivity: Sendable {
+    package static let longestSpan = 3600.0
 
-    var counts: [String: [TaskPhase: Int]] = [:]
+    package var counts: [String: [TaskPhase: Int]] = [:]
     /// The seconds over which failures and successes were counted. A busy system has a shorter span.
-    var spans: [TaskPhase: Double] = [:]
+    package var spans: [TaskPhase: Double] = [:]
     /// See `OpenTasks.isPartial`.
-    var isPartial = false
+    package var isPartial = false
+
+    package init(isPartial: Bool = false) { self.isPartial = isPartial }
 }
 
 extension History {
-    func tasks(
+    package func tasks(
         _ filter: TaskFilter,
         in phase: TaskPhase?,
         _ rules: PhaseRules,
@@ -52,7 +56,7 @@ extension History {
         """
 
     /// Queued, paused and parked tasks are left out: the broker counts those better.
-    func activity(_ rules: PhaseRules, now: Double, most: Int = OpenTasks.most) async throws -> QueueActivity {
+    package func activity(_ rules: PhaseRules, now: Double, most: Int = OpenTasks.most) async throws -> QueueActivity {
         try await database.read { db in
             let open = try OpenTasks(rules, db, most: most)
             var activity = QueueActivity(isPartial: open.isPartial)

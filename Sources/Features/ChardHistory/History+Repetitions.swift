@@ -1,19 +1,12 @@
+import ChardMonitorModel
 import GRDB
-
-/// That a task was sent once more by somebody here.
-struct Repetition: Sendable, Hashable {
-    var newID: String
-    var who: String
-    /// Seconds since 1970.
-    var time: Double
-}
 
 /// Among the moments of the task that was sent again.
 extension History {
     private static let type = "sent-again"
 
     /// Records retries by the IDs of the retried tasks. Tasks that are not in the history are ignored.
-    func add(_ repetitions: [(id: String, repetition: Repetition)]) async throws {
+    package func add(_ repetitions: [(id: String, repetition: Repetition)]) async throws {
         guard !repetitions.isEmpty else { return }
         _ = try await write("recording retries", byAnybody: true) { db in
             for (id, repetition) in repetitions { try Self.insert(repetition, of: id, db) }
@@ -24,7 +17,7 @@ extension History {
     ///
     /// - Parameter earlier: The retries that the caller knew of when it decided.
     /// - Returns: False if there has been another one since.
-    func claim(_ repetition: Repetition, of id: String, after earlier: [Repetition]) async throws -> Bool {
+    package func claim(_ repetition: Repetition, of id: String, after earlier: [Repetition]) async throws -> Bool {
         try await write("recording the retry of \(id)", byAnybody: true) { db in
             let last = try String.fetchOne(
                 db,
@@ -40,7 +33,7 @@ extension History {
     /// Corrects a claim.
     ///
     /// - Parameter newID: The ID that the retry really has; nil: it was not sent.
-    func amend(_ repetition: Repetition, of id: String, newID: String?) async throws {
+    package func amend(_ repetition: Repetition, of id: String, newID: String?) async throws {
         _ = try await write("recording the retry of \(id)", byAnybody: true) { db in
             try db.execute(
                 sql: "DELETE FROM moments WHERE \(Self.ofTask) AND text = ?",
@@ -64,7 +57,7 @@ extension History {
     }
 
     /// The newest last, by the ids of those that were sent again.
-    func repetitions(of ids: [String]) async throws -> [String: [Repetition]] {
+    package func repetitions(of ids: [String]) async throws -> [String: [Repetition]] {
         guard !ids.isEmpty else { return [:] }
         return try await database.read { db in
             var found: [String: [Repetition]] = [:]

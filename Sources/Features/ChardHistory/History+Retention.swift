@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardMonitorModel
 import GRDB
 
 extension History {
@@ -10,7 +11,7 @@ extension History {
     /// Takes away what is too old or too much, one small step.
     ///
     /// - Returns: Whether there is more to do.
-    func prune(now: Double) async throws -> Bool {
+    package func prune(now: Double) async throws -> Bool {
         let (settings, maxTasks) = (settings, settings.maxTasks)
         let maxAge = Double(settings.maxAge.components.seconds)
         return try await write("deleting old tasks") { db in

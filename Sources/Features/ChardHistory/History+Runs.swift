@@ -1,18 +1,19 @@
 import ChardCrypto
+import ChardMonitorModel
 import GRDB
 
 /// The tasks of a workflow without their arguments and results, which would make a large one slow to read.
-struct WorkflowOutline: Sendable {
+package struct WorkflowOutline: Sendable {
     /// The oldest first.
-    var tasks: [TaskRecord] = []
+    package var tasks: [TaskRecord] = []
     /// The events of earlier attempts, by task ID.
     var earlier: [String: [TaskMoment]] = [:]
     /// Whether the workflow has more than `maxTasks` tasks.
-    var isCut = false
+    package var isCut = false
 
-    static let maxTasks = 30_000
+    package static let maxTasks = 30_000
 
-    func attempts(of task: TaskRecord) -> [TaskAttempt] {
+    package func attempts(of task: TaskRecord) -> [TaskAttempt] {
         guard let stored = earlier[task.id] else {
             // Most tasks run once, and a large workflow is much faster without sorting their events.
             if let started = task.started, let ended = task.succeeded, task.retried == nil, started <= ended {
@@ -30,7 +31,7 @@ extension History {
     private static let withoutTexts = "SELECT \(TaskRow.columns) FROM tasks t LEFT JOIN texts x ON 0"
 
     /// - Parameter id: Of the root, of any of its tasks, of a group, or of a chord's body, even one that never ran.
-    func outline(ofWorkflow id: String) async throws -> WorkflowOutline {
+    package func outline(ofWorkflow id: String) async throws -> WorkflowOutline {
         let workflow = try await database.read { db in
             let sql = "SELECT coalesce(workflow, root, id) FROM tasks WHERE"
             return try String.fetchOne(db, sql: "\(sql) id = ?", arguments: [id])
@@ -40,7 +41,7 @@ extension History {
     }
 
     /// A durable process is the root of its steps, even if the task that started it is a part of another workflow.
-    func outline(ofRoot workflow: String) async throws -> WorkflowOutline {
+    package func outline(ofRoot workflow: String) async throws -> WorkflowOutline {
         try await database.read { db in
             // Each step of a durable process has a second task, which only reports its end.
             let members = ["id", "root", "workflow"].map {
@@ -79,7 +80,7 @@ extension History {
     }
 
     /// The first tasks that a task sent, or that follow it in a chain.
-    func children(of task: TaskRecord, limit: Int) async throws -> [TaskRecord] {
+    package func children(of task: TaskRecord, limit: Int) async throws -> [TaskRecord] {
         try await database.read { db in
             try Row.fetchAll(
                 db,
@@ -91,7 +92,7 @@ extension History {
     }
 
     /// The arguments of these tasks, by ID.
-    func arguments(of ids: [String]) async throws -> [String: (args: String?, kwargs: String?)] {
+    package func arguments(of ids: [String]) async throws -> [String: (args: String?, kwargs: String?)] {
         try await database.read { db in
             let read = try db.cachedStatement(
                 sql: "SELECT x.args, x.kwargs FROM tasks t JOIN texts x ON x.number = t.number WHERE t.id = ?"
@@ -105,7 +106,7 @@ extension History {
     }
 
     /// Whether a workflow has this ID, as the ID of its root task or of its group.
-    func hasWorkflow(_ id: String) async throws -> Bool {
+    package func hasWorkflow(_ id: String) async throws -> Bool {
         try await database.read { db in
             try Bool.fetchOne(db, sql: "SELECT 1 FROM workflows WHERE root = ?", arguments: [id]) ?? false
         }
@@ -115,7 +116,7 @@ extension History {
 
     /// The tasks of these workflows that are most likely members of a group: the newest, and the parents of the
     /// newest, one of which is the member that sent a chord's body.
-    func possibleMembers(inWorkflows ids: [String]) async throws -> [TaskRecord] {
+    package func possibleMembers(inWorkflows ids: [String]) async throws -> [TaskRecord] {
         try await database.read { db in
             let newest = try db.cachedStatement(
                 sql: """
@@ -137,7 +138,7 @@ extension History {
     }
 
     /// The tasks that arrived next to a task, the nearest first.
-    func neighbours(of id: String, isLater: Bool, limit: Int) async throws -> [TaskRecord] {
+    package func neighbours(of id: String, isLater: Bool, limit: Int) async throws -> [TaskRecord] {
         try await database.read { db in
             try Row.fetchAll(
                 db,
@@ -151,7 +152,7 @@ extension History {
     }
 
     /// Records what Chard's workers report in their events: a task's group, and the body of its chord.
-    func join(_ members: [TaskRecord], group: String, body: TaskRecord?) async throws {
+    package func join(_ members: [TaskRecord], group: String, body: TaskRecord?) async throws {
         _ = try await write("recording a group", byAnybody: true) { db in
             let mark = try db.cachedStatement(
                 sql: """

@@ -1,20 +1,25 @@
 import ChardIO
+import ChardMonitorModel
 import Foundation
 import GRDB
 
 /// Which decisions of the autoscaler.
-struct DecisionFilter: Sendable, Hashable {
+package struct DecisionFilter: Sendable, Hashable {
     /// Exactly; nil: all.
-    var service: String?
+    package var service: String?
     /// From then on; seconds since 1970.
-    var since: Double?
+    package var since: Double?
     /// Earlier than this.
     var before: Double?
+
+    package init(service: String? = nil, since: Double? = nil, before: Double? = nil) {
+        (self.service, self.since, self.before) = (service, since, before)
+    }
 }
 
 extension History {
     /// What each autoscaler said last, those that lead and are alive first.
-    func autoscalers(now: Double = WallClock.seconds) async throws -> [AutoscalerStatus] {
+    package func autoscalers(now: Double = WallClock.seconds) async throws -> [AutoscalerStatus] {
         let rows = try await database.read { db in
             try Data.fetchAll(db, sql: "SELECT status FROM autoscalers ORDER BY heard DESC, name LIMIT 100")
         }
@@ -25,7 +30,7 @@ extension History {
     }
 
     /// The newest first.
-    func decisions(_ filter: DecisionFilter, limit: Int) async throws -> [DecisionRecord] {
+    package func decisions(_ filter: DecisionFilter, limit: Int) async throws -> [DecisionRecord] {
         try await database.read { db in
             try Row.fetchAll(
                 db,
@@ -55,7 +60,7 @@ extension History {
     }
 
     /// Replicas over time, oldest first, at most one sample per step and service.
-    func replicas(from: Double, to: Double, step: Double) async throws -> [ReplicaSample] {
+    package func replicas(from: Double, to: Double, step: Double) async throws -> [ReplicaSample] {
         guard let source = samples(from: from, to: to, step: step) else { return [] }
         return try await database.read { db in
             // The other columns are those of the row that has the maximum, as in `depths`.
@@ -74,14 +79,14 @@ extension History {
     }
 
     /// Takes away what is as old as tasks may become, and autoscalers that are as long silent as forgotten workers.
-    static func pruneScaling(_ db: Database, _ settings: MonitorSettings, now: Double) throws {
+    static func pruneScaling(_ db: Database, _ settings: HistorySettings, now: Double) throws {
         try db.execute(
             sql: "DELETE FROM decisions WHERE time < ? OR number <= (SELECT max(number) FROM decisions) - 100000",
-            arguments: [now - settings.maxAge.inSeconds]
+            arguments: [now - settings.maxAge.totalSeconds]
         )
         try db.execute(
             sql: "DELETE FROM autoscalers WHERE heard < ?",
-            arguments: [now - settings.forgetWorkersAfter.inSeconds]
+            arguments: [now - settings.forgetWorkersAfter.totalSeconds]
         )
     }
 }

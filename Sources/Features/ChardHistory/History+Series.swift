@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardMonitorModel
 import Foundation
 import GRDB
 
@@ -12,7 +13,7 @@ extension History {
     ///
     /// Counts lie in spans of 10 seconds for some hours, of minutes for two days, and of hours for 90 days; per worker
     /// from minutes on. A step that is finer than what is there is widened to it.
-    func series(
+    package func series(
         from: Double,
         to: Double,
         step: Double,
@@ -36,7 +37,7 @@ extension History {
 
     /// All that happened in a span, as one bucket. `series` cuts time at whole steps, so that the newest may only have
     /// begun; this begins with the fine step in which `from` lies.
-    func total(from: Double, to: Double) async throws -> SeriesBucket {
+    package func total(from: Double, to: Double) async throws -> SeriesBucket {
         guard from.isFinite, to.isFinite, from < to, from >= 0, to < 1e10 else { return SeriesBucket(time: 0) }
         let source = SeriesSteps.suitable(from: from, step: 1, kind: .all, now: clock.seconds)
         let first = Double(source.beginning(of: from))
@@ -46,7 +47,7 @@ extension History {
     }
 
     /// The time of the oldest data. Events can be older than the history if they waited in the broker.
-    func oldestData() async throws -> Double? {
+    package func oldestData() async throws -> Double? {
         let counted = try await database.read { db in
             try Double.fetchOne(db, sql: "SELECT min(time) FROM series WHERE step = 10 AND kind = 0 AND key = ''")
         }

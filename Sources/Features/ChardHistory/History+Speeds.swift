@@ -1,11 +1,12 @@
+import ChardMonitorModel
 import GRDB
 
 /// A worker that takes longer than others for the same tasks.
-struct Slowness: Sendable, Hashable {
+package struct Slowness: Sendable, Hashable {
     /// The task at which it is slowest.
-    var name: String
+    package var name: String
     /// How many times as long as the others it takes.
-    var factor: Double
+    package var factor: Double
 }
 
 extension History {
@@ -15,7 +16,7 @@ extension History {
     private static let (leastRuns, leastFactor) = (10.0, 2.0)
 
     /// Those of the last hour, by worker; found out anew every 15 seconds, and nobody waits for that but the first to ask.
-    func slowWorkers(lately now: Double) async throws -> [String: Slowness] {
+    package func slowWorkers(lately now: Double) async throws -> [String: Slowness] {
         try await slowness.recent(age: .seconds(15), atMost: .seconds(60)) { [self] in
             try await slowWorkers(from: now - 3600)
         }
@@ -24,7 +25,7 @@ extension History {
     /// By worker.
     ///
     /// - Parameter from: Runs that ended then and later; seconds since 1970.
-    func slowWorkers(from: Double) async throws -> [String: Slowness] {
+    package func slowWorkers(from: Double) async throws -> [String: Slowness] {
         let rows = try await database.read { db in
             try Row.fetchAll(
                 db,

@@ -1,4 +1,5 @@
 import ChardCrypto
+import ChardMonitorModel
 import GRDB
 
 extension History {
@@ -9,7 +10,7 @@ extension History {
     ///   - after: `TaskPage.next` of the page before.
     ///   - countsStates: Whether the page tells `states`.
     /// - Throws: `PageError.badRequest` for a place that is none.
-    func tasks(
+    package func tasks(
         _ filter: TaskFilter,
         after: String?,
         limit: Int,
@@ -29,12 +30,12 @@ extension History {
         }
     }
 
-    func task(_ id: String) async throws -> TaskRecord? {
+    package func task(_ id: String) async throws -> TaskRecord? {
         try await database.read { try EventBatch.row(id, $0)?.record }
     }
 
     /// What happened to a task, in order.
-    func moments(_ id: String) async throws -> [TaskMoment] {
+    package func moments(_ id: String) async throws -> [TaskMoment] {
         try await database.read { db in
             guard let row = try EventBatch.row(id, db), let number = row.number else { return [] }
             let stored = try Row.fetchAll(
@@ -50,7 +51,7 @@ extension History {
     }
 
     /// The ids of the tasks that these have sent, by theirs; of those that are in the history.
-    func children(of ids: [String]) async throws -> [String: [String]] {
+    package func children(of ids: [String]) async throws -> [String: [String]] {
         guard !ids.isEmpty else { return [:] }
         return try await database.read { db in
             var children: [String: [String]] = [:]
@@ -74,16 +75,16 @@ extension History {
     }
 
     /// Names of all tasks in the history, sorted.
-    func taskNames() async throws -> [String] { try await values(of: "name") }
+    package func taskNames() async throws -> [String] { try await values(of: "name") }
 
     /// The values of a column (`worker`, `queue`, `tenant`) that are there, sorted, at most a thousand.
-    func values(of column: String) async throws -> [String] {
+    package func values(of column: String) async throws -> [String] {
         guard TaskSelect.dimensions.contains(column) || column == "state" else { return [] }
         return try await database.read { try TaskSelect.values(of: column, $0, limit: 1000) }
     }
 
     /// The newest first.
-    func audit(before: Double?, limit: Int) async throws -> [AuditEntry] {
+    package func audit(before: Double?, limit: Int) async throws -> [AuditEntry] {
         try await audit(AuditFilter(before: before), limit: limit)
     }
 }

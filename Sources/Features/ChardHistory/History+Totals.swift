@@ -1,3 +1,4 @@
+import ChardMonitorModel
 import Foundation
 import GRDB
 
@@ -18,7 +19,7 @@ extension History {
     /// - Parameters:
     ///   - names: Only of these; nil: all.
     ///   - step: Of the chart beside it, seconds: the same counts are read.
-    func totals(
+    package func totals(
         of kind: SeriesBatch.Kind = .name,
         only names: [String]? = nil,
         from: Double,

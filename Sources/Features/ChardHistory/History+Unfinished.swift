@@ -1,16 +1,20 @@
 import CeleryProtocol
+import ChardMonitorModel
 import GRDB
 import OrderedCollections
 
 /// Tasks without a final event.
 extension History {
-    struct SweepPlace: Sendable {
+    /// How long a final event may take to arrive; seconds.
+    package static let grace = 5.0
+
+    package struct SweepPlace: Sendable {
         var arrived: Double
-        var number: Int64
+        package var number: Int64
     }
 
     /// The tasks in a state, the newest first. `next` is nil at the end.
-    func sweep(
+    package func sweep(
         _ state: String,
         after place: SweepPlace?,
         limit: Int
@@ -30,7 +34,7 @@ extension History {
     }
 
     /// By worker: how many tasks are running, and for how many seconds of the last hour they have run in all.
-    func runningWork(now: Double) async throws -> [String: (tasks: Int, seconds: Double)] {
+    package func runningWork(now: Double) async throws -> [String: (tasks: Int, seconds: Double)] {
         try await database.read { db in
             try Row.fetchAll(
                 db,
@@ -47,7 +51,7 @@ extension History {
     /// Gives a task the outcome that the result backend has, unless an event has changed the task since it was read.
     ///
     /// - Returns: Whether it did.
-    func settle(_ task: TaskRecord, as stored: TaskRecord, now: Double) async throws -> Bool {
+    package func settle(_ task: TaskRecord, as stored: TaskRecord, now: Double) async throws -> Bool {
         guard let event = task.finalEvent(from: stored, now: now) else { return false }
         let (settings, redact, route, keys) = (settings, redact, route, keys)
         return try await write("correcting a task") { db in
@@ -63,7 +67,7 @@ extension History {
     }
 
     /// Marks tasks that their workers no longer run, unless an event has come since they were read.
-    func loseSight(of tasks: [TaskRecord]) async throws {
+    package func loseSight(of tasks: [TaskRecord]) async throws {
         _ = try await write("marking tasks") { db in
             for task in tasks {
                 try db.execute(
@@ -86,7 +90,7 @@ extension TaskRecord {
         } else {
             // An older result is from an earlier run with this ID.
             let began = [started, received].compactMap { $0 }.max() ?? sent ?? 0
-            guard stored.timestamp >= began - 1, now - stored.timestamp > TaskReconciler.grace else { return nil }
+            guard stored.timestamp >= began - 1, now - stored.timestamp > History.grace else { return nil }
         }
         var event: CeleryMap = [
             "type": .string("task-\(subject)"), "uuid": .string(id),

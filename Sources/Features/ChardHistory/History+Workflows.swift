@@ -1,8 +1,9 @@
+import ChardMonitorModel
 import GRDB
 
 extension History {
     /// The members of the group behind which this task was to run.
-    func members(ofChord body: String, limit: Int) async throws -> [TaskRecord] {
+    package func members(ofChord body: String, limit: Int) async throws -> [TaskRecord] {
         try await database.read { db in
             try Row.fetchAll(
                 db,
@@ -15,7 +16,7 @@ extension History {
     /// The newest workflows that have more than one task.
     ///
     /// - Parameter onlyFailed: Those in which a task has failed, by the time of its newest failure.
-    func workflows(
+    package func workflows(
         after: String?,
         limit: Int,
         onlyFailed: Bool = false
@@ -46,7 +47,7 @@ extension History {
     }
 
     /// Workflows by their ids, in that order; those that there are.
-    func workflows(_ ids: [String]) async throws -> [WorkflowRow] {
+    package func workflows(_ ids: [String]) async throws -> [WorkflowRow] {
         try await database.read { db in
             try ids.filter { id in
                 try Bool.fetchOne(db, sql: "SELECT 1 FROM workflows WHERE root = ?", arguments: [id]) ?? false
@@ -54,7 +55,7 @@ extension History {
         }
     }
 
-    func workflowRow(_ id: String) async throws -> WorkflowRow? {
+    package func workflowRow(_ id: String) async throws -> WorkflowRow? {
         try await database.read { try Self.workflow(id, $0) }
     }
 

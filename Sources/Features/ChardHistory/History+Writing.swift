@@ -2,15 +2,16 @@ import CeleryProtocol
 import CeleryWorker
 import ChardCrypto
 import ChardIO
+import ChardMonitorModel
 import GRDB
 
 extension History {
     /// What was new in a batch of events.
-    struct Accepted: Sendable {
+    package struct Accepted: Sendable {
         /// By worker.
-        var counts: [String: EventCounts] = [:]
+        package var counts: [String: EventCounts] = [:]
         /// Task events that were not here before.
-        var events = 0
+        package var events = 0
     }
 
     /// Adds events as they came; returns when they are on disk. Ignored where another process writes.
@@ -20,7 +21,7 @@ extension History {
     /// - Parameter redactsArguments: false if `TaskSecrets` has already redacted them.
     /// - Throws: `MonitorError` when they can't be written; then none of them is.
     @discardableResult
-    func add(
+    package func add(
         _ events: [CeleryMap],
         now: Double = WallClock.seconds,
         redactsArguments: Bool = true
@@ -44,7 +45,7 @@ extension History {
     }
 
     /// Up to where the deeds of the command line are in the audit log; nil: none is yet.
-    func deedPlace(in log: Deed.Log) async throws -> Deed.Place? {
+    package func deedPlace(in log: Deed.Log) async throws -> Deed.Place? {
         try await database.read { db in
             guard let time = try Facts.number("\(log.rawValue) until", db),
                 let number = try Facts.number("\(log.rawValue) number", db)
@@ -56,7 +57,7 @@ extension History {
     /// Notes what somebody did, at whichever monitor.
     ///
     /// - Parameter place: Among the deeds of the command line, if it is one.
-    func add(_ entry: AuditEntry, from place: Deed.Place? = nil, in log: Deed.Log = .commands) async throws {
+    package func add(_ entry: AuditEntry, from place: Deed.Place? = nil, in log: Deed.Log = .commands) async throws {
         let (details, outcome) = (keys?.encrypt(entry.details) ?? entry.details, keys?.encrypt(entry.outcome) ?? entry.outcome)
         _ = try await write("adding to the audit log", byAnybody: true) { db in
             try db.execute(
@@ -80,7 +81,7 @@ extension History {
     ///
     /// - Returns: How many.
     @discardableResult
-    func loseSight(
+    package func loseSight(
         of worker: String,
         before time: Double,
         startedOnly: Bool = false,
@@ -103,7 +104,7 @@ extension History {
     }
 
     /// Takes those marks back: the worker was silent, but is still the same.
-    func regainSight(of worker: String) async throws {
+    package func regainSight(of worker: String) async throws {
         _ = try await write("marking the tasks of \(worker)") { db in
             try db.execute(
                 sql: """
@@ -116,7 +117,7 @@ extension History {
     }
 
     /// Workers that have tasks which neither ended nor were lost sight of.
-    func busyWorkers() async throws -> [String] {
+    package func busyWorkers() async throws -> [String] {
         try await database.read { db in
             try String.fetchAll(
                 db,

@@ -1,6 +1,7 @@
 import CeleryProtocol
 import CeleryWorker
 import ChardCrypto
+import ChardMonitorModel
 import Foundation
 import GRDB
 import Logging
@@ -9,33 +10,31 @@ import Synchronization
 /// The events of the past in SQLite: tasks, their moments, counts by time, queue depths, the audit log.
 ///
 /// Of several monitors on one file one writes, and another takes over when it ends; all read.
-final class History: Sendable {
+package final class History: Sendable {
     /// What arguments and results look like when they are stored.
-    typealias Redact = @Sendable (String) -> String
+    package typealias Redact = @Sendable (String) -> String
     /// The queue of a task of which no event tells it, as far as settings and workers do.
-    typealias Route = @Sendable (_ task: String, _ worker: String?) -> String?
+    package typealias Route = @Sendable (_ task: String, _ worker: String?) -> String?
 
-    let settings: MonitorSettings
+    package let settings: HistorySettings
     /// Found out once for all who look.
     let slowness = Remembered<[String: Slowness]>()
-    let recentActivity = Remembered<QueueActivity>()
+    package let recentActivity = Remembered<QueueActivity>()
     /// Failures by their cause, by how far back they are looked for.
-    let causes = Dictionary(
-        uniqueKeysWithValues: TaskSearch.spans.map { ($0.key, Remembered<[FailureGroup]>()) }
-    )
+    let causes = Dictionary(uniqueKeysWithValues: TimeRange.allCases.map { ($0, Remembered<[FailureGroup]>()) })
     /// The newest of them, for the Overview.
     let newestCauses = Dictionary(uniqueKeysWithValues: TimeRange.allCases.map { ($0, Remembered<[FailureGroup]>()) })
     /// Whether an autoscaler has ever reported. The navigation reads it on every request.
-    let hasAutoscaler = Atomic(false)
+    package let hasAutoscaler = Atomic(false)
     /// Of the file, from the root; `:memory:` for none.
-    let path: String
+    package let path: String
     let database: any DatabaseWriter
     /// Encrypts arguments, results, log lines and audit details; nil without encryption.
-    let keys: KeyRing?
-    let redact: Redact
-    let route: Route
-    let logger: Logger
-    let clock: any EngineClock
+    package let keys: KeyRing?
+    package let redact: Redact
+    package let route: Route
+    package let logger: Logger
+    package let clock: any EngineClock
     private let lock: WriterLock
     private let state = Mutex(State())
 
@@ -47,8 +46,8 @@ final class History: Sendable {
     /// Opens the file, and becomes its writer unless another process is.
     ///
     /// - Throws: `MonitorError` when it can't be used.
-    init(
-        _ settings: MonitorSettings,
+    package init(
+        _ settings: HistorySettings,
         logger: Logger,
         keys: KeyRing? = nil,
         clock: any EngineClock = SystemClock(),
@@ -61,8 +60,8 @@ final class History: Sendable {
         self.clock = clock
         self.redact = redact
         self.route = route
-        let isKept = settings.history.map { $0 != ":memory:" } ?? false
-        path = isKept ? URL(fileURLWithPath: settings.history ?? "").path : ":memory:"
+        let isKept = settings.path.map { $0 != ":memory:" } ?? false
+        path = isKept ? URL(fileURLWithPath: settings.path ?? "").path : ":memory:"
         database = try HistoryFile.open(path)
         lock = WriterLock(path: isKept ? "\(path).lock" : nil)
         try lock.take()
@@ -72,15 +71,15 @@ final class History: Sendable {
     }
 
     /// Whether this process is the one that writes.
-    var isWriter: Bool { lock.isHeld }
+    package var isWriter: Bool { lock.isHeld }
 
     /// Why nothing can be written now, in words for a person; nil: all is well.
-    var problem: String? { state.withLock { $0.problem } }
+    package var problem: String? { state.withLock { $0.problem } }
 
     /// Takes the writing over when the process that did it has ended.
     ///
     /// - Returns: Whether this process writes from now on and did not before.
-    func takeOver() throws -> Bool {
+    package func takeOver() throws -> Bool {
         guard !lock.isHeld else { return false }
         return try lock.take()
     }
@@ -89,15 +88,15 @@ final class History: Sendable {
     func resign() { lock.release() }
 
     /// Counts events that nobody will ever see.
-    func drop(_ count: Int) { state.withLock { $0.dropped &+= count } }
+    package func drop(_ count: Int) { state.withLock { $0.dropped &+= count } }
 
-    var dropped: Int { state.withLock { $0.dropped } }
+    package var dropped: Int { state.withLock { $0.dropped } }
 
     /// Writes, where this process is the writer; nil where it is not.
     ///
     /// - Parameter byAnybody: It is written wherever it happens, as what people do at any of several monitors.
     /// - Throws: `MonitorError` when the disk is full or broken, which `problem` then tells until it is mended.
-    func write<Value: Sendable>(
+    package func write<Value: Sendable>(
         _ attempt: String,
         byAnybody: Bool = false,
         _ work: @escaping @Sendable (Database) throws -> Value
@@ -123,7 +122,7 @@ final class History: Sendable {
     }
 
     /// For the page about the monitor itself.
-    func size() async throws -> HistorySize {
+    package func size() async throws -> HistorySize {
         let dropped = dropped
         return try await database.read { db in
             let tasks = try Int.fetchOne(db, sql: "SELECT value FROM facts WHERE name = 'tasks'") ?? 0
@@ -135,35 +134,35 @@ final class History: Sendable {
     }
 }
 
-struct WorkflowRow: Sendable {
-    var id: String
+package struct WorkflowRow: Sendable {
+    package var id: String
     /// Its first task where no other has all of them in common.
-    var root: TaskRecord
-    var tasks: Int
-    var states: [String: Int]
+    package var root: TaskRecord
+    package var tasks: Int
+    package var states: [String: Int]
     /// No two of its tasks were sent by the same one.
     var isChain = true
     var hasGroup = false
     var isChord = false
     /// The name of a chord's body.
-    var bodyName: String?
+    package var bodyName: String?
     /// The number of members, if it has only one group.
-    var width: Int?
+    package var width: Int?
     /// Whether its root has children.
-    var isFollowed = false
+    package var isFollowed = false
     /// The IDs of the first durable processes that its tasks started.
-    var startedProcesses: [String] = []
+    package var startedProcesses: [String] = []
 
     /// As Celery calls it; tasks that were sent by another one are its calls.
-    var kind: String { isChord ? "chord" : hasGroup ? "group" : isChain ? "chain" : "calls" }
+    package var kind: String { isChord ? "chord" : hasGroup ? "group" : isChain ? "chain" : "calls" }
 }
 
-struct HistorySize: Sendable {
-    var tasks: Int
+package struct HistorySize: Sendable {
+    package var tasks: Int
     /// On disk.
-    var bytes: Int
+    package var bytes: Int
     /// Of the oldest task's newest event; seconds since 1970.
-    var oldest: Double?
+    package var oldest: Double?
     /// Events that came faster than they could be written, since this process began.
-    var dropped: Int
+    package var dropped: Int
 }

@@ -1,20 +1,21 @@
 import ChardAMQP
 import ChardIO
+import ChardMonitorModel
 import ChardWeb
 import Foundation
 
 /// Where the history lies when the settings do not say it: always in the same folder, whichever the monitor is started
 /// from, in a file for each broker, for what one has told is not true of another.
-struct HistoryPlace: Sendable {
+package struct HistoryPlace: Sendable {
     /// Where it lay in the current folder; one that is there goes on.
     static let former = ".chard/monitor.sqlite"
 
-    var environment: [String: String]
+    package var environment: [String: String]
     /// The current one.
-    var folder: String
+    package var folder: String
     var isRoot: Bool
 
-    static var current: HistoryPlace {
+    package static var current: HistoryPlace {
         HistoryPlace(
             environment: ProcessInfo.processInfo.environment,
             folder: FileManager.default.currentDirectoryPath,
@@ -22,7 +23,7 @@ struct HistoryPlace: Sendable {
         )
     }
 
-    func path(of broker: BrokerURL?) -> String {
+    package func path(of broker: BrokerURL?) -> String {
         let former = (folder as NSString).appendingPathComponent(Self.former)
         return FileManager.default.fileExists(atPath: former) ? former : "\(state)/\(Self.name(broker))"
     }

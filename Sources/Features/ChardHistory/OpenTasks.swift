@@ -1,22 +1,23 @@
+import ChardMonitorModel
 import GRDB
 
 /// The unfinished tasks whose phase is not the usual one for their Celery state: scheduled, paused, waiting for a
 /// slot, waiting for a retry, or lost.
 ///
 /// Phases change without an event, so they are not stored. Only the newest tasks of each state are examined.
-struct OpenTasks {
-    struct Entry {
-        var number: Int64
-        var state: String
-        var queue: String?
-        var phase: TaskPhase
+package struct OpenTasks {
+    package struct Entry {
+        package var number: Int64
+        package var state: String
+        package var queue: String?
+        package var phase: TaskPhase
     }
 
-    static let most = 10_000
+    package static let most = 10_000
 
-    private(set) var entries: [Entry] = []
+    package private(set) var entries: [Entry] = []
     /// Whether there are older tasks that were not examined, and count as queued or running.
-    private(set) var isPartial = false
+    package private(set) var isPartial = false
 
     init(_ rules: PhaseRules, _ db: Database, most: Int = Self.most) throws {
         for state in ["PENDING", "RECEIVED", "STARTED"] {
@@ -75,7 +76,7 @@ struct OpenTasks {
     /// Turns counts by Celery state into counts by phase.
     ///
     /// - Parameter isCounted: Whether a task is among those that were counted.
-    func phases(_ states: [String: Int], isCounted: (Entry) -> Bool) -> [TaskPhase: Int] {
+    package func phases(_ states: [String: Int], isCounted: (Entry) -> Bool) -> [TaskPhase: Int] {
         var counts: [TaskPhase: Int] = [:]
         for (state, count) in states { counts[TaskPhase(state: state), default: 0] += count }
         for entry in entries where isCounted(entry) {

@@ -1,10 +1,10 @@
 /// The words of what somebody types into the search.
-enum SearchWords {
+package enum SearchWords {
     private static let maxWords = 16
 
     /// Cut as FTS5's `unicode61` cuts them, at what is neither letter nor digit, so that none is a phrase, which an index
     /// without places can't find (https://www.sqlite.org/fts5.html#unicode61_tokenizer).
-    static func words(_ text: String, onlyASCII: Bool = false) -> [String] {
+    package static func words(_ text: String, onlyASCII: Bool = false) -> [String] {
         text.unicodeScalars.prefix(1000).split { !isPart($0, onlyASCII) }.prefix(maxWords).map {
             String(String.UnicodeScalarView($0))
         }

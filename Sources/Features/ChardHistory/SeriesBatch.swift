@@ -1,9 +1,10 @@
+import ChardMonitorModel
 import Foundation
 import GRDB
 
 /// The counts of a batch of events, by span of time; added to those of the file.
-struct SeriesBatch {
-    enum Kind: Int {
+package struct SeriesBatch {
+    package enum Kind: Int {
         case all = 0
         case name, worker
     }
@@ -31,7 +32,7 @@ struct SeriesBatch {
 
     init(now: Double) { self.now = now }
 
-    mutating func count(_ event: TaskEventReading, name: String?, worker: String?, runtime: Double?, waiting: Double?) {
+    package mutating func count(_ event: TaskEventReading, name: String?, worker: String?, runtime: Double?, waiting: Double?) {
         guard let position = Self.positions[event.subject] else { return }
         let isPlausible = event.timestamp > now - Self.late && event.timestamp < now + 5
         let time = isPlausible ? event.timestamp : now
@@ -48,7 +49,7 @@ struct SeriesBatch {
         }
     }
 
-    func write(to db: Database) throws {
+    package func write(to db: Database) throws {
         let read = try db.cachedStatement(
             sql: "SELECT runtime, waiting FROM series WHERE step = ? AND kind = ? AND key = ? AND time = ?"
         )

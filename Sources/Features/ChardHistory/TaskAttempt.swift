@@ -1,23 +1,25 @@
-/// One attempt of a task, from its events.
-struct TaskAttempt: Sendable {
-    /// When it was sent, or when the attempt before it ended.
-    var queued: Double
-    var started: Double?
-    var ended: Double?
-    /// nil while it has not ended.
-    var outcome: Outcome?
-    var worker: String?
-    /// For example the exception that caused a retry.
-    var text: String?
+import ChardMonitorModel
 
-    enum Outcome: String, Sendable {
+/// One attempt of a task, from its events.
+package struct TaskAttempt: Sendable {
+    /// When it was sent, or when the attempt before it ended.
+    package var queued: Double
+    package var started: Double?
+    package var ended: Double?
+    /// nil while it has not ended.
+    package var outcome: Outcome?
+    package var worker: String?
+    /// For example the exception that caused a retry.
+    package var text: String?
+
+    package enum Outcome: String, Sendable {
         case succeeded, failed, retried, revoked, rejected
         /// It was started again, or its worker is gone, without a final event.
         case lost
     }
 
     /// - Parameter moments: In any order.
-    static func all(_ task: TaskRecord, _ moments: [TaskMoment]) -> [TaskAttempt] {
+    package static func all(_ task: TaskRecord, _ moments: [TaskMoment]) -> [TaskAttempt] {
         var attempts: [TaskAttempt] = []
         var open: TaskAttempt?
         var isReceivedAgain = false
@@ -57,28 +59,6 @@ struct TaskAttempt: Sendable {
         case "task-received": 1
         case "task-started": 2
         default: 3
-        }
-    }
-
-    func spans(now: Double) -> [RunSpan] {
-        let waiting = RunSpan(.waiting, queued, started ?? ended ?? now)
-        let kind: RunSpan.Kind =
-            switch outcome {
-            case nil: .running
-            case .succeeded: .succeeded
-            case .failed: .failed
-            case .retried: .retried
-            case .revoked, .rejected, .lost: .stopped
-            }
-        let running = (started ?? ended).map { [RunSpan(kind, $0, ended ?? now)] } ?? []
-        return (waiting.to > waiting.from ? [waiting] : []) + running
-    }
-
-    /// nil while it has not ended.
-    var state: RunState? {
-        outcome.map { outcome in
-            let styles: [Outcome: String] = [.succeeded: "success", .failed: "failure", .retried: "retry"]
-            return RunState(outcome.rawValue, styles[outcome] ?? "revoked", outcome == .failed ? .failed : .finished)
         }
     }
 }

@@ -1,6 +1,8 @@
+import ChardMonitorModel
+
 /// Which tasks, and in which order.
-struct TaskFilter: Sendable, Hashable {
-    enum Order: String, Sendable, CaseIterable {
+package struct TaskFilter: Sendable, Hashable {
+    package enum Order: String, Sendable, CaseIterable {
         /// When it came first.
         case received
         /// Of the newest event.
@@ -15,39 +17,66 @@ struct TaskFilter: Sendable, Hashable {
     }
 
     /// Any of these; empty: all.
-    var states: Set<String> = []
+    package var states: Set<String> = []
     /// Of names, workers and queues: exactly, or with `*` for any characters.
-    var name: String?
-    var worker: String?
-    var queue: String?
-    var tenant: String?
+    package var name: String?
+    package var worker: String?
+    package var queue: String?
+    package var tenant: String?
     /// Of an id, its beginning.
-    var id: String?
-    var root: String?
+    package var id: String?
+    package var root: String?
     /// Of the time when it was received, else sent; seconds since 1970.
-    var from: Double?
-    var to: Double?
+    package var from: Double?
+    package var to: Double?
     /// Words in name, arguments, result, exception; all of them.
-    var text: String?
+    package var text: String?
     /// Words of a line that it has logged; all of them in the same line.
-    var log: String?
+    package var log: String?
     /// The kind of its exception: `ValueError`.
-    var exception: String?
+    package var exception: String?
     /// Seconds that it ran at least.
-    var minimalRuntime: Double?
-    var order = Order.received
-    var isDescending = true
+    package var minimalRuntime: Double?
+    package var order = Order.received
+    package var isDescending = true
     var numbers: Numbers?
+
+    package init(
+        states: Set<String> = [],
+        name: String? = nil,
+        worker: String? = nil,
+        queue: String? = nil,
+        tenant: String? = nil,
+        id: String? = nil,
+        root: String? = nil,
+        from: Double? = nil,
+        to: Double? = nil,
+        text: String? = nil,
+        log: String? = nil,
+        exception: String? = nil,
+        minimalRuntime: Double? = nil,
+        order: Order = .received,
+        isDescending: Bool = true
+    ) {
+        (self.states, self.name, self.worker, self.queue, self.tenant) = (states, name, worker, queue, tenant)
+        (self.id, self.root, self.from, self.to, self.text, self.log) = (id, root, from, to, text, log)
+        (self.exception, self.minimalRuntime, self.order) = (exception, minimalRuntime, order)
+        self.isDescending = isDescending
+    }
 }
 
 /// A page of tasks.
-struct TaskPage: Sendable {
-    var tasks: [TaskRecord]
+package struct TaskPage: Sendable {
+    package var tasks: [TaskRecord]
     /// Where the next page begins; nil on the last one. Opaque.
-    var next: String?
+    package var next: String?
     /// How many there are in all; nil when counting would take too long.
-    var total: Int?
+    package var total: Int?
     /// How many there are in each state, whichever states the filter names; nil when that was not asked for or would
     /// take too long.
-    var states: [String: Int]?
+    package var states: [String: Int]?
+
+    package init(tasks: [TaskRecord], next: String? = nil, total: Int? = nil) {
+        (self.tasks, self.next, self.total) = (tasks, next, total)
+    }
 }

@@ -1,29 +1,22 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardMonitorModel
 
 /// A task's state as the pages name it. The history and the API keep Celery's states.
-enum TaskPhase: String, CaseIterable, Sendable {
+package enum TaskPhase: String, CaseIterable, Sendable {
     case scheduled, queued, paused, waiting, running, retrying, failed, succeeded, revoked
     /// Its worker is gone.
     case lost
     /// REJECTED, or a custom state.
     case other
 
-    var title: String { self == .waiting ? "waiting for a slot" : rawValue }
-
-    /// For headings.
-    var label: String { title.prefix(1).uppercased() + title.dropFirst() }
-
-    /// The class of its badge.
-    var style: String { self == .lost ? "warning" : rawValue }
-
     /// What a Celery state means, unless an ETA, a pause, a limit or a lost worker says more.
-    init(state: String) {
+    package init(state: String) {
         self = Self.allCases.first { $0.states.contains(state) } ?? .other
     }
 
     /// The Celery states whose tasks are in this phase by default.
-    var states: Set<String> {
+    package var states: Set<String> {
         switch self {
         case .queued: ["PENDING", "RECEIVED"]
         case .running: ["STARTED"]
@@ -36,11 +29,11 @@ enum TaskPhase: String, CaseIterable, Sendable {
     }
 
     /// Whether it is just another name for a Celery state.
-    var isFinal: Bool { [.failed, .succeeded, .revoked].contains(self) }
+    package var isFinal: Bool { [.failed, .succeeded, .revoked].contains(self) }
 }
 
 /// Gives tasks their phases. No event says that a task was parked, so that follows from the pauses and limits.
-struct PhaseRules: Sendable {
+package struct PhaseRules: Sendable {
     private struct Line: Hashable {
         var task: String
         var queue: String?
@@ -51,7 +44,7 @@ struct PhaseRules: Sendable {
     private let now: Double
 
     /// - Parameter now: Seconds since 1970.
-    init(_ held: HeldCounts = HeldCounts(), now: Double) {
+    package init(_ held: HeldCounts = HeldCounts(), now: Double) {
         pauses = held.pauses.map { ($0.pause, $0.pause.task.map { GlobPattern($0) }) }
         lines = Set(held.lines.map { Line(task: $0.task, queue: $0.queue) })
         self.now = now
@@ -60,7 +53,7 @@ struct PhaseRules: Sendable {
     var holdsAny: Bool { !pauses.isEmpty || !lines.isEmpty }
     var readsArguments: Bool { pauses.contains { !$0.pause.arguments.isEmpty } }
 
-    func phase(of task: TaskRecord) -> TaskPhase {
+    package func phase(of task: TaskRecord) -> TaskPhase {
         let usual = TaskPhase(state: task.state)
         guard usual == .queued else { return usual == .running && task.isOrphaned ? .lost : usual }
         if let eta = task.eta.flatMap(Timestamp.init(iso:)), eta.secondsSince1970 > now {
@@ -72,7 +65,7 @@ struct PhaseRules: Sendable {
     }
 
     /// The pause that keeps the task from starting.
-    func pause(of task: TaskRecord) -> Pause? {
+    package func pause(of task: TaskRecord) -> Pause? {
         pauses.first { pause, pattern in
             (pause.queue == nil || pause.queue == task.queue) && pattern?.matches(task.name ?? "") != false
                 && pause.arguments.allSatisfy { task.hasArgument($0, value: $1) }
@@ -106,10 +99,4 @@ extension TaskRecord {
             arguments.key([name]) == "\(name)=\(value)" || arguments[name].map { PythonRepr.repr($0) } == value
         }
     }
-}
-
-extension Monitor {
-    func phase(of task: TaskRecord, now: Double = Format.now) -> TaskPhase { phaseRules(now: now).phase(of: task) }
-
-    func phaseRules(now: Double = Format.now) -> PhaseRules { PhaseRules(holds.current, now: now) }
 }

@@ -1,3 +1,4 @@
+import ChardMonitorModel
 import GRDB
 
 /// A task as it lies in the tables `tasks` and `texts`.

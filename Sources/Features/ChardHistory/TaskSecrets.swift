@@ -1,9 +1,10 @@
 import CeleryProtocol
+import ChardMonitorModel
 import OrderedCollections
 import Synchronization
 
 /// Remembers the values of recent tasks' redacted arguments, in memory only, to remove them from those tasks' output.
-final class TaskSecrets: Sendable {
+package final class TaskSecrets: Sendable {
     static let argumentKeys = ["args", "kwargs"]
     private static let textKeys = argumentKeys + ["result", "exception", "traceback", "message"]
 
@@ -19,12 +20,12 @@ final class TaskSecrets: Sendable {
     private let known = Mutex(Generations())
     private let maxBytes: Int
 
-    init(maxBytes: Int = 32 << 20) { self.maxBytes = maxBytes }
+    package init(maxBytes: Int = 32 << 20) { self.maxBytes = maxBytes }
 
-    subscript(id: String) -> SecretValues? { known.withLock { $0[id] } }
+    package subscript(id: String) -> SecretValues? { known.withLock { $0[id] } }
 
     /// Redacts the arguments in the events, and removes their values from all texts of the same task.
-    func removed(from events: [CeleryMap], by redaction: Redaction, maxText: Int) -> [CeleryMap] {
+    package func removed(from events: [CeleryMap], by redaction: Redaction, maxText: Int) -> [CeleryMap] {
         var events = events
         // More than the history keeps, so that it does not keep the first half of a secret.
         let limit = maxText &* 4
@@ -59,14 +60,5 @@ final class TaskSecrets: Sendable {
             let replaced = known.young.updateValue(all, forKey: id)
             known.youngBytes += all.size - (replaced?.size ?? -(id.utf8.count + 128))
         }
-    }
-}
-
-extension Monitor {
-    /// For a stored result: also removes the values of its task's secret arguments, if they are known.
-    func redaction(for meta: ResultMeta?) -> Redaction {
-        guard let meta else { return redaction }
-        let known = redaction.hiding(secrets[meta.taskID])
-        return meta.extended.map { known.hidingSecrets(args: $0.args, kwargs: $0.kwargs) } ?? known
     }
 }

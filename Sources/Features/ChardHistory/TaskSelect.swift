@@ -1,3 +1,4 @@
+import ChardMonitorModel
 import GRDB
 
 /// A filter as SQL that stays quick among millions of tasks.

@@ -1,21 +1,28 @@
+import ChardMonitorModel
 import GRDB
 
 /// What is known of workers across restarts of the monitor.
-struct WorkerTable: Sendable {
-    struct Entry: Sendable, Hashable {
-        var name: String
+package struct WorkerTable: Sendable {
+    package struct Entry: Sendable, Hashable {
+        package var name: String
         /// Seconds since 1970.
-        var heard: Double
-        var pid: Int?
-        var software: String?
+        package var heard: Double
+        package var pid: Int?
+        package var software: String?
         /// It said goodbye.
-        var isOffline = false
-        var counts = EventCounts()
+        package var isOffline = false
+        package var counts = EventCounts()
+
+        package init(name: String, heard: Double, pid: Int?, software: String?) {
+            (self.name, self.heard, self.pid, self.software) = (name, heard, pid, software)
+        }
     }
 
+    /// As many as Celery keeps (`State.max_workers_in_memory`).
+    package static let maxWorkers = 5000
     private static let columns = ["received", "started", "succeeded", "failed", "retried", "revoked", "rejected"]
 
-    static func add(_ counts: [String: EventCounts], to db: Database) throws {
+    package static func add(_ counts: [String: EventCounts], to db: Database) throws {
         for (name, more) in counts {
             try db.cachedStatement(
                 sql: """
@@ -32,7 +39,7 @@ struct WorkerTable: Sendable {
     }
 
     static func entries(_ db: Database) throws -> [Entry] {
-        try Row.fetchAll(db, sql: "SELECT * FROM workers ORDER BY heard DESC LIMIT \(Fleet.maxWorkers)").map { row in
+        try Row.fetchAll(db, sql: "SELECT * FROM workers ORDER BY heard DESC LIMIT \(maxWorkers)").map { row in
             var entry = Entry(name: row["name"], heard: row["heard"], pid: row["pid"], software: row["software"])
             entry.isOffline = row["offline"]
             for column in columns {
@@ -61,19 +68,19 @@ struct WorkerTable: Sendable {
 
 extension History {
     /// Since the history begins.
-    func counts() async throws -> [String: EventCounts] {
+    package func counts() async throws -> [String: EventCounts] {
         Dictionary(try await knownWorkers().map { ($0.name, $0.counts) }, uniquingKeysWith: { $1 })
     }
 
     /// The newest first.
-    func knownWorkers() async throws -> [WorkerTable.Entry] { try await database.read(WorkerTable.entries) }
+    package func knownWorkers() async throws -> [WorkerTable.Entry] { try await database.read(WorkerTable.entries) }
 
-    func remember(_ workers: [WorkerTable.Entry]) async throws {
+    package func remember(_ workers: [WorkerTable.Entry]) async throws {
         guard !workers.isEmpty else { return }
         _ = try await write("saving workers") { try WorkerTable.remember(workers, in: $0) }
     }
 
-    func forget(_ workers: [String]) async throws {
+    package func forget(_ workers: [String]) async throws {
         guard !workers.isEmpty else { return }
         _ = try await write("removing workers") { try WorkerTable.forget(workers, in: $0) }
     }

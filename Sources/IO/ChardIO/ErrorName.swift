@@ -13,6 +13,7 @@ package enum ErrorName {
     private static let releasedModules: [Substring: String] = [
         "ChardAdmin": "CeleryWorker",
         "ChardAIClients": "Connections",
+        "ChardAlerts": "CeleryMonitor",
         "ChardAMQP": "Connections",
         "ChardBeat": "CeleryWorker",
         "ChardBuiltinTasks": "App",
@@ -27,6 +28,7 @@ package enum ErrorName {
         "ChardInference": "Inference",
         "ChardIO": "Connections",
         "ChardMail": "Connections",
+        "ChardMonitorModel": "CeleryMonitor",
         "ChardOutbox": "App",
         "ChardPostgres": "Connections",
         "ChardRedis": "Connections",

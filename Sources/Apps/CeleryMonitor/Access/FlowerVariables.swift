@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardIO
+import ChardMonitorModel
 import ChardWeb
 import Foundation
 import Logging

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardMonitorModel
 import ChardRedis
 
 /// Who sent a task through the API. The sender gets its result unredacted, because a program needs values such as
@@ -10,7 +11,7 @@ extension Monitor {
     func recordSender(_ identity: Identity, of ids: [String]) async {
         guard let client = celery.resultClient, !ids.isEmpty else { return }
         // The result's own lifetime begins only when the task ends.
-        let seconds = Int((celery.configuration.resultBackend.expires ?? .seconds(7 * 86_400)).inSeconds) + 86_400
+        let seconds = Int((celery.configuration.resultBackend.expires ?? .seconds(7 * 86_400)).totalSeconds) + 86_400
         let commands = ids.map { RedisCommand("SET", key: senderKey($0), identity.name, "EX", seconds) }
         _ = try? await client.pipeline(commands, timeout: Self.senderTimeout)
     }

@@ -1,4 +1,6 @@
 import CeleryWorker
+import ChardAlerts
+import ChardMonitorModel
 
 extension Monitor {
     /// A result that is larger is not read: it would have to be held, parsed and written for everybody who looks.
@@ -30,5 +32,14 @@ extension Monitor {
         MonitorError(
             "The stored result is too large for the monitor (\(Format.bytes(size))). Use chard result to view it."
         )
+    }
+}
+
+extension Monitor {
+    /// For a stored result: also removes the values of its task's secret arguments, if they are known.
+    func redaction(for meta: ResultMeta?) -> Redaction {
+        guard let meta else { return redaction }
+        let known = redaction.hiding(secrets[meta.taskID])
+        return meta.extended.map { known.hidingSecrets(args: $0.args, kwargs: $0.kwargs) } ?? known
     }
 }

@@ -1,5 +1,6 @@
 import ChardHTTP
 import ChardIO
+import ChardMonitorModel
 import ChardWeb
 import Foundation
 import Logging
@@ -51,7 +52,7 @@ actor OpenIDConnect {
             until: WallClock.seconds + 600
         )
         let challenge = Base64URL.encode(Data(Digest.sha256(Array(attempt.verifier.utf8))))
-        let query = Self.form([
+        let query = Format.form([
             ("response_type", "code"), ("client_id", settings.clientID), ("redirect_uri", callback),
             ("scope", settings.scopes.joined(separator: " ")), ("state", attempt.state), ("nonce", attempt.nonce),
             ("code_challenge", challenge), ("code_challenge_method", "S256"),
@@ -143,7 +144,7 @@ actor OpenIDConnect {
         // Who we are is told in one place: some providers refuse a second (RFC 6749 §2.3).
         if let secret = settings.clientSecret, !provider.postsSecret {
             // RFC 6749 §2.3.1: both are encoded as in a form first.
-            let pair = "\(Self.escaped(settings.clientID)):\(Self.escaped(secret))"
+            let pair = "\(Format.formValue(settings.clientID)):\(Format.formValue(secret))"
             headers.append(("authorization", "Basic \(Data(pair.utf8).base64EncodedString())"))
         } else {
             fields.append(("client_id", settings.clientID))
@@ -155,7 +156,7 @@ actor OpenIDConnect {
                     method: "POST",
                     url: provider.token,
                     headers: headers.map { (name: $0.0, value: $0.1) },
-                    body: Array(Self.form(fields).utf8),
+                    body: Array(Format.form(fields).utf8),
                     timeout: .seconds(10),
                     maxBytes: 1 << 20
                 ).using(settings.client)
@@ -205,14 +206,5 @@ actor OpenIDConnect {
 
     private static func random() -> String {
         Base64URL.encode(Data((0..<32).map { _ in UInt8.random(in: 0...255) }))
-    }
-
-    static func form(_ fields: [(String, String)]) -> String {
-        fields.map { "\(escaped($0.0))=\(escaped($0.1))" }.joined(separator: "&")
-    }
-
-    private static func escaped(_ text: String) -> String {
-        text.addingPercentEncoding(withAllowedCharacters: .alphanumerics.union(CharacterSet(charactersIn: "-._~")))
-            ?? ""
     }
 }

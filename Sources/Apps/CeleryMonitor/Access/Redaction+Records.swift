@@ -1,5 +1,7 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardHistory
+import ChardMonitorModel
 
 /// Redaction of records whose secrets are not in plain values or strings.
 extension Redaction {

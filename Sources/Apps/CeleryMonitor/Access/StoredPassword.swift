@@ -1,4 +1,5 @@
 import ChardIO
+import ChardMonitorModel
 import ChardWeb
 import Foundation
 

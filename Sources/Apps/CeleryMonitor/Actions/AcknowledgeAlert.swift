@@ -1,3 +1,6 @@
+import ChardAlerts
+import ChardMonitorModel
+
 /// Says that somebody knows of an alert: it is shown apart, and counts no more in the navigation.
 struct AcknowledgeAlert: Action {
     static let name = "alert-acknowledge"
@@ -11,7 +14,7 @@ struct AcknowledgeAlert: Action {
     var subject: String { key.subject.isEmpty ? key.rule : "\(key.rule) \(key.subject)" }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
-        try await monitor.alerts.acknowledge(key, by: identity.name, monitor)
+        try await monitor.alerts.acknowledge(key, by: identity.name)
         return "\(subject) is acknowledged"
     }
 }

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardMonitorModel
 
 /// Something that an operator does: a form that posts to `/actions/<name>`, or one of Flower's API calls.
 ///

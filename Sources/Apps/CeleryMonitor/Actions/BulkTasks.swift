@@ -1,4 +1,6 @@
 import CeleryWorker
+import ChardHistory
+import ChardMonitorModel
 
 /// Which tasks a bulk action is about: those marked, or all that a search finds, up to a bound and with a typed word.
 struct BulkTasks: Sendable {

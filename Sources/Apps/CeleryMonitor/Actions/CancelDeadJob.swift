@@ -1,3 +1,5 @@
+import ChardMonitorModel
+
 /// Ends a requeue or a drop after what is under way.
 struct CancelDeadJob: Action {
     static let name = "dead-cancel"

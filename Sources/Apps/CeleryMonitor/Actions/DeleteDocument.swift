@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardMonitorModel
 
 /// Deletes a session.
 struct DeleteSession: DocumentDeletion {

@@ -1,3 +1,5 @@
+import ChardMonitorModel
+
 /// Drops dead letters: one, a group, or all of a queue.
 struct DropDeadLetters: Action {
     static let name = "dead-drop"

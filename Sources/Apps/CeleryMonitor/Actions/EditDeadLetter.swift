@@ -1,3 +1,5 @@
+import ChardMonitorModel
+
 /// Requeues one dead letter with other headers and another body.
 struct EditDeadLetter: Action {
     static let name = "dead-edit"

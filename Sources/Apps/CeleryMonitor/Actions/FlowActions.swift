@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardMonitorModel
 import Foundation
 
 /// Why something is paused, and for how long.

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardMonitorModel
 
 /// Takes a queue from all workers that consume it, and remembers who they were.
 struct PauseQueue: Action {

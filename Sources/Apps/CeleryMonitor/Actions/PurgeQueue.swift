@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardMonitorModel
 
 /// Drops what waits in a queue.
 struct PurgeQueue: Action {

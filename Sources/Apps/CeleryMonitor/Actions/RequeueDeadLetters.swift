@@ -1,3 +1,5 @@
+import ChardMonitorModel
+
 /// Sends dead letters back to the queue that they come from: one, a group, or all of a queue.
 struct RequeueDeadLetters: Action {
     static let name = "dead-requeue"

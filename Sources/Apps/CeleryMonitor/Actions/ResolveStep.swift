@@ -1,5 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardMonitorModel
 
 /// Records whether a `once` step in doubt took effect.
 struct ResolveStep: Action {

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardMonitorModel
 
 /// Gives a paused queue back to exactly those workers that it was taken from.
 struct ResumeQueue: Action {

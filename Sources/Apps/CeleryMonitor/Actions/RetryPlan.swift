@@ -1,5 +1,8 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardAlerts
+import ChardHistory
+import ChardMonitorModel
 import ProcessEngine
 
 /// Whether and how a task can be retried.
@@ -15,16 +18,6 @@ enum RetryPlan: Sendable {
     static let unreported = "The monitor can only retry tasks for which it has received events."
     static let lost =
         "Its worker is gone. The task may have run, and the broker delivers it again if it was not acknowledged."
-}
-
-extension TaskRecord {
-    /// It has ended and then started again under the same ID, for example from a dead letter. Its state does not show
-    /// that, because final states take precedence.
-    var isRunningAgain: Bool {
-        guard let ended else { return false }
-        // Another host may have received it, and clocks differ.
-        return started ?? 0 > ended || received ?? 0 > ended + 5
-    }
 }
 
 /// Decides about retries and carries them out. Use one for all tasks of a request.

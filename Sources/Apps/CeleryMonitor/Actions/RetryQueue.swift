@@ -1,5 +1,7 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardAlerts
+import ChardMonitorModel
 
 /// Where a task goes that is sent again: to the queue that it came from, which is not always known.
 enum RetryQueue: Sendable, Hashable {

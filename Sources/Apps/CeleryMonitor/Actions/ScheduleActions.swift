@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardMonitorModel
 
 /// Leaves out the runs of a periodic task until it is resumed.
 struct PauseSchedule: Action {

@@ -1,3 +1,6 @@
+import ChardAlerts
+import ChardMonitorModel
+
 /// Has nobody told of an alert for a while, or of all of a rule.
 struct SilenceAlert: Action {
     static let name = "alert-silence"
@@ -23,8 +26,7 @@ struct SilenceAlert: Action {
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         let until = monitor.now + Double(minutes) * 60
         try await monitor.alerts.silence(
-            AlertSilence(rule: key.rule, subject: key.subject, until: until, who: identity.name, reason: reason),
-            monitor
+            AlertSilence(rule: key.rule, subject: key.subject, until: until, who: identity.name, reason: reason)
         )
         return minutes == 0
             ? "\(subject) is no longer silenced" : "\(subject) is silenced for \(Format.duration(Double(minutes) * 60))"

@@ -1,3 +1,5 @@
+import ChardMonitorModel
+
 /// What a bulk action left alone, by reason.
 struct SkippedTasks: Sendable, Hashable {
     private static let mostReasons = 3

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardMonitorModel
 
 /// Retries a task that has ended: as a new task with the same arguments, or through its durable process.
 struct TaskRetry: Action {

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardMonitorModel
 
 /// Asks all workers never to run a task; or, who runs it to stop.
 struct TaskRevoke: Action {

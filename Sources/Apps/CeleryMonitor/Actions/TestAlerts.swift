@@ -1,3 +1,6 @@
+import ChardAlerts
+import ChardMonitorModel
+
 /// Sends a test to everybody who is told of alerts.
 struct TestAlerts: Action {
     static let name = "alert-test"

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardMonitorModel
 
 /// What is asked of one worker by a command that it answers.
 protocol WorkerAction: Action {

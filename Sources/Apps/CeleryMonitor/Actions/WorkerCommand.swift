@@ -1,5 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardMonitorModel
 import OrderedCollections
 
 /// What actions on one worker share: who it is, and what it answers.

@@ -1,6 +1,9 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardAlerts
 import ChardDurableProcesses
+import ChardHistory
+import ChardMonitorModel
 import ChardRedis
 import Foundation
 import ProcessEngine
@@ -145,5 +148,18 @@ final class AlertGatherer: Sendable {
         let totals = replies.map(CacheMemory.total)
         guard let requests = totals[0], let local = totals[1], let stored = totals[2] else { return nil }
         return state.withLock { $0.cache.update(requests: requests, hits: local &+ stored, now: now, window: window) }
+    }
+}
+
+extension Monitor {
+    /// Evaluates the alert rules until it is cancelled.
+    func watchAlerts() async {
+        let gatherer = AlertGatherer()
+        await alerts.run { now in
+            // A server that hangs must not delay the alert about it.
+            await Impatience.$current.withValue(Impatience(limit: .seconds(5))) {
+                await gatherer.gather(self, alerts.settings, now: now)
+            }
+        }
     }
 }

@@ -1,6 +1,8 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardAlerts
 import ChardDurableProcesses
+import ChardMonitorModel
 import OrderedCollections
 import ProcessEngine
 

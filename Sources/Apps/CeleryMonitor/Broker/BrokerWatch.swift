@@ -1,7 +1,10 @@
 import CeleryWorker
 import ChardAMQP
+import ChardAlerts
 import ChardHTTP
+import ChardHistory
 import ChardIO
+import ChardMonitorModel
 import Logging
 import Synchronization
 
@@ -232,7 +235,7 @@ final class BrokerWatch: Sendable {
             return queue.oldest == nil && queue.ready > 0 && !QueueNaming.isInternal(queue.name)
                 && !queue.isDeadLetters
         }.sorted { picture.queues[$0].ready > picture.queues[$1].ready }
-        let (from, gap) = (now - QueueAges.window, max(60, 3 * settings.brokerInterval.inSeconds))
+        let (from, gap) = (now - QueueAges.window, max(60, 3 * settings.brokerInterval.totalSeconds))
         for index in unknown.prefix(100) {
             let (name, ready) = (picture.queues[index].name, picture.queues[index].ready)
             guard let samples = try? await history.depths(from: from, to: now, step: 10, queue: name), !samples.isEmpty

@@ -2,6 +2,7 @@ import CeleryProtocol
 import ChardAMQP
 import ChardCrypto
 import ChardIO
+import ChardMonitorModel
 import OrderedCollections
 import Synchronization
 

@@ -1,5 +1,7 @@
 import CeleryWorker
+import ChardAlerts
 import ChardIO
+import ChardMonitorModel
 import Synchronization
 
 /// Looks for `once` steps in doubt in the background, so that the Overview and the menu do not wait for Redis.

@@ -1,4 +1,6 @@
 import CeleryWorker
+import ChardAlerts
+import ChardMonitorModel
 
 extension FindingRules {
     /// One finding for each pause, with its Resume button. The pause that holds the most tasks comes first.

@@ -1,4 +1,6 @@
+import ChardAlerts
 import ChardHTTP
+import ChardMonitorModel
 
 /// Where Consul is not as it should be, or says something else than the workers' events.
 extension FindingRules {

@@ -1,3 +1,6 @@
+import ChardAlerts
+import ChardMonitorModel
+
 /// Tasks and workers that need attention before their alerts fire.
 extension FindingRules {
     /// A task counts as always failing after this many failures without a success.

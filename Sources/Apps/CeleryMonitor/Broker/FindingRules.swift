@@ -1,5 +1,8 @@
 import CeleryProtocol
+import ChardAlerts
 import ChardHTTP
+import ChardHistory
+import ChardMonitorModel
 
 /// The places where the sources disagree, or where something is not as it should be. Pure: the same situation always
 /// gives the same findings.

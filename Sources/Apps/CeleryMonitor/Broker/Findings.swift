@@ -1,6 +1,9 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardAlerts
+import ChardHistory
 import ChardIO
+import ChardMonitorModel
 import Synchronization
 
 /// Gathers what the sources say, and keeps the findings for a moment, so that many who look cost no more than one.
@@ -81,6 +84,29 @@ final class FindingsKeeper: Sendable {
 /// Where the sources disagree now, the gravest first; of the last seconds.
 func findings(_ monitor: Monitor) async -> [Finding] {
     let causes = monitor.dependencies.all.compactMap(\.finding) + monitor.pauseFindings
-    let others = monitor.history.findings + (await monitor.broker.findings.findings(monitor))
+    let others = monitor.history.findings(monitor.settings) + (await monitor.broker.findings.findings(monitor))
     return (causes + others + FindingRules.doubts(monitor.doubts.current)).sorted { $0.severity > $1.severity }
+}
+
+extension History {
+    /// What can't be written, and what was lost: figures are too low by that.
+    fileprivate func findings(_ settings: MonitorSettings) -> [Finding] {
+        var findings: [Finding] = []
+        if let problem {
+            let patience = Format.duration(settings.eventPatience.totalSeconds)
+            let advice = "Until this is fixed, events wait in the broker for up to \(patience) and are then lost."
+            findings.append(Finding(severity: .critical, text: problem, advice: advice))
+        }
+        if dropped > 0 {
+            findings.append(
+                Finding(
+                    severity: .warning,
+                    text: "\(FindingRules.count(dropped, "event")) lost since this monitor started (unreadable or not "
+                        + "stored)",
+                    advice: "Counts are too low by that number. See the monitor's log."
+                )
+            )
+        }
+        return findings
+    }
 }

@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardIO
+import ChardMonitorModel
 import Synchronization
 
 /// Counts the tasks that pauses and concurrency limits hold, in the background, so that no page waits for Redis.
@@ -68,10 +69,5 @@ extension HeldCounts {
                 earlier.pauses.first { $0.pause.id == paused.pause.id }?.holdingSince ?? now
         }
         return held
-    }
-
-    /// The pause that has held tasks of the queue for the longest time.
-    func oldestPause(in queue: String) -> Paused? {
-        pauses.filter { $0.queues[queue] ?? 0 > 0 }.min { $0.holdingSince ?? .infinity < $1.holdingSince ?? .infinity }
     }
 }

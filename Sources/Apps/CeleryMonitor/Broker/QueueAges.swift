@@ -1,3 +1,5 @@
+import ChardMonitorModel
+
 /// How old the message at a queue's head is at least. Celery's messages carry no time, so the broker can't tell.
 ///
 /// A queue is first in, first out: when less was delivered since a moment than was ready then, the message that is at the

@@ -1,4 +1,6 @@
 import CeleryWorker
+import ChardHistory
+import ChardMonitorModel
 
 /// What the four sources say at one moment, and what they said a while before: everything that `FindingRules` look at.
 struct Situation: Sendable {

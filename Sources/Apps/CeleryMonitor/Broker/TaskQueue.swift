@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardMonitorModel
 
 /// The queue that a task went to, and how far that is certain.
 ///

@@ -1,5 +1,8 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardAlerts
+import ChardHistory
+import ChardMonitorModel
 import OrderedCollections
 
 /// A task of which no event has told, as others have it: a worker, the broker, its chord, or the result store.

@@ -1,6 +1,9 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardAlerts
+import ChardHistory
 import ChardIO
+import ChardMonitorModel
 
 /// Where a task is that has not run, as far as anybody can tell.
 struct Whereabouts: Sendable {

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardMonitorModel
 
 /// What the traces of a task mean. Pure.
 enum WhereaboutsRules {

@@ -1,3 +1,5 @@
+import ChardAlerts
+
 /// Every dependency that this module knows. A new kind is a line here.
 enum Dependencies {
     /// Causes come before their effects. nil: not configured.

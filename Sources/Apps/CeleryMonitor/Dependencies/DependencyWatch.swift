@@ -1,4 +1,6 @@
 import CeleryWorker
+import ChardAlerts
+import ChardMonitorModel
 import Synchronization
 
 /// Checks every dependency in the background, each in its own loop, and keeps the results.
@@ -93,12 +95,7 @@ final class DependencyWatch: Sendable {
         } catch {
             let reason = DependencyCondition.reason(error)
             guard let server = dependency.server else { return .unknown("The check failed. \(reason)") }
-            return DependencyCondition(
-                state: .unreachable,
-                summary: "not responding",
-                problem: "\(server.subject) is not responding.",
-                advice: "\(server.advice) \(reason)"
-            )
+            return .unreachable("\(server.subject) is not responding.", advice: "\(server.advice) \(reason)")
         }
     }
 }

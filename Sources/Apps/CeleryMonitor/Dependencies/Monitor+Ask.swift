@@ -1,3 +1,4 @@
+import ChardAlerts
 import Synchronization
 
 /// A call was skipped or abandoned, because its dependency does not respond.

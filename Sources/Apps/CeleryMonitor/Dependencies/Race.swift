@@ -1,9 +1,10 @@
 import ChardIO
+import ChardMonitorModel
 
 struct NoResponse: Error, CustomStringConvertible {
     var limit: Duration
 
-    var description: String { "no response within \(Format.duration(limit.inSeconds))" }
+    var description: String { "no response within \(Format.duration(limit.totalSeconds))" }
 }
 
 /// Runs `body` until it ends or `objection` throws.

@@ -1,3 +1,6 @@
+import ChardHistory
+import ChardMonitorModel
+
 /// Measures how long tasks have been waiting while none finished. Pure: the time comes with each sample.
 struct Standstill: Sendable {
     struct Sample: Sendable {

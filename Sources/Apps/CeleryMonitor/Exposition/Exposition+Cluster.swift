@@ -1,6 +1,8 @@
 import CeleryWorker
 import ChardHTTP
+import ChardHistory
 import ChardIO
+import ChardMonitorModel
 
 /// What the monitor knows of the cluster around the workers: nodes, services, replicas.
 extension Exposition {

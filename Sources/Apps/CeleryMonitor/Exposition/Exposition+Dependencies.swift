@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardAlerts
 import ChardIO
 
 extension Exposition {

@@ -1,5 +1,8 @@
 import CeleryWorker
+import ChardAlerts
+import ChardHistory
 import ChardIO
+import ChardMonitorModel
 import Foundation
 
 /// What `/metrics` answers: Flower's families, and what Chard knows beside.

@@ -1,4 +1,6 @@
 import CeleryWorker
+import ChardHistory
+import ChardMonitorModel
 import Logging
 
 /// Takes what was done on the command line, and the gateway's denials, into the audit log.

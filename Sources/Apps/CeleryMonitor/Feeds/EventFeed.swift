@@ -1,7 +1,9 @@
 import CeleryProtocol
 import CeleryWorker
 import ChardAMQP
+import ChardHistory
 import ChardIO
+import ChardMonitorModel
 import Logging
 import OrderedCollections
 import Synchronization
@@ -29,7 +31,7 @@ final class EventFeed: Sendable {
     private let changes: ChangeHub
     private let settings: MonitorSettings
     /// How long events wait in the broker while they are not read; seconds.
-    private var patience: Double { settings.eventPatience.inSeconds }
+    private var patience: Double { settings.eventPatience.totalSeconds }
     private let logger: Logger
     private let standby = Mutex(StandbyEvents())
     /// When it was last noted that events came too late.
@@ -100,7 +102,7 @@ final class EventFeed: Sendable {
         let now = celery.clock.seconds
         await noteLateness(batch, now)
         fleet.hear(batch.events, now: now)
-        let events = secrets.removed(from: batch.events, by: redaction, maxText: settings.maxText)
+        let events = secrets.removed(from: batch.events, by: redaction, maxText: settings.history.maxText)
         for tap in taps { tap.observe(events) }
         if history.isWriter {
             await write(events, now)
@@ -190,7 +192,7 @@ final class EventFeed: Sendable {
         var last = (clock: ContinuousClock.now, time: celery.clock.seconds)
         while !Task.isCancelled {
             try? await celery.clock.sleep(for: .seconds(1))
-            let stood = (ContinuousClock.now - last.clock).inSeconds
+            let stood = (ContinuousClock.now - last.clock).totalSeconds
             if stood > patience + 2 {
                 let reason = "the monitor stood still, and events that waited in the broker for longer than "
                 let end = max(last.time, celery.clock.seconds - patience)

@@ -1,4 +1,6 @@
 import CeleryWorker
+import ChardHistory
+import ChardMonitorModel
 import Logging
 
 /// Looks after the workers: writes them down, forgets the long dead, and marks the tasks of those that are gone.
@@ -33,7 +35,7 @@ struct FleetWatch: Sendable {
                     try await history.remember(fleet.touched())
                     written = now
                 }
-                let age = Double(settings.forgetWorkersAfter.components.seconds)
+                let age = Double(settings.history.forgetWorkersAfter.components.seconds)
                 try await history.forget(fleet.forget(silentFor: age))
                 if !hasLookedBack, now > began + Self.patience {
                     try await lookBack(began)

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardHistory
 
 /// Keeps the history within its limits, a small step at a time, so that events need not wait long.
 struct HistoryKeeper: Sendable {

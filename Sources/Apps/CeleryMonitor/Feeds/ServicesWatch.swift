@@ -1,6 +1,7 @@
 import CeleryWorker
 import ChardHTTP
 import ChardIO
+import ChardMonitorModel
 import Synchronization
 
 /// Asks Consul again and again what it knows, and who leads, and keeps the newest answer. While Consul is away, what it

@@ -1,13 +1,14 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardAlerts
+import ChardHistory
+import ChardMonitorModel
 import OrderedCollections
 
 /// Corrects tasks whose end no event has reported, from the result backend and from their workers.
 ///
 /// Events are missed while the monitor is down. None is sent for `Ignore`, or for a revoked task before its ETA.
 struct TaskReconciler: Sendable {
-    /// How long a final event may take to arrive; seconds.
-    static let grace = 5.0
     /// Tasks of each state that one round checks. The next round continues with older ones.
     private static let batch = 100
 
@@ -22,7 +23,7 @@ struct TaskReconciler: Sendable {
                 do {
                     let page = try await monitor.history.sweep(state, after: places[state], limit: Self.batch)
                     places[state] = page.next
-                    try await check(page.tasks.filter { monitor.now - $0.timestamp > Self.grace })
+                    try await check(page.tasks.filter { monitor.now - $0.timestamp > History.grace })
                 } catch {
                     monitor.logger.debug("cannot check unfinished tasks: \(error)")
                 }

@@ -1,4 +1,6 @@
 import CeleryProtocol
+import ChardHistory
+import ChardMonitorModel
 import OrderedCollections
 import Synchronization
 
@@ -7,9 +9,6 @@ import Synchronization
 /// Those that are long dead are forgotten, and there are never more than a few thousand, so that pods with random names
 /// do not pile up (https://github.com/mher/flower/issues/1128).
 final class Fleet: Sendable {
-    /// As many as Celery keeps (`State.max_workers_in_memory`).
-    static let maxWorkers = 5000
-
     /// What became of a worker that has tasks.
     enum Change: Sendable, Hashable {
         /// It said goodbye, or nobody hears of it.
@@ -196,23 +195,11 @@ final class Fleet: Sendable {
 
     /// Lets those go of whom nothing was heard for longest, some at once, since looking for them is not free.
     private func shrink(_ state: inout State) {
-        guard state.members.count > Self.maxWorkers else { return }
-        let surplus = state.members.count - Self.maxWorkers + Self.maxWorkers / 50
+        guard state.members.count > WorkerTable.maxWorkers else { return }
+        let surplus = state.members.count - WorkerTable.maxWorkers + WorkerTable.maxWorkers / 50
         for member in state.members.values.sorted(by: { $0.lastHeard < $1.lastHeard }).prefix(surplus) {
             state.members[member.name] = nil
             state.forgotten.append(member.name)
         }
-    }
-}
-
-extension EventCounts {
-    mutating func add(_ other: EventCounts) {
-        received += other.received
-        started += other.started
-        succeeded += other.succeeded
-        failed += other.failed
-        retried += other.retried
-        revoked += other.revoked
-        rejected += other.rejected
     }
 }

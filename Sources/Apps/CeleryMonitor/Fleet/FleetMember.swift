@@ -1,4 +1,6 @@
 import CeleryProtocol
+import ChardHistory
+import ChardMonitorModel
 import OrderedCollections
 
 /// A worker in the fleet, and when it counts as dead.
@@ -79,7 +81,9 @@ struct FleetMember: Sendable {
     }
 
     var entry: WorkerTable.Entry {
-        .init(name: name, heard: lastHeard, pid: pid, software: software, isOffline: isOffline, counts: counts)
+        var entry = WorkerTable.Entry(name: name, heard: lastHeard, pid: pid, software: software)
+        (entry.isOffline, entry.counts) = (isOffline, counts)
+        return entry
     }
 
     /// - Returns: What that means for its tasks.

@@ -2,6 +2,7 @@ import CeleryProtocol
 import CeleryWorker
 import ChardAMQP
 import ChardIO
+import ChardMonitorModel
 import Logging
 import Synchronization
 
@@ -206,9 +207,4 @@ final class Inspector: Sendable {
     }
 
     private static var now: Double { WallClock.seconds }
-}
-
-extension WorkerReport {
-    /// The names of the queues that it consumes; nil when it did not say.
-    var queueNames: [String]? { activeQueues?.compactMap { $0["name"]?.stringValue } }
 }

@@ -1,3 +1,4 @@
+import ChardMonitorModel
 import OrderedCollections
 
 /// The tasks of a workflow as nodes and edges, as far as it is known who sent whom.

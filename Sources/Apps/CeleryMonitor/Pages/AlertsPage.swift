@@ -1,3 +1,7 @@
+import ChardAlerts
+import ChardHistory
+import ChardMonitorModel
+
 /// What fires, what is about to, what is over, the rules with what they measure now, and who is told.
 struct AlertsPage: Page {
     struct Row: Sendable {

@@ -1,3 +1,5 @@
+import ChardHistory
+import ChardMonitorModel
 import Foundation
 
 /// Who did what, the newest first.

@@ -1,3 +1,6 @@
+import ChardHistory
+import ChardMonitorModel
+
 /// The autoscaler: how many replicas each service has and why, what is measured, what was decided, and who leads.
 struct AutoscalerPage: Page {
     struct Model: Sendable {

@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardHTTP
+import ChardMonitorModel
 
 /// The broker: its nodes, what they have left of memory and disk, alarms, partitions.
 struct BrokerPage: Page {

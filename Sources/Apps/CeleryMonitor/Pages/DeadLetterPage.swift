@@ -1,4 +1,6 @@
 import CeleryProtocol
+import ChardAlerts
+import ChardMonitorModel
 import OrderedCollections
 
 /// One dead letter: why it is there, what it says, its real bytes, and a form to mend it.

@@ -1,3 +1,5 @@
+import ChardMonitorModel
+
 /// What could not be run: the queues of dead letters, each with its groups.
 struct DeadLettersPage: Page {
     struct QueueCard: Sendable {

@@ -1,3 +1,6 @@
+import ChardAlerts
+import ChardMonitorModel
+
 /// The dead letters of one queue: groups, single messages, and what can be done with all of them.
 struct DeadQueuePage: Page {
     struct Model: Sendable {

@@ -1,3 +1,5 @@
+import ChardMonitorModel
+
 /// Every dependency with its address, its last check, and the fix for its problem.
 struct DependenciesPage: Page {
     struct Model: Sendable {

@@ -1,4 +1,6 @@
 import CeleryWorker
+import ChardAlerts
+import ChardMonitorModel
 
 /// The `once` steps that were interrupted, with forms that resolve them.
 struct DoubtsPage: Page {

@@ -1,3 +1,6 @@
+import ChardHistory
+import ChardMonitorModel
+
 /// What fails, and why: failed tasks by their name and exception.
 struct FailuresPage: Page {
     struct Model: Sendable {
@@ -14,12 +17,11 @@ struct FailuresPage: Page {
     static let template = "failures"
     static let section: Section? = .failures
 
-    private let span: (key: String, text: String, length: Double)
+    private let span: TimeRange
     private let canOperate: Bool
 
     init(_ request: PageRequest) throws(PageError) {
-        let key = request.value("since") ?? "24h"
-        span = TaskSearch.spans.first { $0.key == key } ?? TaskSearch.spans[3]
+        span = request.value("since").flatMap(TimeRange.init(rawValue:)) ?? .day
         canOperate = !request.isReadOnly
     }
 
@@ -32,18 +34,18 @@ struct FailuresPage: Page {
         let groups = try await monitor.history.failures(of: span, now: now)
         let count = groups.reduce(0) { $0 + $1.count }
         return Model(
-            spans: TaskSearch.spans.map {
+            spans: TimeRange.allCases.map {
                 TasksPage.Chip(
-                    chipText: $0.text,
+                    chipText: $0.words,
                     chipClass: "",
-                    chipQuery: Format.query([("since", $0.key)]),
-                    isCurrent: $0.key == span.key
+                    chipQuery: Format.query([("since", $0.rawValue)]),
+                    isCurrent: $0 == span
                 )
             },
-            rows: groups.map { FailureRow($0, span: span.key, now: now) },
+            rows: groups.map { FailureRow($0, span: span.rawValue, now: now) },
             summary:
                 "\(count >= History.mostFailures ? "the newest " : "")\(Format.number(count, "failure")) in the "
-                + "\(span.text)",
+                + "\(span.words)",
             isEmpty: groups.isEmpty,
             canOperate: canOperate,
             mostAtOnce: Format.count(BulkTasks.most),

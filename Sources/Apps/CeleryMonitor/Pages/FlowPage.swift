@@ -1,4 +1,6 @@
 import CeleryWorker
+import ChardAlerts
+import ChardMonitorModel
 
 /// What begins where: pauses, rules that were set while workers run, and who waits for what.
 struct FlowPage: Page {

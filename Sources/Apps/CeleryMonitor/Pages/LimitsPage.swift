@@ -1,4 +1,6 @@
 import CeleryProtocol
+import ChardAlerts
+import ChardMonitorModel
 import Foundation
 
 /// The limits of all tasks at all workers.

@@ -1,4 +1,6 @@
 import CeleryWorker
+import ChardHistory
+import ChardMonitorModel
 
 /// The whole at a glance: whether the system is well, and if not, where to look.
 struct OverviewPage: Page {

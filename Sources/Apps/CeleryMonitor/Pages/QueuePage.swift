@@ -1,4 +1,6 @@
 import CeleryWorker
+import ChardHistory
+import ChardMonitorModel
 
 /// One queue: its depth and rates over time, who consumes it, what the broker knows of it, and what can be done.
 struct QueuePage: Page {

@@ -1,3 +1,6 @@
+import ChardHistory
+import ChardMonitorModel
+
 /// All queues: how deep they are, what goes in and out, who consumes them.
 struct QueuesPage: Page {
     struct Row: Sendable {

@@ -1,5 +1,7 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardAlerts
+import ChardMonitorModel
 import Foundation
 
 /// One periodic task: what it sends, its last runs, and a form to change it.

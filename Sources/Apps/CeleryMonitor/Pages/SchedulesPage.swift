@@ -1,5 +1,8 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardAlerts
+import ChardHistory
+import ChardMonitorModel
 import Foundation
 
 /// The periodic tasks: when they ran, when they run next, which are overdue, and which beat sends them.

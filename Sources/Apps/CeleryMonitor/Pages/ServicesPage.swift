@@ -1,5 +1,8 @@
 import CeleryWorker
+import ChardAlerts
 import ChardHTTP
+import ChardHistory
+import ChardMonitorModel
 
 /// What Consul knows: services, their instances and checks, who leads, and where the workers' events say otherwise.
 struct ServicesPage: Page {

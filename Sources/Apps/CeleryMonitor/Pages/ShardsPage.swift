@@ -1,3 +1,6 @@
+import ChardAlerts
+import ChardMonitorModel
+
 /// The stores behind the tasks: PostgreSQL's shards, vector stores, and what they hold.
 struct ShardsPage: Page {
     struct Server: Sendable {

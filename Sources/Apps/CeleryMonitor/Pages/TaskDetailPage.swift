@@ -1,5 +1,7 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardHistory
+import ChardMonitorModel
 import OrderedCollections
 import ProcessEngine
 

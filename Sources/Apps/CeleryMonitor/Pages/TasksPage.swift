@@ -1,4 +1,6 @@
 import CeleryWorker
+import ChardHistory
+import ChardMonitorModel
 
 /// All tasks of the history, searched by an address that can be kept.
 struct TasksPage: Page {
@@ -114,8 +116,8 @@ struct TasksPage: Page {
             search: SearchForm(query.formFields),
             zone: ReaderZone.current.name,
             hidden: hidden,
-            spans: TaskSearch.spans.map {
-                Choice(choiceKey: $0.key, choiceText: $0.text, isChosen: query.fields["since"] == $0.key)
+            spans: TimeRange.allCases.map {
+                Choice(choiceKey: $0.rawValue, choiceText: $0.words, isChosen: query.fields["since"] == $0.rawValue)
             },
             names: Array(names.prefix(500)),
             columnChoices: TaskSearch.Column.allCases.map {

@@ -1,4 +1,7 @@
 import CeleryProtocol
+import ChardAlerts
+import ChardHistory
+import ChardMonitorModel
 import OrderedCollections
 
 /// One worker: what its events and its own word tell, and every way to steer it.

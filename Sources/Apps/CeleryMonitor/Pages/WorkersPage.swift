@@ -1,3 +1,6 @@
+import ChardHistory
+import ChardMonitorModel
+
 /// All workers that were heard of, with totals; those that are gone can be forgotten.
 struct WorkersPage: Page {
     struct Model: Sendable {

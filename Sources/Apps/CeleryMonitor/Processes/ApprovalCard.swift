@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardMonitorModel
 import ProcessEngine
 
 /// A pending approval with the input of its process and the form for the decision: the partial `approval.html`.

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardMonitorModel
 import ProcessEngine
 
 /// The inbox of pending approvals: the reader's own, then those of other people.

@@ -1,4 +1,6 @@
+import ChardAlerts
 import ChardDurableProcesses
+import ChardMonitorModel
 import ChardPostgres
 import ProcessEngine
 

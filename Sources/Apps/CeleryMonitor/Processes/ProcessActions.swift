@@ -1,6 +1,7 @@
 import CeleryProtocol
 import CeleryWorker
 import ChardDurableProcesses
+import ChardMonitorModel
 import ProcessEngine
 
 /// An operator's command to one process, and possibly to one of its steps.

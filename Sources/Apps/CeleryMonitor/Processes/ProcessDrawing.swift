@@ -1,4 +1,5 @@
 import ChardDurableProcesses
+import ChardMonitorModel
 import OrderedCollections
 import ProcessEngine
 

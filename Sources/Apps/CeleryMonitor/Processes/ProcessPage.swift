@@ -1,6 +1,8 @@
 import CeleryProtocol
 import CeleryWorker
 import ChardDurableProcesses
+import ChardHistory
+import ChardMonitorModel
 import OrderedCollections
 import ProcessEngine
 

@@ -1,4 +1,5 @@
 import ChardDurableProcesses
+import ChardMonitorModel
 import ProcessEngine
 
 /// Styles and addresses that the process pages share.

@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardDurableProcesses
+import ChardMonitorModel
 import Foundation
 import ProcessEngine
 

@@ -1,4 +1,5 @@
 import ChardDurableProcesses
+import ChardMonitorModel
 import ProcessEngine
 
 /// What an operator can do about a step that holds up its process.

@@ -1,4 +1,7 @@
 import CeleryProtocol
+import ChardAlerts
+import ChardHistory
+import ChardMonitorModel
 import Synchronization
 
 /// Finds the groups and chords that ran on Python workers, and records them in the history.

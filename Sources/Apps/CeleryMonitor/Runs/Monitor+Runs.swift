@@ -1,3 +1,5 @@
+import ChardHistory
+import ChardMonitorModel
 import ProcessEngine
 
 extension Monitor {
@@ -21,16 +23,11 @@ extension Monitor {
 }
 
 extension TaskRecord {
-    /// The tasks whose ID is that of a durable process.
-    static let processTasks = ["chard.process.start", "chard.process.run", "chard.process.end"]
-
     /// The error that is stored for a chord's body when one of its members has failed.
     var hasChordError: Bool { state == "FAILURE" && exception?.hasPrefix("ChordError") == true }
 
     /// The state whose colour it has in a graph.
     var drawnState: String { neverRan ? "PENDING" : state }
-
-    var standsForProcess: Bool { name.map(Self.processTasks.contains) ?? false }
 
     /// The durable process that it starts or is a step of.
     var processID: String? { standsForProcess ? id : isProcessStep ? rootID : nil }

@@ -1,4 +1,6 @@
 import ChardDurableProcesses
+import ChardHistory
+import ChardMonitorModel
 import ProcessEngine
 
 /// The steps of a durable process as the rows of a timeline.

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardMonitorModel
 import OrderedCollections
 
 /// The form behind the Retry button of a task's page, which says what a retry will do.

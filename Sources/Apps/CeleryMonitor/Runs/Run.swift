@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardMonitorModel
 
 /// What the pages of a task, a workflow and a durable process have in common: the partials `run-*.html`.
 struct Run: Sendable {

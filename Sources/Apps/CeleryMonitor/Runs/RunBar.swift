@@ -1,3 +1,5 @@
+import ChardMonitorModel
+
 /// A rectangle of a timeline. Its position and width are percentages.
 struct RunBar: Sendable, Hashable {
     var barKind: String

@@ -1,3 +1,6 @@
+import ChardHistory
+import ChardMonitorModel
+
 /// One page of a run's steps with their bars: the partial `run-timeline.html`.
 struct RunTimeline: Sendable {
     struct Row: Sendable {

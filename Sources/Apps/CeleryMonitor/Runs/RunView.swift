@@ -1,3 +1,5 @@
+import ChardMonitorModel
+
 /// The part of a run that the query of its page asks for.
 struct RunView: Sendable {
     enum Filter: String, Sendable, CaseIterable {

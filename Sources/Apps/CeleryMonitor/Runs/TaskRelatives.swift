@@ -1,3 +1,7 @@
+import ChardAlerts
+import ChardHistory
+import ChardMonitorModel
+
 /// The tasks before and after a task, for its page.
 enum TaskRelatives {
     /// The workflow's page has the others.

@@ -1,3 +1,5 @@
+import ChardHistory
+import ChardMonitorModel
 import ProcessEngine
 
 /// What a workflow is, and its state as a whole.

@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardAMQP
+import ChardAlerts
 
 /// The switch between the brokers of one monitor; empty where there is only one.
 struct BrokerChoice: Sendable {

@@ -1,3 +1,4 @@
+import ChardMonitorModel
 import HTTPTypes
 import Hummingbird
 import Logging

@@ -1,3 +1,4 @@
+import ChardMonitorModel
 import ChardWeb
 import Hummingbird
 import HummingbirdCore

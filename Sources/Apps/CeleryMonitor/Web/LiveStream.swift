@@ -1,3 +1,4 @@
+import ChardMonitorModel
 import Foundation
 import Hummingbird
 import ServiceLifecycle

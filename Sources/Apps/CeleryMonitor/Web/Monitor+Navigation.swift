@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardHistory
 import Synchronization
 
 extension Monitor {

@@ -1,3 +1,5 @@
+import ChardMonitorModel
+
 /// A page: its path, who may see it, and the model that the template of the same name shows.
 ///
 /// One page is one struct in Pages/ and one template in monitor/pages/, and a line in `Routes`. It is rendered whole on

@@ -1,3 +1,6 @@
+import ChardMonitorModel
+import Hummingbird
+
 /// What a page is asked for.
 struct PageRequest: Sendable {
     /// Below the prefix, e.g. `/tasks`.
@@ -17,4 +20,8 @@ struct PageRequest: Sendable {
         guard let value = parameters[name], !value.isEmpty else { throw .notFound("the URL has no \(name)") }
         return value
     }
+}
+
+extension ReaderZone {
+    init(_ request: Request) { self = request.cookies["chard_zone"].flatMap { ReaderZone($0.value) } ?? .utc }
 }

@@ -1,3 +1,5 @@
+import ChardHistory
+import ChardMonitorModel
 import Foundation
 import HTTPTypes
 import Hummingbird

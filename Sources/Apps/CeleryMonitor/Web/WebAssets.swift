@@ -1,3 +1,4 @@
+import ChardMonitorModel
 import Foundation
 
 /// Where the page's own files are, and the libraries that Debian packages.
@@ -36,11 +37,4 @@ struct WebAssets: Sendable {
         }
         root = found
     }
-}
-
-/// Why the monitor can't run, in one line for a person.
-package struct MonitorError: Error, Sendable, CustomStringConvertible {
-    package let description: String
-
-    init(_ description: String) { self.description = description }
 }

@@ -122,7 +122,7 @@ struct MonitorCommand: AsyncParsableCommand {
         monitor.address = address ?? monitor.address
         monitor.port = port ?? monitor.port
         monitor.urlPrefix = urlPrefix.map(MonitorSettings.prefix) ?? monitor.urlPrefix
-        monitor.history = history ?? monitor.history
+        monitor.history.path = history ?? monitor.history.path
         monitor.assets = assets ?? monitor.assets
         monitor.isReadOnly = readOnly || monitor.isReadOnly
         return monitor

@@ -13,7 +13,7 @@ struct MonitorRoutes: AsyncParsableCommand {
         let celery = Celery(configuration: configuration)
         defer { celery.close() }
         var monitor = configuration.section(MonitorSettings.self)
-        monitor.history = ":memory:"
+        monitor.history.path = ":memory:"
         let server = try MonitorServer(celery: celery, settings: monitor, shards: nil, logger: celery.logger) { _ in }
         print(try await server.routes().joined(separator: "\n"))
     }

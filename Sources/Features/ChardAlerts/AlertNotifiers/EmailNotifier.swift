@@ -1,5 +1,6 @@
 import ChardIO
 import ChardMail
+import ChardMonitorModel
 import Foundation
 import Synchronization
 

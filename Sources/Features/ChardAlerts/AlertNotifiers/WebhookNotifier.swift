@@ -40,7 +40,7 @@ struct WebhookNotifier: AlertNotifier {
         let broker: CeleryMap = notice.broker.map { ["broker": .string($0)] } ?? [:]
         return broker.merging([
             "version": 1, "id": .string(notice.id), "time": .double(notice.time), "title": .string(notice.title),
-            "link": CeleryValue(notice.link), "test": .bool(notice.isTest),
+            "link": notice.link.map(CeleryValue.string) ?? .null, "test": .bool(notice.isTest),
             "firing": .array(notice.fired.map { .map($0.map) }),
             "resolved": .array(notice.resolved.map { .map($0.map) }), "more": .int(notice.more),
         ]) { $1 }
@@ -48,10 +48,20 @@ struct WebhookNotifier: AlertNotifier {
 }
 
 extension PastAlert {
-    var map: CeleryMap {
+    package var map: CeleryMap {
         [
             "rule": .string(rule), "subject": .string(subject), "severity": .string("\(severity)"),
             "text": .string(text), "fired": .double(fired), "resolved": .double(resolved),
+        ]
+    }
+}
+
+extension FiringAlert {
+    package var map: CeleryMap {
+        [
+            "rule": .string(rule), "subject": .string(subject), "severity": .string("\(severity)"),
+            "text": .string(text), "advice": .string(advice), "since": .double(since),
+            "is_acknowledged": .bool(isAcknowledged),
         ]
     }
 }

@@ -1,13 +1,15 @@
-/// A service that has as many replicas as it may have, while more and more waits for them.
-enum AutoscalerLimitRule: AlertRule {
-    static let name = "autoscaler-limit"
-    static let summary = "A service is at its maximum number of replicas and its backlog has grown over five minutes"
-    static let unit = AlertUnit.flag
-    static let defaults = AlertRuleSettings(hold: 60, severity: .warning)
-    /// Seconds.
-    static let window = 300.0
+import ChardMonitorModel
 
-    static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
+/// A service that has as many replicas as it may have, while more and more waits for them.
+package enum AutoscalerLimitRule: AlertRule {
+    package static let name = "autoscaler-limit"
+    package static let summary = "A service is at its maximum number of replicas and its backlog has grown over five minutes"
+    package static let unit = AlertUnit.flag
+    package static let defaults = AlertRuleSettings(hold: 60, severity: .warning)
+    /// Seconds.
+    package static let window = 300.0
+
+    package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         inputs.scaled?.services.map { service in
             let waiting = service.metrics["queue_length"] ?? 0
             let before = inputs.scaled?.waitingBefore[service.name]

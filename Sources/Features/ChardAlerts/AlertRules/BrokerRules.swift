@@ -1,13 +1,14 @@
 import ChardHTTP
+import ChardMonitorModel
 
 /// The broker, or its management API where one is configured, does not answer.
-enum BrokerSilentRule: AlertRule {
-    static let name = "broker-silent"
-    static let summary = "The broker or its management API does not respond, so queues cannot be monitored"
-    static let unit = AlertUnit.flag
-    static let defaults = AlertRuleSettings(hold: 60, severity: .critical)
+package enum BrokerSilentRule: AlertRule {
+    package static let name = "broker-silent"
+    package static let summary = "The broker or its management API does not respond, so queues cannot be monitored"
+    package static let unit = AlertUnit.flag
+    package static let defaults = AlertRuleSettings(hold: 60, severity: .critical)
 
-    static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
+    package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         // Nobody has asked it yet.
         guard inputs.broker.time > 0 || inputs.broker.problem != nil else { return nil }
         guard let problem = inputs.broker.problem, !inputs.isAMQPEnough else { return [] }
@@ -24,13 +25,13 @@ enum BrokerSilentRule: AlertRule {
 }
 
 /// A node of the broker's cluster that does not run.
-enum BrokerNodeRule: AlertRule {
-    static let name = "broker-node"
-    static let summary = "A broker node is down or partitioned"
-    static let unit = AlertUnit.flag
-    static let defaults = AlertRuleSettings(hold: 10, severity: .critical)
+package enum BrokerNodeRule: AlertRule {
+    package static let name = "broker-node"
+    package static let summary = "A broker node is down or partitioned"
+    package static let unit = AlertUnit.flag
+    package static let defaults = AlertRuleSettings(hold: 10, severity: .critical)
 
-    static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
+    package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         guard inputs.hasBroker else { return nil }
         return inputs.broker.nodes.map { node in
             let parted = node.partitions ?? []
@@ -50,13 +51,13 @@ enum BrokerNodeRule: AlertRule {
 }
 
 /// The broker takes no messages.
-enum BrokerAlarmRule: AlertRule {
-    static let name = "broker-alarm"
-    static let summary = "The broker has a memory or disk alarm, which blocks publishers"
-    static let unit = AlertUnit.flag
-    static let defaults = AlertRuleSettings(hold: 0, severity: .critical)
+package enum BrokerAlarmRule: AlertRule {
+    package static let name = "broker-alarm"
+    package static let summary = "The broker has a memory or disk alarm, which blocks publishers"
+    package static let unit = AlertUnit.flag
+    package static let defaults = AlertRuleSettings(hold: 0, severity: .critical)
 
-    static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
+    package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         guard inputs.hasBroker else { return nil }
         return inputs.broker.alarms.map { alarm in
             AlertReading(

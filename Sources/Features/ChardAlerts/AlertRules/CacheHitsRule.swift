@@ -1,14 +1,16 @@
+import ChardMonitorModel
+
 /// Caches that do not help.
-enum CacheHitsRule: AlertRule {
-    static let name = "cache-hits"
-    static let summary =
+package enum CacheHitsRule: AlertRule {
+    package static let name = "cache-hits"
+    package static let summary =
         "Cache hit rate of inference requests, from the Redis counters metrics:inference:*"
-    static let unit = AlertUnit.percent
-    static let defaults = AlertRuleSettings(threshold: 50, hold: 900, severity: .warning)
+    package static let unit = AlertUnit.percent
+    package static let defaults = AlertRuleSettings(threshold: 50, hold: 900, severity: .warning)
     /// Fewer requests say nothing.
     static let minimum = 10
 
-    static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
+    package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         guard let cache = inputs.cache else { return nil }
         guard cache.requests >= minimum else { return [] }
         let percent = min(100, Double(cache.hits) / Double(cache.requests) * 100)
@@ -25,7 +27,7 @@ enum CacheHitsRule: AlertRule {
     }
 
     /// Requests are counted from the first look on.
-    static func canTell(_ subject: String, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
+    package static func canTell(_ subject: String, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
         inputs.watched >= settings.hold || inputs.cache.map { $0.requests >= minimum } ?? false
     }
 }

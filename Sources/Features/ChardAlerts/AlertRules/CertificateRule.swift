@@ -1,15 +1,16 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardMonitorModel
 
 /// Certificates of the monitor and of Chard workers that were not renewed in time.
-enum CertificateRule: AlertRule {
-    static let name = "certificate-expiry"
-    static let summary = "A certificate of the monitor or of a Chard worker expires soon, has expired or cannot be used"
-    static let unit = AlertUnit.flag
-    static let defaults = AlertRuleSettings(hold: 60, severity: .critical)
+package enum CertificateRule: AlertRule {
+    package static let name = "certificate-expiry"
+    package static let summary = "A certificate of the monitor or of a Chard worker expires soon, has expired or cannot be used"
+    package static let unit = AlertUnit.flag
+    package static let defaults = AlertRuleSettings(hold: 60, severity: .critical)
 
     /// One reading per path, so that a file that a hundred workers share raises one alert.
-    static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
+    package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         let workers = inputs.workers.filter(\.isAlive).map {
             ($0.name, inputs.reports[$0.name]?.stats?["chard"]?["certificates"])
         }
@@ -36,7 +37,7 @@ enum CertificateRule: AlertRule {
     }
 
     /// A monitor that has just started has not heard from all workers yet.
-    static func canTell(_ subject: String, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
+    package static func canTell(_ subject: String, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
         inputs.watched >= 60
     }
 }

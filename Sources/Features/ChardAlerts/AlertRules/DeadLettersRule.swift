@@ -1,13 +1,15 @@
-/// Messages that could not be run.
-enum DeadLettersRule: AlertRule {
-    static let name = "dead-letters"
-    static let summary = "Messages dead-lettered in the last ten minutes"
-    static let unit = AlertUnit.messages
-    static let defaults = AlertRuleSettings(threshold: 0, hold: 0, severity: .warning)
-    /// Seconds over which the growth is taken.
-    static let window = 600.0
+import ChardMonitorModel
 
-    static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
+/// Messages that could not be run.
+package enum DeadLettersRule: AlertRule {
+    package static let name = "dead-letters"
+    package static let summary = "Messages dead-lettered in the last ten minutes"
+    package static let unit = AlertUnit.messages
+    package static let defaults = AlertRuleSettings(threshold: 0, hold: 0, severity: .warning)
+    /// Seconds over which the growth is taken.
+    package static let window = 600.0
+
+    package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         guard inputs.hasQueues, let samples = inputs.deadLetters else { return nil }
         return inputs.broker.queues.filter(\.isDeadLetters).map { queue in
             let recent = samples[queue.name]?.filter { $0.time >= inputs.now - window }.map(\.ready).min()
@@ -26,7 +28,7 @@ enum DeadLettersRule: AlertRule {
     }
 
     /// Which queues came with their first letter is forgotten.
-    static func canTell(_ subject: String, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
+    package static func canTell(_ subject: String, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
         inputs.watched >= window || inputs.broker.queue(subject).map { $0.ready == 0 } ?? true
     }
 }

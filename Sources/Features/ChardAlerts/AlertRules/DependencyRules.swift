@@ -1,29 +1,29 @@
 /// A dependency whose check finds a problem.
-enum DependencyRule: AlertRule {
-    static let name = "dependency"
-    static let summary =
+package enum DependencyRule: AlertRule {
+    package static let name = "dependency"
+    package static let summary =
         "Redis, a database, a vector store, a model server, the beat or the relay is down or denies access"
-    static let unit = AlertUnit.flag
-    static let defaults = AlertRuleSettings(hold: 30, severity: .critical)
+    package static let unit = AlertUnit.flag
+    package static let defaults = AlertRuleSettings(hold: 30, severity: .critical)
 
-    static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
+    package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         inputs.dependencies.compactMap { $0.reading(of: name) }
     }
 
     /// Unknown does not end an alert.
-    static func mayEnd(_ alert: Alert, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
+    package static func mayEnd(_ alert: Alert, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
         !inputs.dependencies.contains { $0.alert == alert.key && $0.condition.state == .unknown }
     }
 }
 
 /// Tasks are waiting, and none finishes. `Dependency.progress` applies the threshold.
-enum NoProgressRule: AlertRule {
-    static let name = "no-progress"
-    static let summary = "Time for which tasks have been waiting while none finished, unless long tasks explain it"
-    static let unit = AlertUnit.seconds
-    static let defaults = AlertRuleSettings(threshold: 60, hold: 0, severity: .critical)
+package enum NoProgressRule: AlertRule {
+    package static let name = "no-progress"
+    package static let summary = "Time for which tasks have been waiting while none finished, unless long tasks explain it"
+    package static let unit = AlertUnit.seconds
+    package static let defaults = AlertRuleSettings(threshold: 60, hold: 0, severity: .critical)
 
-    static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
+    package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         guard let status = inputs.dependencies.first(where: { $0.dependency.rule == name }),
             status.condition.state != .unknown
         else { return nil }
@@ -32,7 +32,7 @@ enum NoProgressRule: AlertRule {
     }
 
     /// A monitor that has just started has not yet measured for long enough.
-    static func canTell(_ subject: String, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
+    package static func canTell(_ subject: String, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
         inputs.watched > settings.threshold + 10
     }
 }

@@ -1,15 +1,17 @@
+import ChardMonitorModel
+
 /// Tasks that fail, of those that end.
-enum ErrorRateRule: AlertRule {
-    static let name = "error-rate"
-    static let summary = "Percentage of finished tasks that failed during the rule's period (at least one minute)"
-    static let unit = AlertUnit.percent
-    static let defaults = AlertRuleSettings(threshold: 1, hold: 300, severity: .critical)
+package enum ErrorRateRule: AlertRule {
+    package static let name = "error-rate"
+    package static let summary = "Percentage of finished tasks that failed during the rule's period (at least one minute)"
+    package static let unit = AlertUnit.percent
+    package static let defaults = AlertRuleSettings(threshold: 1, hold: 300, severity: .critical)
 
     /// Over how many seconds the rate is taken: where few tasks run, none may end in a minute of the rule's time, which
     /// would count as good.
-    static func window(_ settings: AlertRuleSettings) -> Double { max(60, settings.hold) }
+    package static func window(_ settings: AlertRuleSettings) -> Double { max(60, settings.hold) }
 
-    static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
+    package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         guard let recent = inputs.recent else { return nil }
         let ended = recent.succeeded + recent.failed
         guard ended > 0 else { return [] }
@@ -31,7 +33,7 @@ enum ErrorRateRule: AlertRule {
     }
 
     /// What ended while no monitor ran is not counted.
-    static func canTell(_ subject: String, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
+    package static func canTell(_ subject: String, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
         inputs.watched >= window(settings) || inputs.recent.map { $0.succeeded + $0.failed > 0 } ?? false
     }
 }

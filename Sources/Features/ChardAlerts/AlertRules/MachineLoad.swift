@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardMonitorModel
 import OrderedCollections
 
 /// How busy the machine of a worker is, as far as it tells.

@@ -1,11 +1,13 @@
-/// Messages that nobody will ever take.
-enum NoConsumerRule: AlertRule {
-    static let name = "no-consumer"
-    static let summary = "Messages in a queue that has no consumer and is not paused"
-    static let unit = AlertUnit.messages
-    static let defaults = AlertRuleSettings(threshold: 0, hold: 60, severity: .critical)
+import ChardMonitorModel
 
-    static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
+/// Messages that nobody will ever take.
+package enum NoConsumerRule: AlertRule {
+    package static let name = "no-consumer"
+    package static let summary = "Messages in a queue that has no consumer and is not paused"
+    package static let unit = AlertUnit.messages
+    package static let defaults = AlertRuleSettings(threshold: 0, hold: 60, severity: .critical)
+
+    package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         guard inputs.hasQueues else { return nil }
         return inputs.taskQueues.filter { $0.consumers == 0 && !$0.isPaused }.map { queue in
             let waiting = Double(queue.ready)

@@ -1,14 +1,15 @@
 import CeleryWorker
+import ChardMonitorModel
 
 /// Messages that nobody takes.
-enum OldestMessageRule: AlertRule {
-    static let name = "oldest-message"
-    static let summary =
+package enum OldestMessageRule: AlertRule {
+    package static let name = "oldest-message"
+    package static let summary =
         "Age of a queue's oldest message, including paused tasks. Without timestamps, a lower bound."
-    static let unit = AlertUnit.seconds
-    static let defaults = AlertRuleSettings(threshold: 300, hold: 60, severity: .warning)
+    package static let unit = AlertUnit.seconds
+    package static let defaults = AlertRuleSettings(threshold: 300, hold: 60, severity: .warning)
 
-    static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
+    package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         guard inputs.hasBroker || inputs.isAMQPEnough && inputs.held.time > 0 else { return nil }
         return inputs.taskQueues.compactMap { queue in
             if let paused = paused(queue, inputs, settings) { return paused }
@@ -45,9 +46,16 @@ enum OldestMessageRule: AlertRule {
     }
 
     /// How long messages without a time have waited is counted anew after a while without a monitor.
-    static func canTell(_ subject: String, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
+    package static func canTell(_ subject: String, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
         if inputs.held[subject].paused > 0 { return inputs.watched >= settings.threshold }
         guard let queue = inputs.broker.queue(subject), queue.ready > 0 else { return true }
         return inputs.watched >= settings.threshold || queue.oldest != nil && !queue.oldestIsAtLeast
+    }
+}
+
+extension HeldCounts {
+    /// The pause that has held tasks of the queue for the longest time.
+    fileprivate func oldestPause(in queue: String) -> Paused? {
+        pauses.filter { $0.queues[queue] ?? 0 > 0 }.min { $0.holdingSince ?? .infinity < $1.holdingSince ?? .infinity }
     }
 }

@@ -1,27 +1,27 @@
 import ChardDurableProcesses
 
 /// Processes that have failed. Nothing has to be done for it to be over, so nobody is told of an end.
-enum ProcessFailedRule: AlertRule {
-    static let name = "process-failed"
-    static let summary = "A durable process failed and its finished steps were compensated"
-    static let unit = AlertUnit.flag
-    static let defaults = AlertRuleSettings(isEnabled: false, hold: 0, severity: .warning)
-    static let isEvent = true
+package enum ProcessFailedRule: AlertRule {
+    package static let name = "process-failed"
+    package static let summary = "A durable process failed and its finished steps were compensated"
+    package static let unit = AlertUnit.flag
+    package static let defaults = AlertRuleSettings(isEnabled: false, hold: 0, severity: .warning)
+    package static let isEvent = true
 
-    static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
+    package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         inputs.failedProcesses?.map { $0.reading("has failed\($0.reason.isEmpty ? "" : ": \($0.reason)")") }
     }
 }
 
 /// Processes that have completed.
-enum ProcessCompletedRule: AlertRule {
-    static let name = "process-completed"
-    static let summary = "A durable process completed"
-    static let unit = AlertUnit.flag
-    static let defaults = AlertRuleSettings(isEnabled: false, hold: 0, severity: .note)
-    static let isEvent = true
+package enum ProcessCompletedRule: AlertRule {
+    package static let name = "process-completed"
+    package static let summary = "A durable process completed"
+    package static let unit = AlertUnit.flag
+    package static let defaults = AlertRuleSettings(isEnabled: false, hold: 0, severity: .note)
+    package static let isEvent = true
 
-    static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
+    package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         inputs.completedProcesses?.map { $0.reading("has completed") }
     }
 }

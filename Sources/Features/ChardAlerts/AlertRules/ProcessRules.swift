@@ -1,13 +1,14 @@
 import ChardDurableProcesses
+import ChardMonitorModel
 
 /// Processes that somebody must look after.
-enum StuckProcessRule: AlertRule {
-    static let name = "process-stuck"
-    static let summary = "A durable process is stuck and needs manual intervention"
-    static let unit = AlertUnit.flag
-    static let defaults = AlertRuleSettings(hold: 0, severity: .critical)
+package enum StuckProcessRule: AlertRule {
+    package static let name = "process-stuck"
+    package static let summary = "A durable process is stuck and needs manual intervention"
+    package static let unit = AlertUnit.flag
+    package static let defaults = AlertRuleSettings(hold: 0, severity: .critical)
 
-    static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
+    package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         inputs.stuckProcesses?.map { process in
             AlertReading(
                 subject: process.id,
@@ -22,13 +23,13 @@ enum StuckProcessRule: AlertRule {
 }
 
 /// Decisions that processes wait for.
-enum ProcessDecisionRule: AlertRule {
-    static let name = "process-decision"
-    static let summary = "Time that a durable process has waited for an approval"
-    static let unit = AlertUnit.seconds
-    static let defaults = AlertRuleSettings(threshold: 3600, hold: 0, severity: .warning)
+package enum ProcessDecisionRule: AlertRule {
+    package static let name = "process-decision"
+    package static let summary = "Time that a durable process has waited for an approval"
+    package static let unit = AlertUnit.seconds
+    package static let defaults = AlertRuleSettings(threshold: 3600, hold: 0, severity: .warning)
 
-    static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
+    package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         inputs.decisions?.map { decision in
             let waited = max(0, inputs.now - decision.since)
             return AlertReading(

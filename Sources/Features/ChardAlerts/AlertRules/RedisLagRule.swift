@@ -1,12 +1,14 @@
-/// Replicas of the result store that fall behind.
-enum RedisLagRule: AlertRule {
-    static let name = "redis-lag"
-    static let summary =
-        "Replica lag of the result backend's Redis (INFO replication), including disconnected replicas"
-    static let unit = AlertUnit.seconds
-    static let defaults = AlertRuleSettings(threshold: 10, hold: 0, severity: .critical)
+import ChardMonitorModel
 
-    static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
+/// Replicas of the result store that fall behind.
+package enum RedisLagRule: AlertRule {
+    package static let name = "redis-lag"
+    package static let summary =
+        "Replica lag of the result backend's Redis (INFO replication), including disconnected replicas"
+    package static let unit = AlertUnit.seconds
+    package static let defaults = AlertRuleSettings(threshold: 10, hold: 0, severity: .critical)
+
+    package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         inputs.replicas?.map { replica in
             AlertReading(
                 subject: replica.address,
@@ -22,7 +24,7 @@ enum RedisLagRule: AlertRule {
     }
 
     /// One that has left is not remembered.
-    static func canTell(_ subject: String, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
+    package static func canTell(_ subject: String, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
         inputs.watched >= ReplicaMemory.memory || inputs.replicas?.contains { $0.address == subject } ?? false
     }
 }

@@ -1,11 +1,13 @@
-/// Runs that the scheduler should have begun.
-enum ScheduleRule: AlertRule {
-    static let name = "schedule"
-    static let summary = "Time by which a periodic task is overdue, based on the runs that chard beat records in Redis"
-    static let unit = AlertUnit.seconds
-    static let defaults = AlertRuleSettings(threshold: 60, hold: 0, severity: .critical)
+import ChardMonitorModel
 
-    static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
+/// Runs that the scheduler should have begun.
+package enum ScheduleRule: AlertRule {
+    package static let name = "schedule"
+    package static let summary = "Time by which a periodic task is overdue, based on the runs that chard beat records in Redis"
+    package static let unit = AlertUnit.seconds
+    package static let defaults = AlertRuleSettings(threshold: 60, hold: 0, severity: .critical)
+
+    package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         inputs.schedule?.compactMap { run in
             guard run.hasRun, let next = run.next else { return nil }
             let late = max(0, inputs.now - next)

@@ -1,13 +1,14 @@
 import ChardHTTP
+import ChardMonitorModel
 
 /// A service of Chard's, or one that the settings look for in Consul, of which no instance is healthy.
-enum ServiceHealthRule: AlertRule {
-    static let name = "service-health"
-    static let summary = "A Chard service, or one in consul.discover, has no healthy instance in Consul"
-    static let unit = AlertUnit.flag
-    static let defaults = AlertRuleSettings(hold: 30, severity: .critical)
+package enum ServiceHealthRule: AlertRule {
+    package static let name = "service-health"
+    package static let summary = "A Chard service, or one in consul.discover, has no healthy instance in Consul"
+    package static let unit = AlertUnit.flag
+    package static let defaults = AlertRuleSettings(hold: 30, severity: .critical)
 
-    static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
+    package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         inputs.services?.map { service in
             AlertReading(
                 subject: service.name,
@@ -25,7 +26,7 @@ enum ServiceHealthRule: AlertRule {
     /// Those that matter here, of all that a Consul may know.
     ///
     /// - Parameter wanted: The names in `consul.discover`.
-    static func watched(_ picture: ServicesPicture, wanted: Set<String>) -> [ServicesPicture.Service]? {
+    package static func watched(_ picture: ServicesPicture, wanted: Set<String>) -> [ServicesPicture.Service]? {
         guard picture.time > 0, picture.problem == nil else { return nil }
         let found = picture.services.filter { service in
             wanted.contains(service.name) || service.instances.contains { $0.consul.meta["kind"] != nil }

@@ -1,13 +1,15 @@
-/// Workers that fell silent without saying goodbye.
-enum WorkerLostRule: AlertRule {
-    static let name = "worker-lost"
-    static let summary = "Time since the last heartbeat of a worker that did not shut down"
-    static let unit = AlertUnit.seconds
-    static let defaults = AlertRuleSettings(threshold: 0, hold: 10, severity: .critical)
-    /// Seconds after which a lost worker is no news any more: machines go for ever, and others take their place.
-    static let memory = 3600.0
+import ChardMonitorModel
 
-    static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
+/// Workers that fell silent without saying goodbye.
+package enum WorkerLostRule: AlertRule {
+    package static let name = "worker-lost"
+    package static let summary = "Time since the last heartbeat of a worker that did not shut down"
+    package static let unit = AlertUnit.seconds
+    package static let defaults = AlertRuleSettings(threshold: 0, hold: 10, severity: .critical)
+    /// Seconds after which a lost worker is no news any more: machines go for ever, and others take their place.
+    package static let memory = 3600.0
+
+    package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         // Then silence says nothing.
         guard inputs.isListening else { return nil }
         let busy = SilentWorkers(workers: inputs.workers, reports: inputs.reports, broker: inputs.broker).busy
@@ -26,14 +28,14 @@ enum WorkerLostRule: AlertRule {
 }
 
 /// Machines with more to do than they can.
-enum WorkerCPURule: AlertRule {
-    static let name = "worker-cpu"
-    static let summary =
+package enum WorkerCPURule: AlertRule {
+    package static let name = "worker-cpu"
+    package static let summary =
         "One-minute load average per core on a worker's machine (Chard workers only)"
-    static let unit = AlertUnit.percent
-    static let defaults = AlertRuleSettings(threshold: 80, hold: 300, severity: .warning)
+    package static let unit = AlertUnit.percent
+    package static let defaults = AlertRuleSettings(threshold: 80, hold: 300, severity: .warning)
 
-    static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
+    package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         inputs.workers.filter(\.isAlive).compactMap { worker in
             guard let load = MachineLoad(worker, inputs.reports[worker.name]).load else { return nil }
             return AlertReading(
@@ -46,19 +48,19 @@ enum WorkerCPURule: AlertRule {
         }
     }
 
-    static func canTell(_ subject: String, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
+    package static func canTell(_ subject: String, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
         MachineLoad.isKnown(subject, inputs)
     }
 }
 
 /// Machines that run out of memory.
-enum WorkerMemoryRule: AlertRule {
-    static let name = "worker-memory"
-    static let summary = "Memory use of a worker's machine or control group (Chard workers only)"
-    static let unit = AlertUnit.percent
-    static let defaults = AlertRuleSettings(threshold: 80, hold: 300, severity: .warning)
+package enum WorkerMemoryRule: AlertRule {
+    package static let name = "worker-memory"
+    package static let summary = "Memory use of a worker's machine or control group (Chard workers only)"
+    package static let unit = AlertUnit.percent
+    package static let defaults = AlertRuleSettings(threshold: 80, hold: 300, severity: .warning)
 
-    static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
+    package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         inputs.workers.filter(\.isAlive).compactMap { worker in
             guard let memory = MachineLoad(worker, inputs.reports[worker.name]).memory else { return nil }
             return AlertReading(
@@ -71,7 +73,7 @@ enum WorkerMemoryRule: AlertRule {
         }
     }
 
-    static func canTell(_ subject: String, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
+    package static func canTell(_ subject: String, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
         MachineLoad.isKnown(subject, inputs)
     }
 }

@@ -13,29 +13,29 @@ package struct Dependency: Sendable {
         package static let redis = ID("redis")
         package static let processes = ID("postgres:processes")
         /// The tenant stores and vector stores together, as the Shards page reads them.
-        static let stores = ID("stores")
-        static let workers = ID("workers")
+        package static let stores = ID("stores")
+        package static let workers = ID("workers")
     }
 
     /// A server that the check connects to.
     package struct Server: Sendable {
         /// Without credentials.
-        var address: String
+        package var address: String
         /// The subject of a sentence, such as "The broker".
-        var subject: String
+        package var subject: String
         /// What to do if it does not respond.
-        var advice: String
+        package var advice: String
 
         package init(address: String, subject: String, advice: String) {
             (self.address, self.subject, self.advice) = (address, subject, advice)
         }
     }
 
-    var id: ID
+    package var id: ID
     /// Its label in the strip.
-    var name: String
+    package var name: String
     /// If the check throws, a server is unreachable. Anything else is then unknown.
-    var server: Server?
+    package var server: Server?
     /// The page that helps, below the URL prefix.
     package var link = "/dependencies"
     /// While one of these is down, this one is unknown rather than a second cause.
@@ -45,12 +45,12 @@ package struct Dependency: Sendable {
     /// Whether it stays hidden until a check finds that it is used.
     package var isOptional = false
     /// Whether the check only reads the monitor's memory, so that it can run often and needs no confirmation.
-    var isLocal = false
+    package var isLocal = false
     /// The alert rules whose symptoms a problem of it explains.
-    var explains: Set<String>
-    var rule = DependencyRule.name
+    package var explains: Set<String>
+    package var rule = DependencyRule.name
     /// Cancelled after `DependencyWatch.timeout`. Its errors must not contain secrets.
-    var check: @Sendable () async throws -> DependencyCondition
+    package var check: @Sendable () async throws -> DependencyCondition
 
     package init(
         _ id: ID,

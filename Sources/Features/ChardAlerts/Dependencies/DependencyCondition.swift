@@ -1,6 +1,8 @@
+import ChardMonitorModel
+
 /// The result of one check.
 package struct DependencyCondition: Sendable, Hashable {
-    enum State: String, Sendable, CaseIterable {
+    package enum State: String, Sendable, CaseIterable {
         case ok
         /// Tasks still run.
         case degraded
@@ -11,16 +13,16 @@ package struct DependencyCondition: Sendable, Hashable {
         /// Not shown anywhere.
         case unused
 
-        var isDown: Bool { self == .failing || self == .unreachable }
+        package var isDown: Bool { self == .failing || self == .unreachable }
     }
 
-    var state: State
+    package var state: State
     /// A few words for the strip, such as "read-only".
-    var summary: String
+    package var summary: String
     /// One sentence for the headline and the alert. nil: there is no problem, or a finding already reports it.
-    var problem: String?
+    package var problem: String?
     /// The reason and the fix.
-    var advice = ""
+    package var advice = ""
 
     package static func ok(_ summary: String = "OK") -> Self { Self(state: .ok, summary: summary) }
 
@@ -30,6 +32,10 @@ package struct DependencyCondition: Sendable, Hashable {
 
     package static func failing(_ summary: String, _ problem: String? = nil, advice: String = "") -> Self {
         Self(state: .failing, summary: summary, problem: problem, advice: advice)
+    }
+
+    package static func unreachable(_ problem: String, advice: String) -> Self {
+        Self(state: .unreachable, summary: "not responding", problem: problem, advice: advice)
     }
 
     package static func unknown(_ reason: String) -> Self { Self(state: .unknown, summary: "unknown", advice: reason) }

@@ -1,24 +1,24 @@
 /// What is known of one dependency. Pure: the time comes with each call.
-struct DependencyStatus: Sendable {
+package struct DependencyStatus: Sendable {
     /// An older result is not trusted; seconds.
     static let longestAge = 30.0
 
-    let dependency: Dependency
-    private(set) var condition: DependencyCondition
+    package let dependency: Dependency
+    package private(set) var condition: DependencyCondition
     /// When it was last checked; seconds since 1970.
-    private(set) var checked: Double?
+    package private(set) var checked: Double?
     /// When its state last changed.
-    private(set) var since: Double?
+    package private(set) var since: Double?
     /// The last check found a problem, which the next one must confirm.
-    private(set) var isInDoubt = false
+    package private(set) var isInDoubt = false
 
-    init(_ dependency: Dependency) {
+    package init(_ dependency: Dependency) {
         self.dependency = dependency
         condition = dependency.isOptional ? .unused : .unknown("It has not been checked yet.")
     }
 
     /// A problem counts only if two checks in a row find one, so that a reconnect or a failover raises no alarm.
-    mutating func record(_ new: DependencyCondition, now: Double) {
+    package mutating func record(_ new: DependencyCondition, now: Double) {
         if new.state == .unknown, condition.state == .unused { return }
         isInDoubt = new.problem != nil && condition.problem == nil && !isInDoubt && !dependency.isLocal
         guard !isInDoubt else { return }
@@ -27,7 +27,7 @@ struct DependencyStatus: Sendable {
     }
 
     /// The used ones, with those as unknown that could not be checked.
-    static func shown(_ all: [DependencyStatus], now: Double) -> [DependencyStatus] {
+    package static func shown(_ all: [DependencyStatus], now: Double) -> [DependencyStatus] {
         all.filter { $0.condition.state != .unused }.map { status in
             var status = status
             let needs = status.dependency.needs
@@ -41,7 +41,7 @@ struct DependencyStatus: Sendable {
     }
 
     /// The alert that reports its problem.
-    var alert: AlertKey {
+    package var alert: AlertKey {
         if dependency.id == .broker, condition.state == .unreachable {
             return AlertKey(rule: BrokerSilentRule.name, subject: "")
         }
@@ -51,9 +51,9 @@ struct DependencyStatus: Sendable {
         )
     }
 
-    var severity: Finding.Severity { condition.state.isDown && !dependency.isRedundant ? .critical : .warning }
+    package var severity: Finding.Severity { condition.state.isDown && !dependency.isRedundant ? .critical : .warning }
 
-    var finding: Finding? {
+    package var finding: Finding? {
         condition.problem.map { problem in
             Finding(
                 severity: severity,

@@ -1,22 +1,23 @@
 import CeleryProtocol
+import ChardMonitorModel
 import OrderedCollections
 
 /// A change of a service's replicas, or one that was refused or failed: the event `autoscaler-decision`.
-struct DecisionRecord: Sendable, Hashable {
+package struct DecisionRecord: Sendable, Hashable {
     /// Seconds since 1970.
-    var time: Double
+    package var time: Double
     /// `autoscaler@host`.
-    var autoscaler: String
-    var service: String
-    var from: Int
-    var to: Int
+    package var autoscaler: String
+    package var service: String
+    package var from: Int
+    package var to: Int
     /// Which rule asked for it: `queue_length`.
-    var rule: String
-    var reason: String
-    var isApplied: Bool
-    var isDryRun: Bool
-    var error: String?
-    var metrics: [String: Double]
+    package var rule: String
+    package var reason: String
+    package var isApplied: Bool
+    package var isDryRun: Bool
+    package var error: String?
+    package var metrics: [String: Double]
 
     init(
         time: Double,

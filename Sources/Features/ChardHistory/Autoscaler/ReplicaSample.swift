@@ -1,10 +1,10 @@
 /// How many replicas a service had at a moment, and what waited for them.
-struct ReplicaSample: Sendable, Hashable {
-    var service: String
+package struct ReplicaSample: Sendable, Hashable {
+    package var service: String
     /// Seconds since 1970.
-    var time: Double
-    var replicas: Int
-    var maximum: Int
+    package var time: Double
+    package var replicas: Int
+    package var maximum: Int
     /// Messages; nil: nobody knew.
-    var waiting: Double?
+    package var waiting: Double?
 }

@@ -1,17 +1,18 @@
 import CeleryProtocol
+import ChardMonitorModel
 import Foundation
 import GRDB
 import OrderedCollections
 
 /// What autoscalers tell within a batch of events; nothing, in nearly all of them.
-struct ScalingBatch: Sendable {
+package struct ScalingBatch: Sendable {
     private(set) var statuses: [AutoscalerStatus] = []
-    private(set) var decisions: [DecisionRecord] = []
+    package private(set) var decisions: [DecisionRecord] = []
 
-    var isEmpty: Bool { statuses.isEmpty && decisions.isEmpty }
+    package var isEmpty: Bool { statuses.isEmpty && decisions.isEmpty }
 
     /// Whether an event is one of an autoscaler's.
-    static func has(_ event: CeleryMap) -> Bool { event["type"]?.stringValue?.hasPrefix("autoscaler-") ?? false }
+    package static func has(_ event: CeleryMap) -> Bool { event["type"]?.stringValue?.hasPrefix("autoscaler-") ?? false }
 
     init(_ events: [CeleryMap], now: Double) {
         for event in events where Self.has(event) {
@@ -21,7 +22,7 @@ struct ScalingBatch: Sendable {
     }
 
     /// What was written before may be written again.
-    func write(to db: Database) throws {
+    package func write(to db: Database) throws {
         for status in statuses {
             try db.execute(
                 sql: """

@@ -2,31 +2,31 @@ import CeleryProtocol
 import OrderedCollections
 
 /// What an autoscaler says of itself and of the services that it looks after: the event `autoscaler-status`.
-struct AutoscalerStatus: Sendable, Hashable, Codable {
+package struct AutoscalerStatus: Sendable, Hashable, Codable {
     /// `autoscaler@host`.
-    var name: String
+    package var name: String
     /// Seconds since 1970, on this machine's clock.
-    var heard: Double
+    package var heard: Double
     /// When it said so, by its own clock.
-    var time: Double
+    package var time: Double
     /// Only the leader changes anything.
-    var isLeader: Bool
+    package var isLeader: Bool
     /// It decides, and changes nothing.
-    var isDryRun: Bool
+    package var isDryRun: Bool
     /// Seconds between two looks.
-    var interval: Double?
-    var services: [ScaledService]
+    package var interval: Double?
+    package var services: [ScaledService]
 
     /// It tells of itself every ten seconds.
     static let patience = 40.0
     private static let mostServices = 500
 
-    func isAlive(at now: Double) -> Bool { now - heard < Self.patience }
+    package func isAlive(at now: Double) -> Bool { now - heard < Self.patience }
 
     /// Nil for any other event.
     ///
     /// - Parameter now: When it came, by this machine's clock.
-    init?(_ event: CeleryMap, now: Double) {
+    package init?(_ event: CeleryMap, now: Double) {
         guard event["type"]?.stringValue == "autoscaler-status", let name = event["hostname"]?.stringValue,
             !name.isEmpty
         else { return nil }
@@ -41,23 +41,23 @@ struct AutoscalerStatus: Sendable, Hashable, Codable {
 }
 
 /// A service whose replicas follow the work.
-struct ScaledService: Sendable, Hashable, Codable {
-    var name: String
-    var queues: [String]
-    var minimum: Int
-    var maximum: Int
+package struct ScaledService: Sendable, Hashable, Codable {
+    package var name: String
+    package var queues: [String]
+    package var minimum: Int
+    package var maximum: Int
     /// As ordered.
-    var replicas: Int
+    package var replicas: Int
     /// That run already; nil: nobody told.
-    var running: Int?
-    var wanted: Int?
+    package var running: Int?
+    package var wanted: Int?
     /// Why it has as many as it has.
-    var reason: String
+    package var reason: String
     /// Seconds until it may be changed again.
-    var cooldown: Double
-    var metrics: [String: Double]
+    package var cooldown: Double
+    package var metrics: [String: Double]
     /// By the names of the metrics, and `cooldown`: above `up` there are more replicas, below `down` fewer.
-    var rules: [String: [String: Double]]
+    package var rules: [String: [String: Double]]
 
     init?(_ value: CeleryValue) {
         guard let name = value["service"]?.stringValue, !name.isEmpty else { return nil }
@@ -79,12 +79,12 @@ struct ScaledService: Sendable, Hashable, Codable {
         }
     }
 
-    static func count(_ value: CeleryValue?) -> Int? {
+    package static func count(_ value: CeleryValue?) -> Int? {
         value?.doubleValue.flatMap { $0 >= 0 && $0 < 1e6 ? Int($0) : nil }
     }
 
     /// What is not known is null there, and missing here.
-    static func metrics(_ value: CeleryValue?) -> [String: Double] {
+    package static func metrics(_ value: CeleryValue?) -> [String: Double] {
         var metrics: [String: Double] = [:]
         for (name, value) in (value?.mapValue ?? [:]).prefix(40) where name.utf8.count <= 64 {
             if let number = value.doubleValue, number.isFinite { metrics[name] = number }

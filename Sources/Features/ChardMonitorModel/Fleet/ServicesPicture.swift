@@ -2,58 +2,66 @@ import CeleryWorker
 import ChardHTTP
 
 /// What Consul says of the cluster at a moment, and who leads.
-struct ServicesPicture: Sendable {
+package struct ServicesPicture: Sendable {
     /// Seconds since 1970; 0: Consul never answered, or there is none.
-    var time = 0.0
+    package var time = 0.0
     /// Why the newest is missing, in words for a person.
-    var problem: String?
-    var services: [Service] = []
+    package var problem: String?
+    package var services: [Service] = []
     /// Consul's own servers.
-    var servers: [Server] = []
+    package var servers: [Server] = []
     /// Whether its servers have elected one.
-    var hasLeader = true
-    var leaders: [LeaderRecord] = []
+    package var hasLeader = true
+    package var leaders: [LeaderRecord] = []
     /// Why some locks are not told.
-    var leadersProblem: String?
+    package var leadersProblem: String?
 
-    struct Service: Sendable, Hashable {
-        var name: String
-        var instances: [Instance]
+    package init(time: Double = 0.0) { self.time = time }
 
-        var healthy: Int { instances.count { $0.health < .critical } }
+    package struct Service: Sendable, Hashable {
+        package var name: String
+        package var instances: [Instance]
+
+        package init(name: String, instances: [Instance]) { (self.name, self.instances) = (name, instances) }
+
+        package var healthy: Int { instances.count { $0.health < .critical } }
     }
 
     /// One process, or one server, as Consul knows it.
-    struct Instance: Sendable, Hashable {
-        var consul: ConsulInstance
+    package struct Instance: Sendable, Hashable {
+        package var consul: ConsulInstance
         /// When each check came to say what it says, by its id; seconds since 1970.
-        var since: [String: CheckMemory.Moment] = [:]
+        package var since: [String: CheckMemory.Moment] = [:]
 
         /// That of its worst check; without any it counts as healthy, as it does for Consul.
-        var health: Health { consul.checks.map { Health($0) }.max() ?? .passing }
+        package var health: Health { consul.checks.map { Health($0) }.max() ?? .passing }
 
         /// The check that makes it what it is.
-        var decisive: ConsulInstance.Check? { consul.checks.last { Health($0) == health } }
+        package var decisive: ConsulInstance.Check? { consul.checks.last { Health($0) == health } }
 
         /// The worker of Chard's that registered itself.
-        var worker: String? { consul.meta["kind"] == "worker" ? consul.meta["name"] : nil }
+        package var worker: String? { consul.meta["kind"] == "worker" ? consul.meta["name"] : nil }
     }
 
-    struct Server: Sendable, Hashable {
+    package struct Server: Sendable, Hashable {
         /// `10.0.0.1:8300`.
-        var address: String
+        package var address: String
         /// nil: nobody registered it, as while it never answered.
-        var instance: Instance?
-        var isLeader: Bool
+        package var instance: Instance?
+        package var isLeader: Bool
 
-        var isHealthy: Bool { instance.map { $0.health < .critical } ?? false }
+        package init(address: String, instance: Instance?, isLeader: Bool) {
+            (self.address, self.instance, self.isLeader) = (address, instance, isLeader)
+        }
+
+        package var isHealthy: Bool { instance.map { $0.health < .critical } ?? false }
     }
 
-    enum Health: Int, Sendable, Comparable {
+    package enum Health: Int, Sendable, Comparable {
         case passing, warning, critical, maintenance
 
         /// Those of maintenance have names of their own (https://developer.hashicorp.com/consul/commands/maint).
-        init(_ check: ConsulInstance.Check) {
+        package init(_ check: ConsulInstance.Check) {
             if check.id.hasPrefix("_node_maintenance") || check.id.hasPrefix("_service_maintenance") {
                 self = .maintenance
             } else {
@@ -61,11 +69,11 @@ struct ServicesPicture: Sendable {
             }
         }
 
-        static func < (one: Health, other: Health) -> Bool { one.rawValue < other.rawValue }
+        package static func < (one: Health, other: Health) -> Bool { one.rawValue < other.rawValue }
     }
 
     /// Processes of Chard's that registered themselves, by their names.
-    var workers: [String: Instance] {
+    package var workers: [String: Instance] {
         var found: [String: Instance] = [:]
         for instance in services.lazy.flatMap(\.instances) {
             if let worker = instance.worker { found[worker] = instance }
@@ -75,19 +83,21 @@ struct ServicesPicture: Sendable {
 }
 
 /// Remembers since when each check says what it says: Consul does not tell.
-struct CheckMemory: Sendable {
-    struct Moment: Sendable, Hashable {
+package struct CheckMemory: Sendable {
+    package struct Moment: Sendable, Hashable {
         /// Seconds since 1970.
-        var time: Double
+        package var time: Double
         /// It was so already when it was first looked at.
-        var isAtLeast: Bool
+        package var isAtLeast: Bool
     }
 
     private var seen: [String: (status: String, moment: Moment)] = [:]
     private var isFirst = true
 
+    package init() {}
+
     /// Those that are not there any more are forgotten.
-    mutating func update(_ instances: [ConsulInstance], now: Double) -> [ServicesPicture.Instance] {
+    package mutating func update(_ instances: [ConsulInstance], now: Double) -> [ServicesPicture.Instance] {
         var new: [String: (status: String, moment: Moment)] = [:]
         let complete = instances.map { instance in
             var since: [String: Moment] = [:]

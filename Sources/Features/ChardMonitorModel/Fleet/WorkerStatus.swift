@@ -1,59 +1,136 @@
 import CeleryProtocol
+import CeleryWorker
+import OrderedCollections
 
 /// A worker as its events and its own word show it.
-struct WorkerStatus: Sendable, Hashable {
+package struct WorkerStatus: Sendable, Hashable {
     /// `celery@host`.
-    var name: String
+    package var name: String
     /// It was heard of within its heartbeats' limit (`celery/events/state.py`: twice the interval), and did not say goodbye.
-    var isAlive: Bool
+    package var isAlive: Bool
     /// It said goodbye.
-    var isOffline: Bool
+    package var isOffline: Bool
     /// Seconds since 1970, on this machine's clock.
-    var lastHeard: Double
+    package var lastHeard: Double
     /// How far its clock is ahead of ours, seconds.
-    var drift: Double
+    package var drift: Double
     /// Seconds between heartbeats.
-    var frequency: Double
-    var pid: Int?
+    package var frequency: Double
+    package var pid: Int?
     /// `py-celery 5.7.0 Linux`, `chard …`.
-    var software: String?
+    package var software: String?
     /// Running tasks, by its last heartbeat.
-    var active: Int?
+    package var active: Int?
     /// Since it began, by its last heartbeat.
-    var processed: Int?
-    var load: [Double]
+    package var processed: Int?
+    package var load: [Double]
     /// What this monitor has heard of, since the history begins.
-    var counts = EventCounts()
+    package var counts = EventCounts()
     /// When this monitor first heard its current process.
-    var firstHeard = 0.0
+    package var firstHeard = 0.0
     /// Whether it tells of its tasks; nil: not known.
-    var areEventsOn: Bool?
+    package var areEventsOn: Bool?
     /// Tasks that it recently ran without sending events for them.
-    var unreportedTasks = 0
+    package var unreportedTasks = 0
+
+    package init(
+        name: String,
+        isAlive: Bool,
+        isOffline: Bool,
+        lastHeard: Double,
+        drift: Double,
+        frequency: Double,
+        pid: Int? = nil,
+        software: String? = nil,
+        active: Int? = nil,
+        processed: Int? = nil,
+        load: [Double],
+        counts: EventCounts = EventCounts(),
+        firstHeard: Double = 0.0,
+        areEventsOn: Bool? = nil,
+        unreportedTasks: Int = 0
+    ) {
+        (self.name, self.isAlive, self.isOffline, self.lastHeard) = (name, isAlive, isOffline, lastHeard)
+        (self.drift, self.frequency, self.pid, self.software, self.active) = (drift, frequency, pid, software, active)
+        (self.processed, self.load, self.counts, self.firstHeard) = (processed, load, counts, firstHeard)
+        (self.areEventsOn, self.unreportedTasks) = (areEventsOn, unreportedTasks)
+    }
 }
 
 /// How many events of a kind, since the history begins.
-struct EventCounts: Sendable, Hashable {
-    var received = 0
-    var started = 0
-    var succeeded = 0
-    var failed = 0
-    var retried = 0
-    var revoked = 0
-    var rejected = 0
+package struct EventCounts: Sendable, Hashable {
+    package var received = 0
+    package var started = 0
+    package var succeeded = 0
+    package var failed = 0
+    package var retried = 0
+    package var revoked = 0
+    package var rejected = 0
+
+    package init() {}
 }
 
 /// What a worker says when it is asked (`inspect`).
-struct WorkerReport: Sendable {
+package struct WorkerReport: Sendable {
     /// Seconds since 1970.
-    var asked: Double
+    package var asked: Double
     /// Each nil when there was no answer in time.
-    var stats: CeleryMap?
-    var activeQueues: [CeleryValue]?
-    var registered: [CeleryValue]?
-    var scheduled: [CeleryValue]?
-    var active: [CeleryValue]?
-    var reserved: [CeleryValue]?
-    var revoked: [CeleryValue]?
-    var configuration: CeleryMap?
+    package var stats: CeleryMap?
+    package var activeQueues: [CeleryValue]?
+    package var registered: [CeleryValue]?
+    package var scheduled: [CeleryValue]?
+    package var active: [CeleryValue]?
+    package var reserved: [CeleryValue]?
+    package var revoked: [CeleryValue]?
+    package var configuration: CeleryMap?
+
+    package init(asked: Double, activeQueues: [CeleryValue]? = nil) {
+        (self.asked, self.activeQueues) = (asked, activeQueues)
+    }
+}
+
+extension EventCounts {
+    package mutating func add(_ other: EventCounts) {
+        received += other.received
+        started += other.started
+        succeeded += other.succeeded
+        failed += other.failed
+        retried += other.retried
+        revoked += other.revoked
+        rejected += other.rejected
+    }
+}
+
+extension WorkerReport {
+    /// The names of the queues that it consumes; nil when it did not say.
+    package var queueNames: [String]? { activeQueues?.compactMap { $0["name"]?.stringValue } }
+}
+
+/// What of a worker's `stats` pages show; nil where it did not say, or said something else than is usual.
+package struct WorkerStats: Sendable {
+    package var pool: String?
+    package var slots: Int?
+    /// Bytes of its memory at most; `ru_maxrss` is in KiB on Linux.
+    package var memory: Int?
+    package var prefetch: Int?
+    package var uptime: Int?
+
+    package init(_ report: WorkerReport?) {
+        guard let stats = report?.stats else { return }
+        let pool = stats["pool"]
+        self.pool = pool?["implementation"]?.stringValue.map(Self.poolName)
+        slots = pool?["max-concurrency"]?.intValue.flatMap { (0...1_000_000).contains($0) ? $0 : nil }
+        // The queue of process reports has a thousand slots, which no task can use.
+        let reports = stats["chard"]?["slots"]?[QueueCatalogue.processQueue]?.intValue ?? 0
+        if let all = slots, (0..<all).contains(reports) { slots = all - reports }
+        memory = stats["rusage"]?["maxrss"]?.intValue.flatMap { (1...(1 << 40)).contains($0) ? $0 * 1024 : nil }
+        prefetch = stats["prefetch_count"]?.intValue
+        uptime = stats["uptime"]?.intValue
+    }
+
+    /// `prefork` of `celery.concurrency.prefork:TaskPool`.
+    private static func poolName(_ implementation: String) -> String {
+        let module = implementation.split(separator: ":").first ?? ""
+        return String((module.split(separator: ".").last ?? "").prefix(40))
+    }
 }

@@ -2,11 +2,11 @@ import ChardIO
 import Foundation
 
 /// How values are written for people, the same on every page.
-enum Format {
+package enum Format {
     /// A moment for `<time datetime="{{iso}}" title="{{full}}">{{text}}</time>`, by the reader's clock.
     ///
     /// - Parameter now: Seconds since 1970; moments of its day are told without the date.
-    static func time(_ seconds: Double, now: Double = Format.now) -> FormattedTime {
+    package static func time(_ seconds: Double, now: Double = Format.now) -> FormattedTime {
         let bounded = bounded(seconds)
         let zone = ReaderZone.current
         let utc = Parts(bounded)
@@ -27,7 +27,7 @@ enum Format {
     }
 
     /// For `<input type="datetime-local">`, by the reader's clock.
-    static func field(_ seconds: Double) -> String {
+    package static func field(_ seconds: Double) -> String {
         let seconds = bounded(seconds)
         let parts = Parts(bounded(seconds + Double(ReaderZone.current.offset(at: seconds))))
         return "\(parts.date)T\(parts.clock)"
@@ -35,22 +35,22 @@ enum Format {
 
     /// The other is meant wherever both could be.
     @_disfavoredOverload
-    static func time(_ seconds: Double?, now: Double = Format.now) -> FormattedTime? {
+    package static func time(_ seconds: Double?, now: Double = Format.now) -> FormattedTime? {
         seconds.map { time($0, now: now) }
     }
 
     /// Of this machine's clock, seconds since 1970.
-    static var now: Double { WallClock.seconds }
+    package static var now: Double { WallClock.seconds }
 
     /// `12 s ago`, `in 3 min`, `now`.
-    static func ago(_ seconds: Double) -> String {
+    package static func ago(_ seconds: Double) -> String {
         if abs(seconds) < 1 || !seconds.isFinite { return "now" }
         let text = coarse(abs(seconds))
         return seconds > 0 ? "\(text) ago" : "in \(text)"
     }
 
     /// `1.2 ms`, `3.4 s`, `2 h 5 min`, `3 d 4 h`.
-    static func duration(_ seconds: Double) -> String {
+    package static func duration(_ seconds: Double) -> String {
         guard seconds.isFinite else { return "–" }
         if seconds < 0 { return "−" + duration(-seconds) }
         switch seconds {
@@ -63,10 +63,10 @@ enum Format {
     }
 
     @_disfavoredOverload
-    static func duration(_ seconds: Double?) -> String? { seconds.map { duration($0) } }
+    package static func duration(_ seconds: Double?) -> String? { seconds.map { duration($0) } }
 
     /// `12,345`.
-    static func count(_ number: Int) -> String {
+    package static func count(_ number: Int) -> String {
         let digits = String(number.magnitude)
         var text = ""
         for (place, digit) in digits.enumerated() {
@@ -77,7 +77,7 @@ enum Format {
     }
 
     /// Per second: `0/s`, `0.25/s`, `1.2 k/s`.
-    static func rate(_ perSecond: Double) -> String {
+    package static func rate(_ perSecond: Double) -> String {
         guard perSecond.isFinite, perSecond > 0 else { return "0/s" }
         if perSecond < 0.01 { return "<0.01/s" }
         if perSecond < 999.5 { return "\(significant(perSecond))/s" }
@@ -86,7 +86,7 @@ enum Format {
     }
 
     /// `512 B`, `1.4 MiB`.
-    static func bytes(_ number: Int) -> String {
+    package static func bytes(_ number: Int) -> String {
         var value = Double(max(0, number))
         for unit in ["B", "KiB", "MiB", "GiB", "TiB"] {
             if value < 1023.5 || unit == "TiB" { return "\(significant(value)) \(unit)" }
@@ -96,7 +96,7 @@ enum Format {
     }
 
     /// `12.3 %`; a share of 1.
-    static func percent(_ share: Double) -> String {
+    package static func percent(_ share: Double) -> String {
         guard share.isFinite else { return "–" }
         let value = share * 100
         if value > 0, value < 0.1 { return "<0.1 %" }
@@ -104,50 +104,51 @@ enum Format {
     }
 
     /// `1 task`, `2 tasks`; with thousands' commas.
-    static func number(_ count: Int, _ one: String, _ many: String? = nil) -> String {
+    package static func number(_ count: Int, _ one: String, _ many: String? = nil) -> String {
         "\(Format.count(count)) \(count == 1 ? one : many ?? one + "s")"
     }
 
-    /// The class of a badge for a task's state: see style.css.
-    static func stateClass(_ state: String) -> String {
-        switch state {
-        case "PENDING", "RECEIVED", "STARTED", "SUCCESS", "FAILURE", "RETRY", "REVOKED", "REJECTED": state.lowercased()
-        default: "other"
-        }
-    }
-
     /// At most `limit` characters, with an ellipsis where it was cut.
-    static func short(_ text: String, _ limit: Int) -> String {
+    package static func short(_ text: String, _ limit: Int) -> String {
         guard text.utf8.count > limit, text.count > limit else { return text }
         return String(text.prefix(max(1, limit - 1))) + "…"
     }
 
     /// One path component of an address.
-    static func path(_ text: String) -> String {
+    package static func path(_ text: String) -> String {
         text.addingPercentEncoding(withAllowedCharacters: Self.unreserved) ?? ""
     }
 
     /// A query's value.
-    static func query(_ text: String) -> String { path(text) }
+    package static func query(_ text: String) -> String { path(text) }
+
+    /// The body of a form, as `application/x-www-form-urlencoded`.
+    package static func form(_ fields: [(String, String)]) -> String {
+        fields.map { "\(formValue($0.0))=\(formValue($0.1))" }.joined(separator: "&")
+    }
+
+    package static func formValue(_ text: String) -> String {
+        text.addingPercentEncoding(withAllowedCharacters: .alphanumerics.union(unreserved)) ?? ""
+    }
 
     /// `?a=1&b=2`, or nothing.
-    static func query(_ fields: [(key: String, value: String)]) -> String {
+    package static func query(_ fields: [(key: String, value: String)]) -> String {
         fields.isEmpty ? "" : "?" + fields.map { "\(query($0.key))=\(query($0.value))" }.joined(separator: "&")
     }
 }
 
 /// A moment as pages show it.
-struct FormattedTime: Sendable, Hashable {
+package struct FormattedTime: Sendable, Hashable {
     /// For machines, with milliseconds.
-    var iso: String
+    package var iso: String
     /// `21:03:12`, with the day when it is another one.
-    var text: String
+    package var text: String
     /// `2026-11-21 21:03:12.123 UTC`, or with `+01:00`.
-    var full: String
+    package var full: String
     /// As `text`, with milliseconds.
-    var precise: String
+    package var precise: String
     /// `12 s ago`.
-    var ago: String
+    package var ago: String
 }
 
 extension Format {

@@ -1,16 +1,15 @@
 import Foundation
-import Hummingbird
 
 /// Whose time of day a page tells: the reader's, whose browser names its zone in a cookie (monitor/theme.js); else UTC, as in all
 /// APIs.
-struct ReaderZone: Sendable, Hashable {
-    static let utc = ReaderZone(zone: .gmt, name: "UTC")
+package struct ReaderZone: Sendable, Hashable {
+    package static let utc = ReaderZone(zone: .gmt, name: "UTC")
     /// Of the page that is being made.
-    @TaskLocal static var current = utc
+    @TaskLocal package static var current = utc
 
     private let zone: TimeZone
     /// `Europe/Berlin`.
-    let name: String
+    package let name: String
 
     private init(zone: TimeZone, name: String) {
         self.zone = zone
@@ -18,7 +17,7 @@ struct ReaderZone: Sendable, Hashable {
     }
 
     /// - Parameter name: Of the IANA's list; nil for any other text.
-    init?(_ name: String) {
+    package init?(_ name: String) {
         let isName =
             name.utf8.count <= 64
             && name.utf8.allSatisfy { byte in
@@ -34,17 +33,15 @@ struct ReaderZone: Sendable, Hashable {
         self = ["UTC", "Etc/UTC", "GMT"].contains(name) ? .utc : ReaderZone(zone: zone, name: name)
     }
 
-    init(_ request: Request) { self = request.cookies["chard_zone"].flatMap { ReaderZone($0.value) } ?? .utc }
-
-    var isUTC: Bool { self == .utc }
+    package var isUTC: Bool { self == .utc }
 
     /// Seconds ahead of UTC.
-    func offset(at seconds: Double) -> Int {
+    package func offset(at seconds: Double) -> Int {
         isUTC ? 0 : zone.secondsFromGMT(for: Date(timeIntervalSince1970: seconds))
     }
 
     /// `UTC`, or `+02:00`.
-    func suffix(at seconds: Double) -> String {
+    package func suffix(at seconds: Double) -> String {
         guard !isUTC else { return "UTC" }
         let minutes = offset(at: seconds) / 60
         let (hour, minute) = (abs(minutes) / 60, abs(minutes) % 60)
@@ -53,7 +50,7 @@ struct ReaderZone: Sendable, Hashable {
 
     /// `2026-11-21T20:00`, also without hours or with seconds, in this zone, or in the one that its end names (`Z`, `+02:00`); or
     /// seconds since 1970.
-    func moment(_ text: String) -> Double? {
+    package func moment(_ text: String) -> Double? {
         if let seconds = Double(text) { return seconds.isFinite ? seconds : nil }
         let pattern =
             /(\d{4})-(\d{1,2})-(\d{1,2})(?:[T ](\d{1,2})(?::(\d{2})(?::(\d{2})(?:\.\d+)?)?)?)?(Z|[+-]\d{2}:?\d{2})?/

@@ -3,35 +3,37 @@ import ChardAMQP
 import ChardHTTP
 
 /// What the broker says of itself, at a moment.
-struct BrokerPicture: Sendable {
+package struct BrokerPicture: Sendable {
     /// Seconds since 1970; 0: never asked successfully.
-    var time = 0.0
+    package var time = 0.0
     /// Why the newest figures are missing or few, in words for a person.
-    var problem: String?
+    package var problem: String?
     /// What to do about it.
-    var advice: String?
+    package var advice: String?
     /// Only depths and consumers of the queues are known, from AMQP.
-    var isPartial = false
-    var version: String?
-    var erlangVersion: String?
-    var clusterName: String?
+    package var isPartial = false
+    package var version: String?
+    package var erlangVersion: String?
+    package var clusterName: String?
     /// In the whole cluster.
-    var connections: Int?
-    var channels: Int?
-    var nodes: [RabbitMQManagement.Node] = []
+    package var connections: Int?
+    package var channels: Int?
+    package var nodes: [RabbitMQManagement.Node] = []
     /// Why they are not told, e.g. to a user without the tag `monitoring`.
-    var nodesProblem: String?
+    package var nodesProblem: String?
     /// In force: memory, disk.
-    var alarms: [String] = []
-    var queues: [QueuePicture] = []
-    var stuckDelays: [StuckDelays.Queue] = []
+    package var alarms: [String] = []
+    package var queues: [QueuePicture] = []
+    package var stuckDelays: [StuckDelays.Queue] = []
     /// Names of those that have come since the monitor began, in the last ten minutes.
-    var newQueues: Set<String> = []
+    package var newQueues: Set<String> = []
 
-    func queue(_ name: String) -> QueuePicture? { queues.first { $0.name == name } }
+    package init() {}
+
+    package func queue(_ name: String) -> QueuePicture? { queues.first { $0.name == name } }
 
     /// How many queues of tasks a node leads, and of how many it has a copy or the only one.
-    func queues(on node: String) -> (led: Int, held: Int) {
+    package func queues(on node: String) -> (led: Int, held: Int) {
         let shown = queues.filter { !QueueNaming.isInternal($0.name) }
         return (
             shown.count { $0.leader == node },
@@ -44,7 +46,7 @@ struct BrokerPicture: Sendable {
     ///
     /// Tasks that are to be tried again go such a way too: they wait in a queue that nobody consumes, and are sent back
     /// when their time is over. Where they come back to is a queue of tasks, also while none of its workers is there.
-    mutating func findDeadLetters() {
+    package mutating func findDeadLetters() {
         let sources = queues.filter { !QueueNaming.isInternal($0.name) }
         let returns = Set(sources.filter(\.isWaitingRoom).compactMap(\.deadLetterTarget))
         let targets = Set(sources.compactMap(\.deadLetterTarget)).subtracting(returns)
@@ -56,57 +58,57 @@ struct BrokerPicture: Sendable {
     }
 }
 
-struct QueuePicture: Sendable, Hashable {
-    var name: String
+package struct QueuePicture: Sendable, Hashable {
+    package var name: String
     /// classic, quorum or stream.
-    var type: String
+    package var type: String
     /// running, idle, down, …
-    var state: String?
-    var ready = 0
-    var unacknowledged = 0
-    var consumers = 0
+    package var state: String?
+    package var ready = 0
+    package var unacknowledged = 0
+    package var consumers = 0
     /// Messages per second.
-    var published = 0.0
-    var delivered = 0.0
-    var acknowledged = 0.0
+    package var published = 0.0
+    package var delivered = 0.0
+    package var acknowledged = 0.0
     /// Seconds since 1970 at which the message at its head was published; nil: empty, or nobody told.
-    var oldest: Double?
+    package var oldest: Double?
     /// Its messages carry no time: the one at the head has waited since `oldest` at least, by `QueueAges`.
-    var oldestIsAtLeast = false
-    var leader: String?
+    package var oldestIsAtLeast = false
+    package var leader: String?
     /// Mirrors or quorum members, the leader among them; empty where there is one broker.
-    var members: [String] = []
+    package var members: [String] = []
     /// Those that are in step.
-    var synchronized: [String] = []
-    var policy: String?
+    package var synchronized: [String] = []
+    package var policy: String?
     /// Bytes of its messages, where told.
-    var bytes: Int?
+    package var bytes: Int?
     /// Whether Chard's settings name it, so that it has a priority and routes.
-    var isConfigured = false
-    var priority: Int?
+    package var isConfigured = false
+    package var priority: Int?
     /// An operator has taken its consumers away.
-    var isPaused = false
+    package var isPaused = false
     /// Another queue's settings send dead letters to it, and there they stay: see `BrokerPicture.findDeadLetters`.
     var isDeadLetterTarget = false
-    var isDurable = true
-    var isExclusive = false
-    var arguments: [Argument] = []
+    package var isDurable = true
+    package var isExclusive = false
+    package var arguments: [Argument] = []
     /// What its policies set.
-    var effectivePolicy: [Argument] = []
+    package var effectivePolicy: [Argument] = []
 
-    struct Argument: Sendable, Hashable {
-        var name: String
-        var value: String
+    package struct Argument: Sendable, Hashable {
+        package var name: String
+        package var value: String
     }
 
     /// Members that are down or behind.
-    var missing: [String] { members.filter { !synchronized.contains($0) } }
+    package var missing: [String] { members.filter { !synchronized.contains($0) } }
 
     /// Whether it can go on: a quorum queue needs more than half of its members, a mirrored one its leader.
-    var hasMajority: Bool { type != "quorum" || synchronized.count * 2 > members.count }
+    package var hasMajority: Bool { type != "quorum" || synchronized.count * 2 > members.count }
 
     /// Whether it holds messages that could not be run.
-    var isDeadLetters: Bool { isDeadLetterTarget || QueueNaming.isDeadLetter(name) }
+    package var isDeadLetters: Bool { isDeadLetterTarget || QueueNaming.isDeadLetter(name) }
 
     /// The queue that the broker sends its dead letters to, where that is told without looking at bindings.
     var deadLetterTarget: String? {
@@ -124,7 +126,7 @@ struct QueuePicture: Sendable, Hashable {
     }
 
     /// After how many failed deliveries the broker drops a message or dead-letters it; nil: never.
-    func deliveryLimit(brokerVersion: RabbitMQVersion?) -> Int? {
+    package func deliveryLimit(brokerVersion: RabbitMQVersion?) -> Int? {
         guard type == "quorum" else { return nil }
         let named = (effectivePolicy + arguments).filter { ["delivery-limit", "x-delivery-limit"].contains($0.name) }
         let limits = named.compactMap { Int($0.value) }
@@ -139,7 +141,7 @@ extension QueuePicture {
     /// The broker may tell any number; sums of such must not overflow.
     private static func count(_ number: Int?) -> Int { min(max(number ?? 0, 0), 1 << 48) }
 
-    init(_ queue: RabbitMQManagement.Queue) {
+    package init(_ queue: RabbitMQManagement.Queue) {
         name = queue.name
         type = queue.type ?? "classic"
         state = queue.state
@@ -166,7 +168,7 @@ extension QueuePicture {
     }
 
     /// What AMQP tells, and of what was known before only the settings: they do not change while a queue lives.
-    init(_ status: AMQPQueueStatus, known: QueuePicture?) {
+    package init(_ status: AMQPQueueStatus, known: QueuePicture?) {
         name = status.name
         type = known?.type ?? "classic"
         ready = status.messages
@@ -180,7 +182,7 @@ extension QueuePicture {
 
 extension RabbitMQManagement.Node {
     /// The alarms that stop publishers.
-    var alarmTexts: [String] {
+    package var alarmTexts: [String] {
         (memoryAlarm == true ? ["\(name) is low on memory"] : [])
             + (diskAlarm == true ? ["\(name) is low on disk space"] : [])
     }

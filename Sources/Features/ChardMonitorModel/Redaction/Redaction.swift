@@ -8,31 +8,38 @@ import OrderedCollections
 /// any depth and inside strings too, `password=x`, `Authorization: Bearer x`, `('token', 'x')`, `--password x`, and
 /// `scheme://user:password@host`. A text that was cut inside a value loses all from there on. Positional arguments have
 /// no names, so nothing protects them.
-struct Redaction: Sendable {
+package struct Redaction: Sendable {
     /// What stands where a value was.
-    static let mark = "***"
+    package static let mark = "***"
+    /// Not `*token*`, which would hide how many tokens a model has used; not `*ssn*`, which is in `className`.
+    package static let usualSecrets = [
+        "*password*", "*passwd*", "*passphrase*", "pwd", "*_pwd", "*secret*", "*token", "*token_value", "*api_key*",
+        "*apikey*", "*authorization*", "*credential*", "*private_key*", "*privatekey*", "*access_key*", "*accesskey*",
+        "*cookie*", "sessionid", "*session_id", "jwt", "*_jwt", "*card_number*", "*cardnumber*", "cvv", "*_cvv", "cvc",
+        "*_cvc", "ssn", "*_ssn", "ssn_*",
+    ]
 
     private let patterns: [NamePattern]
     /// Removed wherever they appear, also without a name.
     private var values = SecretValues()
 
     /// - Parameter patterns: Names, `*` for any characters. None: nothing is taken out.
-    init(_ patterns: [String]) { self.patterns = patterns.map(NamePattern.init) }
+    package init(_ patterns: [String]) { self.patterns = patterns.map(NamePattern.init) }
 
-    func isSecret(_ name: some Sequence<UInt8>) -> Bool {
+    package func isSecret(_ name: some Sequence<UInt8>) -> Bool {
         let normal = NamePattern.normal(name)
         return patterns.contains { $0.matches(normal) }
     }
 
     /// The text without secrets; in time proportional to its length, whatever it holds.
-    func text(_ text: String) -> String {
+    package func text(_ text: String) -> String {
         guard !patterns.isEmpty else { return text }
         var scanner = RedactionScanner(Array(text.utf8), self)
         return values.removed(from: scanner.run())
     }
 
     /// The text without secrets, and the secrets. nil: it has none.
-    func split(_ text: String) -> (shown: String, secrets: SecretValues)? {
+    package func split(_ text: String) -> (shown: String, secrets: SecretValues)? {
         guard !patterns.isEmpty else { return nil }
         let bytes = Array(text.utf8)
         var scanner = RedactionScanner(bytes, self)
@@ -41,29 +48,29 @@ struct Redaction: Sendable {
     }
 
     /// Also removes these values.
-    func hiding(_ secrets: SecretValues?) -> Redaction {
+    package func hiding(_ secrets: SecretValues?) -> Redaction {
         var copy = self
         if let secrets { copy.values.add(secrets) }
         return copy
     }
 
     /// Also removes the values of the secrets among these arguments.
-    func hidingSecrets(args: CeleryValue, kwargs: CeleryValue) -> Redaction {
+    package func hidingSecrets(args: CeleryValue, kwargs: CeleryValue) -> Redaction {
         hiding(split(PythonRepr.full(.array([args, kwargs])))?.secrets)
     }
 
     /// Whether the task has redacted arguments whose values are unknown here, for example after a restart.
-    func lacksSecrets(of task: TaskRecord) -> Bool {
+    package func lacksSecrets(of task: TaskRecord) -> Bool {
         isEnabled && !hidesValues && [task.args, task.kwargs].contains { $0?.contains(Self.mark) == true }
     }
 
-    var isEnabled: Bool { !patterns.isEmpty }
+    package var isEnabled: Bool { !patterns.isEmpty }
     private var hidesValues: Bool { !values.isEmpty }
 
-    func text(_ text: String?) -> String? { text.map { self.text($0) } }
+    package func text(_ text: String?) -> String? { text.map { self.text($0) } }
 
     /// The value without secrets, in maps and texts at any depth.
-    func value(_ value: CeleryValue) -> CeleryValue { patterns.isEmpty ? value : self.value(value, depth: 0) }
+    package func value(_ value: CeleryValue) -> CeleryValue { patterns.isEmpty ? value : self.value(value, depth: 0) }
 
     /// Deeper than this nothing is shown.
     private static let maxDepth = 100

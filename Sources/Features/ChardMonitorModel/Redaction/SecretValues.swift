@@ -1,7 +1,7 @@
 import Foundation
 
 /// The values of one task's secret arguments, in the spellings in which its output may repeat them.
-struct SecretValues: Sendable {
+package struct SecretValues: Sendable {
     /// Shorter values would match ordinary text.
     private static let shortest = 4
     /// Both bound the time of a search. Of a longer value, only the beginning is removed.
@@ -21,15 +21,15 @@ struct SecretValues: Sendable {
         }
     }
 
-    var isEmpty: Bool { values.isEmpty }
+    package var isEmpty: Bool { values.isEmpty }
     /// Approximate bytes of memory.
-    var size: Int { values.reduce(0) { $0 + $1.count + 48 } }
+    package var size: Int { values.reduce(0) { $0 + $1.count + 48 } }
 
-    mutating func add(_ other: SecretValues) {
+    package mutating func add(_ other: SecretValues) {
         for value in other.values { insert(value) }
     }
 
-    func removed(from text: String) -> String {
+    package func removed(from text: String) -> String {
         guard !values.isEmpty else { return text }
         var (text, output) = (text, [UInt8]())
         text.withUTF8 { bytes in

@@ -3,23 +3,23 @@ import Foundation
 import OrderedCollections
 
 /// One event of a task, as it came, with what a record takes from it; nil for what is no event of a task.
-struct TaskEventReading {
-    let id: String
+package struct TaskEventReading {
+    package let id: String
     /// Behind `task-`.
-    let subject: String
+    package let subject: String
     /// Seconds since 1970, by the sender's clock; ours where that can't be.
-    let timestamp: Double
-    let hostname: String?
-    var fields: CeleryMap
+    package let timestamp: Double
+    package let hostname: String?
+    package var fields: CeleryMap
 
     /// A field of events that the monitor derives from the result backend.
-    static let storedMark = "chard_stored"
+    package static let storedMark = "chard_stored"
 
-    var type: String { "task-\(subject)" }
-    var isSent: Bool { subject == "sent" }
+    package var type: String { "task-\(subject)" }
+    package var isSent: Bool { subject == "sent" }
 
     /// `celery/events/state.py` TASK_EVENT_TO_STATE; any other event is a state of its own.
-    var state: String { Self.states[subject] ?? subject.uppercased() }
+    package var state: String { Self.states[subject] ?? subject.uppercased() }
 
     private static let states = [
         "sent": "PENDING", "received": "RECEIVED", "started": "STARTED", "failed": "FAILURE", "retried": "RETRY",
@@ -27,7 +27,7 @@ struct TaskEventReading {
     ]
 
     /// - Parameter now: By this machine's clock.
-    init?(_ event: CeleryMap, now: Double) {
+    package init?(_ event: CeleryMap, now: Double) {
         guard let type = event["type"]?.stringValue, type.hasPrefix("task-"), type.utf8.count <= 64,
             let id = event["uuid"]?.stringValue, !id.isEmpty, id.utf8.count <= 255
         else { return nil }
@@ -38,26 +38,26 @@ struct TaskEventReading {
         fields = event
     }
 
-    func text(_ key: String, to limit: Int = 255) -> String? {
+    package func text(_ key: String, to limit: Int = 255) -> String? {
         guard let value = fields[key], !value.isNull else { return nil }
         return Self.cut(value.stringValue ?? PythonRepr.repr(value), to: limit)
     }
 
-    func integer(_ key: String) -> Int? { fields[key]?.intValue }
+    package func integer(_ key: String) -> Int? { fields[key]?.intValue }
 
-    func seconds(_ key: String) -> Double? {
+    package func seconds(_ key: String) -> Double? {
         guard let value = fields[key]?.doubleValue, value.isFinite, value >= 0, value < 1e10 else { return nil }
         return value
     }
 
     /// A clock that is a day ahead is wrong; what it says would stand above everything for ever.
-    static func time(_ value: CeleryValue?, now: Double) -> Double {
+    package static func time(_ value: CeleryValue?, now: Double) -> Double {
         guard let time = value?.doubleValue, time.isFinite, time > 0, time < now + 86_400 else { return now }
         return time
     }
 
     /// Cut between two characters, with a mark, and without the NUL that would end it for SQLite.
-    static func cut(_ text: String, to limit: Int) -> String {
+    package static func cut(_ text: String, to limit: Int) -> String {
         let text = text.utf8.contains(0) ? text.replacing("\0", with: "\u{FFFD}") : text
         guard text.utf8.count > limit else { return text }
         var end = text.utf8.index(text.utf8.startIndex, offsetBy: max(0, limit - 3))

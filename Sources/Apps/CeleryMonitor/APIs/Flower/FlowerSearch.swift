@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardMonitorModel
 import OrderedCollections
 
 /// Flower's search language (`flower/utils/search.py`): words, `"quoted phrases"`, `name:`, `state:`, `worker:`, `args:`,

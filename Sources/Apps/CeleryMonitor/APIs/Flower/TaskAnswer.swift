@@ -1,5 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardMonitorModel
 import OrderedCollections
 
 /// The answers about results (`flower/api/tasks.py`).

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardMonitorModel
 import OrderedCollections
 
 extension TaskRecord {

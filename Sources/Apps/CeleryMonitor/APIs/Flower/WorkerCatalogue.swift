@@ -1,5 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardMonitorModel
 import OrderedCollections
 
 /// The tasks and the settings of all workers, which Flower's API shows of all at once, and which change seldom.

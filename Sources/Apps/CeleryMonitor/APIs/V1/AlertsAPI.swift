@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardAlerts
 import HTTPTypes
 import OrderedCollections
 
@@ -20,15 +21,5 @@ enum AlertsAPI: API {
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
         .json(["alerts": .array(monitor.alerts.firing.map { .map($0.map) })])
-    }
-}
-
-extension FiringAlert {
-    var map: CeleryMap {
-        [
-            "rule": .string(rule), "subject": .string(subject), "severity": .string("\(severity)"),
-            "text": .string(text), "advice": .string(advice), "since": .double(since),
-            "is_acknowledged": .bool(isAcknowledged),
-        ]
     }
 }

@@ -1,5 +1,7 @@
 import CeleryProtocol
+import ChardHistory
 import ChardIO
+import ChardMonitorModel
 import HTTPTypes
 import OrderedCollections
 

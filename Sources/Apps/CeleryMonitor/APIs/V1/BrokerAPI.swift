@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardHTTP
+import ChardMonitorModel
 import HTTPTypes
 import OrderedCollections
 

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardMonitorModel
 import ChardWeb
 import HTTPTypes
 import NIOCore

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardAlerts
 import HTTPTypes
 import OrderedCollections
 

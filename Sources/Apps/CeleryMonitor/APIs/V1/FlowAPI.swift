@@ -1,5 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardMonitorModel
 import HTTPTypes
 
 /// `GET /api/v1/flow`: what is paused, which rules were set, and who waits for a turn.

@@ -1,5 +1,8 @@
 import CeleryProtocol
+import ChardAlerts
+import ChardHistory
 import ChardIO
+import ChardMonitorModel
 import HTTPTypes
 import OrderedCollections
 

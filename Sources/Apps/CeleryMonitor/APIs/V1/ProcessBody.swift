@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardMonitorModel
 import OrderedCollections
 
 /// The JSON object that is posted to a process endpoint. Unknown fields are rejected, and null means absent.

@@ -1,6 +1,7 @@
 import CeleryProtocol
 import CeleryWorker
 import ChardDurableProcesses
+import ChardMonitorModel
 import HTTPTypes
 import OrderedCollections
 import ProcessEngine

@@ -1,6 +1,7 @@
 import CeleryProtocol
 import CeleryWorker
 import ChardHTTP
+import ChardMonitorModel
 import HTTPTypes
 import OrderedCollections
 

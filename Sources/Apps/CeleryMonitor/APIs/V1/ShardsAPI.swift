@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardHistory
 import HTTPTypes
 import OrderedCollections
 

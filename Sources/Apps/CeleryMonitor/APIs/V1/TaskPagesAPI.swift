@@ -1,4 +1,6 @@
 import CeleryProtocol
+import ChardHistory
+import ChardMonitorModel
 import HTTPTypes
 import OrderedCollections
 

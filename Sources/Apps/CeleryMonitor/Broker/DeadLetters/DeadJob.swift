@@ -2,6 +2,7 @@ import CeleryProtocol
 import ChardAMQP
 import ChardClient
 import ChardIO
+import ChardMonitorModel
 import OrderedCollections
 import Synchronization
 

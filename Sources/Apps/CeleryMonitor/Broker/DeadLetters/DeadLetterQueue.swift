@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardAMQP
+import ChardMonitorModel
 import ProcessEngine
 
 /// What the command line does with a queue of dead letters; each call has a connection of its own.

@@ -1,6 +1,8 @@
 import CeleryWorker
 import ChardAMQP
+import ChardHistory
 import ChardIO
+import ChardMonitorModel
 import Logging
 import Synchronization
 

@@ -3,6 +3,7 @@ import ChardAMQP
 import ChardClient
 import ChardCompression
 import ChardIO
+import ChardMonitorModel
 import Foundation
 import OrderedCollections
 

@@ -1,3 +1,5 @@
+import ChardMonitorModel
+
 extension DeadOrder.Selection {
     /// `key` names one, `group` a group; neither: all.
     init(_ form: ActionForm) {

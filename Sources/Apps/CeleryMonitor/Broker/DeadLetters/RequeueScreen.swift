@@ -1,4 +1,6 @@
+import ChardHistory
 import ChardIO
+import ChardMonitorModel
 import ProcessEngine
 
 /// Keeps a requeue from running a task a second time.

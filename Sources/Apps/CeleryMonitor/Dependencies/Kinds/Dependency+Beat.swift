@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardAlerts
 
 extension Dependency {
     /// `chard beat`, if any periodic task is enabled: whether one leads, and whether it sends on time.

@@ -1,6 +1,8 @@
 import CeleryWorker
 import ChardAMQP
+import ChardAlerts
 import ChardHTTP
+import ChardMonitorModel
 import Synchronization
 
 extension Dependency {

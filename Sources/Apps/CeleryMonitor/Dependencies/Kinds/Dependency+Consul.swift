@@ -1,3 +1,6 @@
+import ChardAlerts
+import ChardMonitorModel
+
 extension Dependency {
     /// Consul, as `ServicesWatch` last saw it. `FindingRules` reports its problems in detail.
     static func consul(_ monitor: Monitor) -> Dependency? {

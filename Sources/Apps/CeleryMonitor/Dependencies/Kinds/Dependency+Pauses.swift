@@ -1,4 +1,6 @@
 import CeleryWorker
+import ChardAlerts
+import ChardMonitorModel
 
 extension Dependency {
     /// Pauses of queues and tasks. `FindingRules.pauses` reports each of them.

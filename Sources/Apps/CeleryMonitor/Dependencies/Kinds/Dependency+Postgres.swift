@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardAlerts
 import ChardPostgres
 import Logging
 import ProcessEngine

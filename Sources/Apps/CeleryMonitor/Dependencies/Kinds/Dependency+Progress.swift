@@ -1,3 +1,6 @@
+import ChardAlerts
+import ChardHistory
+import ChardMonitorModel
 import Synchronization
 
 extension Dependency {

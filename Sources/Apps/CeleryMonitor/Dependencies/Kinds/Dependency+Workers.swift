@@ -1,3 +1,6 @@
+import ChardAlerts
+import ChardMonitorModel
+
 extension Dependency {
     /// The workers, by their heartbeats. `FindingRules` and `Verdict` report their problems in detail.
     static func workers(_ monitor: Monitor) -> Dependency {
@@ -23,4 +26,13 @@ extension WorkerStatus {
         let silence = now - lastHeard
         return !isAlive && !isOffline && frequency > 0 && silence > 2 * frequency + 4 && silence < WorkerLostRule.memory
     }
+}
+
+extension Monitor {
+    var busySoloWorkers: Set<String> {
+        SilentWorkers(workers: fleet.workers, reports: inspector.known, broker: broker.picture).busy
+    }
+
+    /// Whether heartbeats cannot reach the monitor, so that silence says nothing about a worker.
+    var cannotHearWorkers: Bool { fleet.deafness != nil || dependencies.isDown(.broker) }
 }

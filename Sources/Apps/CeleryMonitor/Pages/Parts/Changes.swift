@@ -1,3 +1,6 @@
+import ChardHistory
+import ChardMonitorModel
+
 /// What was changed in the time of a page's charts, for the partial `changes.html`: a list, and marks on the charts.
 struct Changes: Sendable {
     struct Line: Sendable {

@@ -1,3 +1,5 @@
+import ChardHistory
+import ChardMonitorModel
 import Foundation
 
 /// A chart for the partial `chart.html`: drawn by monitor/charts.js, a table for readers without scripts.

@@ -1,3 +1,6 @@
+import ChardHistory
+import ChardMonitorModel
+
 /// The part of a time range for which the history has data, in steps that are fine enough to show it.
 struct ChartWindow: Sendable, Hashable {
     /// Seconds since 1970.

@@ -1,3 +1,5 @@
+import ChardMonitorModel
+
 /// Dead letters of one cause as a row.
 struct DeadGroupRow: Sendable {
     var fingerprint: String

@@ -1,3 +1,6 @@
+import ChardHistory
+import ChardMonitorModel
+
 /// A decision of the autoscaler, as a row of a table.
 struct DecisionRow: Sendable {
     var decisionKey: String

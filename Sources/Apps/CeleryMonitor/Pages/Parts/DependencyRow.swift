@@ -1,3 +1,6 @@
+import ChardAlerts
+import ChardMonitorModel
+
 /// A dependency in the Overview's strip and on the Dependencies page.
 struct DependencyRow: Sendable {
     var dependencyID: String

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardMonitorModel
 import OrderedCollections
 
 /// A card of names and values: the partial `facts.html`.

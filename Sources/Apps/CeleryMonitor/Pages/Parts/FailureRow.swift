@@ -1,3 +1,6 @@
+import ChardHistory
+import ChardMonitorModel
+
 /// Failures of one task with one kind of exception, for the partial `failure.html`.
 struct FailureRow: Sendable {
     var key: String
@@ -14,7 +17,7 @@ struct FailureRow: Sendable {
     /// The search for all of them, for the form.
     var query: String
 
-    /// - Parameter span: A key of `TaskSearch.spans`: how far back they were looked for.
+    /// - Parameter span: The raw value of a `TimeRange`: how far back they were looked for.
     init(_ group: FailureGroup, span: String, now: Double) {
         var fields = [(key: "state", value: "FAILURE")]
         if !group.name.isEmpty { fields.append(("name", group.name)) }

@@ -1,3 +1,5 @@
+import ChardAlerts
+
 /// What is not as it should be, and what to do: the partial `findings.html`.
 struct FindingRow: Sendable {
     /// A class of style.css.

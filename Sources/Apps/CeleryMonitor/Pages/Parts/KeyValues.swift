@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardMonitorModel
 import OrderedCollections
 
 /// Arguments, an input or a result as key-value pairs, for the partial `values.html`. Callers redact first.

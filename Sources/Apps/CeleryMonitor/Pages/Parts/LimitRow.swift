@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardMonitorModel
 import OrderedCollections
 
 /// A task with its limits, for the partial `limits.html`: of one worker, or of all.

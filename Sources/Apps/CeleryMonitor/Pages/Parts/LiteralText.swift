@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardMonitorModel
 import Foundation
 
 /// The structure of a Python repr or a JSON text, for display.

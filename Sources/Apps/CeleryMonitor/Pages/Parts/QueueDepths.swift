@@ -1,3 +1,6 @@
+import ChardHistory
+import ChardMonitorModel
+
 /// The depths of queues over a span of time, for lines and charts.
 struct QueueDepths: Sendable {
     let times: [Double]

@@ -1,3 +1,5 @@
+import ChardMonitorModel
+
 /// A queue as a row of a table, or at the head of its page.
 struct QueueRow: Sendable {
     var name: String

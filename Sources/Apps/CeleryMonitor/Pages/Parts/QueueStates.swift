@@ -1,4 +1,6 @@
 import CeleryWorker
+import ChardHistory
+import ChardMonitorModel
 
 /// The tasks of each queue by phase. The broker counts those that wait, and the history counts the others.
 struct QueueStates: Sendable {

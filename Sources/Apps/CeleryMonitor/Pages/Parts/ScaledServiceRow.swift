@@ -1,3 +1,5 @@
+import ChardMonitorModel
+
 /// A service that the autoscaler looks after, as a row of a table.
 struct ScaledServiceRow: Sendable {
     struct Measure: Sendable {

@@ -1,3 +1,5 @@
+import ChardMonitorModel
+
 /// When a service gets more or fewer replicas, as a row of a table.
 struct ScalingRuleRow: Sendable {
     var ruledService: String

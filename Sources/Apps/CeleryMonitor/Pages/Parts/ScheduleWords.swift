@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardMonitorModel
 
 /// A schedule as a person says it: `every Monday at 04:00`.
 enum ScheduleWords {

@@ -1,5 +1,6 @@
 import ChardHTTP
 import ChardIO
+import ChardMonitorModel
 
 /// A service and its instances, as rows of one table.
 struct ServiceGroup: Sendable {

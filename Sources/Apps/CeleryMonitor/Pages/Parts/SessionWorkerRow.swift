@@ -1,5 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardMonitorModel
 import OrderedCollections
 
 /// One worker's session cache, from its reply to `inspect stats`.

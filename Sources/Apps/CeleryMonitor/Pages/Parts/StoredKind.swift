@@ -1,4 +1,6 @@
 import CeleryWorker
+import ChardAlerts
+import ChardMonitorModel
 import ChardRedis
 
 /// The kinds of documents on the Sessions page.

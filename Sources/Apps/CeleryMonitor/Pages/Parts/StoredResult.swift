@@ -1,5 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardMonitorModel
 import OrderedCollections
 
 /// What the result store keeps of a task, beside what its events told.

@@ -1,5 +1,7 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardHistory
+import ChardMonitorModel
 
 /// A task as a row of a table.
 struct TaskLine: Sendable {

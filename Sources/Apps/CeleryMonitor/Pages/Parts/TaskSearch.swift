@@ -1,3 +1,5 @@
+import ChardHistory
+import ChardMonitorModel
 import Foundation
 
 /// A search for tasks as the address carries it: `/tasks?state=FAILURE&name=images.*&since=1h`.
@@ -49,11 +51,6 @@ struct TaskSearch: Sendable {
     }
 
     static let states = ["PENDING", "RECEIVED", "STARTED", "SUCCESS", "FAILURE", "RETRY", "REVOKED", "REJECTED"]
-    /// Text and value of `since`, seconds.
-    static let spans: [(key: String, text: String, length: Double)] = [
-        ("15m", "last 15 minutes", 900), ("1h", "last hour", 3600), ("6h", "last 6 hours", 21_600), ("24h", "last 24 hours", 86_400),
-        ("7d", "last 7 days", 604_800),
-    ]
     /// How long a field may be.
     private static let longest = 1000
 
@@ -143,7 +140,7 @@ struct TaskSearch: Sendable {
         (filter.text, filter.name, filter.id) = (fields["q"], fields["name"], fields["id"])
         (filter.worker, filter.queue) = (fields["worker"], fields["queue"])
         (filter.tenant, filter.root) = (fields["tenant"], fields["root"])
-        if let span = Self.spans.first(where: { $0.key == fields["since"] }) { filter.from = now - span.length }
+        if let span = fields["since"].flatMap(TimeRange.init(rawValue:)) { filter.from = now - span.length }
         if let text = fields["from"] { filter.from = try Self.moment(text, "from") }
         if let text = fields["to"] { filter.to = try Self.moment(text, "to") }
         if let text = fields["runtime"] {

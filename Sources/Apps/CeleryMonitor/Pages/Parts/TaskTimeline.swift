@@ -1,3 +1,5 @@
+import ChardMonitorModel
+
 /// What happened to a task, as a line of its timeline.
 struct MomentLine: Sendable {
     var momentName: String

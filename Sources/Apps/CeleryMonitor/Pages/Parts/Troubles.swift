@@ -1,3 +1,6 @@
+import ChardAlerts
+import ChardMonitorModel
+
 /// What needs attention, one line for each cause: the most severe first, then root causes, then the newest. Pure.
 struct Troubles: Sendable {
     /// Something that is wrong, by what was found, by an alert, or by both.

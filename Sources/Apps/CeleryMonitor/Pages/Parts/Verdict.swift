@@ -1,3 +1,6 @@
+import ChardAlerts
+import ChardMonitorModel
+
 /// The Overview's headline: the root cause, its fix, its effects, and any other problems.
 struct Verdict: Sendable {
     struct Line: Sendable {

@@ -1,5 +1,7 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardHistory
+import ChardMonitorModel
 import OrderedCollections
 
 /// A worker as a row of a table.
@@ -96,34 +98,5 @@ struct WorkerLine: Sendable {
         let hundredths = Int(min(max(value * 100, 0), 1e9).rounded())
         let rest = hundredths % 100
         return "\(hundredths / 100).\(rest < 10 ? "0" : "")\(rest)"
-    }
-}
-
-/// What of a worker's `stats` pages show; nil where it did not say, or said something else than is usual.
-struct WorkerStats: Sendable {
-    var pool: String?
-    var slots: Int?
-    /// Bytes of its memory at most; `ru_maxrss` is in KiB on Linux.
-    var memory: Int?
-    var prefetch: Int?
-    var uptime: Int?
-
-    init(_ report: WorkerReport?) {
-        guard let stats = report?.stats else { return }
-        let pool = stats["pool"]
-        self.pool = pool?["implementation"]?.stringValue.map(Self.poolName)
-        slots = pool?["max-concurrency"]?.intValue.flatMap { (0...1_000_000).contains($0) ? $0 : nil }
-        // The queue of process reports has a thousand slots, which no task can use.
-        let reports = stats["chard"]?["slots"]?[QueueCatalogue.processQueue]?.intValue ?? 0
-        if let all = slots, (0..<all).contains(reports) { slots = all - reports }
-        memory = stats["rusage"]?["maxrss"]?.intValue.flatMap { (1...(1 << 40)).contains($0) ? $0 * 1024 : nil }
-        prefetch = stats["prefetch_count"]?.intValue
-        uptime = stats["uptime"]?.intValue
-    }
-
-    /// `prefork` of `celery.concurrency.prefork:TaskPool`.
-    private static func poolName(_ implementation: String) -> String {
-        let module = implementation.split(separator: ":").first ?? ""
-        return String((module.split(separator: ".").last ?? "").prefix(40))
     }
 }

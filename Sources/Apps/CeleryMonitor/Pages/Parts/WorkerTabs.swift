@@ -1,4 +1,7 @@
 import CeleryProtocol
+import ChardAlerts
+import ChardHistory
+import ChardMonitorModel
 import OrderedCollections
 
 /// What a worker did: its charts.

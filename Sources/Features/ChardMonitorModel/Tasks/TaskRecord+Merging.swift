@@ -22,7 +22,7 @@ extension TaskRecord {
     ]
 
     /// What the columns of a record tell of its past.
-    var ownMoments: [TaskMoment] {
+    package var ownMoments: [TaskMoment] {
         Self.times.compactMap { subject, path in
             self[keyPath: path].map {
                 TaskMoment(
@@ -36,25 +36,25 @@ extension TaskRecord {
     }
 
     /// An event's mark on a record.
-    struct Change {
+    package struct Change {
         /// Nothing: the event was here before.
-        var isRepeated = false
+        package var isRepeated = false
         /// What the columns can't hold.
-        var moments: [TaskMoment] = []
+        package var moments: [TaskMoment] = []
     }
 
-    init(id: String, timestamp: Double) {
-        self.init(id: id, name: nil, state: "PENDING", timestamp: timestamp)
+    package init(id: String, name: String? = nil, state: String = "PENDING", timestamp: Double) {
+        self.init(id: id, name: name, state: state, clock: 0, timestamp: timestamp)
     }
 
     /// Whether the event may be one of the moments that are kept beside the record.
-    func mayKnow(_ event: TaskEventReading) -> Bool {
+    package func mayKnow(_ event: TaskEventReading) -> Bool {
         guard let path = Self.times[event.subject] else { return true }
         return self[keyPath: path].map { event.timestamp < $0 } ?? false
     }
 
     /// - Parameter maxText: Bytes of a text that are kept.
-    mutating func merge(_ event: TaskEventReading, maxText: Int) -> Change {
+    package mutating func merge(_ event: TaskEventReading, maxText: Int) -> Change {
         var change = Change()
         let time = event.timestamp
         if let path = Self.times[event.subject] {
@@ -144,7 +144,7 @@ extension TaskRecord {
 
 extension TaskEventReading {
     /// What a timeline says beside the event's name.
-    var detail: String? {
+    package var detail: String? {
         if fields[Self.storedMark] != nil { return "according to the result backend" }
         return switch subject {
         case "retried": text("exception", to: 500)

@@ -1,0 +1,26 @@
+import ChardHistory
+import ChardMonitorModel
+
+extension TimeRange {
+    init(_ request: PageRequest) { self = request.value("range").flatMap(TimeRange.init(rawValue:)) ?? .hour }
+
+    /// The switch between ranges.
+    struct Choice: Sendable {
+        var text: String
+        var words: String
+        var query: String
+        var isCurrent: Bool
+    }
+
+    /// - Parameter fields: What else the address carries.
+    func choices(keeping fields: [(key: String, value: String)] = []) -> [Choice] {
+        Self.allCases.map {
+            Choice(
+                text: $0.rawValue,
+                words: $0.words,
+                query: Format.query(fields + [("range", $0.rawValue)]),
+                isCurrent: $0 == self
+            )
+        }
+    }
+}
