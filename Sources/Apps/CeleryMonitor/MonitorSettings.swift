@@ -2,6 +2,7 @@ import CeleryWorker
 import ChardAlerts
 import ChardHistory
 import ChardIO
+import ChardMonitorModel
 import ChardWeb
 
 /// How the monitor runs (`monitor:` in queues.yaml).

@@ -51,7 +51,7 @@ package struct AlertInputs: Sendable {
         package var reason: String
         package var topic: AlertTopic?
 
-        package init(id: String, title: String, reason: String, topic: AlertTopic?) {
+        package init(id: String, title: String, reason: String, topic: AlertTopic? = nil) {
             (self.id, self.title, self.reason, self.topic) = (id, title, reason, topic)
         }
     }
@@ -65,7 +65,7 @@ package struct AlertInputs: Sendable {
         package var since: Double
         package var topic: AlertTopic?
 
-        package init(process: String, title: String, step: String, role: String, since: Double, topic: AlertTopic?) {
+        package init(process: String, title: String, step: String, role: String, since: Double, topic: AlertTopic? = nil) {
             (self.process, self.title, self.step, self.role, self.since) = (process, title, step, role, since)
             self.topic = topic
         }
@@ -76,7 +76,9 @@ package struct AlertInputs: Sendable {
         /// Messages that waited for each five minutes ago.
         package var waitingBefore: [String: Double] = [:]
 
-        package init(services: [ScaledService]) { self.services = services }
+        package init(services: [ScaledService], waitingBefore: [String: Double] = [:]) {
+            (self.services, self.waitingBefore) = (services, waitingBefore)
+        }
     }
 
     package struct TaskCounts: Sendable, Hashable {
@@ -86,7 +88,7 @@ package struct AlertInputs: Sendable {
         package var worst: String?
         package var worstFailed = 0
 
-        package init(succeeded: Int, failed: Int) { (self.succeeded, self.failed) = (succeeded, failed) }
+        package init(succeeded: Int = 0, failed: Int = 0) { (self.succeeded, self.failed) = (succeeded, failed) }
     }
 
     package struct ScheduledRun: Sendable, Hashable {

@@ -1,7 +1,9 @@
+import ChardTestHistory
 import GRDB
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardHistory
 
 struct ChangesTests {
     private let now = Fixture.now

@@ -1,7 +1,9 @@
+import ChardTestHistory
 import Foundation
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardHistory
 
 struct ChartTests {
     @Test(arguments: [(0.0, 10.0, 6), (120, 10, 13), (900, 20, 46), (3000, 60, 51), (86_400, 60, 60)])
@@ -33,5 +35,31 @@ struct ChartTests {
         let samples = (0..<6).map { (name: "q\($0)", time: 0.0, value: Double(9 - $0)) }
         let chart = ChartModel.highest("A", note: "", kind: .line, samples, times: [0], step: 10)
         #expect(chart.columns.last == "1 other")
+    }
+
+    @Test func whatWasBeforeTheFirstEventIsUnknownNotNothing() async throws {
+        let now = (Date().timeIntervalSince1970 / 3600).rounded(.down) * 3600
+        let history = try Fixture.history()
+        #expect(try await history.listenedSince() == nil)
+        for time in [now - 600, now - 300] { try await history.listened(until: time) }
+        let since = try await history.listenedSince()
+        #expect(since == now - 600)
+        let buckets = try await history.series(from: now - 1200, to: now, step: 300)
+        let chart = ChartModel.throughput(buckets, step: 300, TimeRange.hour, since: since)
+        #expect(chart.chartJSON.contains("[null,null,0,0]"))
+        // A worker's clock may tell of a time before.
+        try await history.add(Fixture.run("early", "n", at: now - 1000), now: now - 990)
+        let more = try await history.series(from: now - 1200, to: now, step: 300)
+        #expect(ChartModel.throughput(more, step: 300, .hour, since: since).chartJSON.contains("[0.003333,null,0,0]"))
+        // A history of a version that did not note it.
+        try await history.add(Fixture.run("old", "n", at: now - 7200), now: now - 7190)
+        #expect(try await history.listenedSince() == now - 7200)
+    }
+
+    @Test func sparklinesAreEscapedAndHaveGaps() {
+        let svg = Sparkline.svg([1, nil, .nan, 3, 2], label: "<script>")
+        #expect(!svg.contains("<script>") && svg.components(separatedBy: "spark-line").count == 3)
+        let empty = Sparkline.svg([] as [Double?], label: "")
+        #expect(empty.hasSuffix("</svg>"))
     }
 }

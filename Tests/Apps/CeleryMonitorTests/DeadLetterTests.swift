@@ -5,6 +5,7 @@ import OrderedCollections
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardMonitorModel
 
 /// How dead letters are read, grouped, made ready for another run, and edited.
 @Suite struct DeadLetterTests {
@@ -99,7 +100,7 @@ import Testing
         var headers = Self.chard
         headers["x-chard-error"] = "LoginError({'password': 'hunter2'})"
         let letter = try Self.message(headers)
-        let shown = letter.redacted(Redaction(MonitorSettings.usualSecrets))
+        let shown = letter.redacted(Redaction(Redaction.usualSecrets))
         #expect(shown.error == "LoginError({'password': '***'})" && shown.firstLine == shown.error)
         let group = try #require(DeadGroup.groups([shown]).first)
         #expect(group.line == shown.error)

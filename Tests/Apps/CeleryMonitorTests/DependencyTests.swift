@@ -2,6 +2,9 @@ import CeleryWorker
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardAlerts
+@testable import ChardHistory
+@testable import ChardMonitorModel
 
 struct DependencyTests {
     private static let now = 1_800_000_000.0

@@ -5,6 +5,9 @@ import OrderedCollections
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardAlerts
+@testable import ChardHistory
+@testable import ChardMonitorModel
 
 /// What `FindingRules` make of situations: each row one that is wrong, beside the same one in order.
 @Suite struct FindingsTests {

@@ -1,10 +1,13 @@
 import CeleryProtocol
 import CeleryWorker
 import ChardTestClock
+import ChardTestHistory
 import OrderedCollections
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardHistory
+@testable import ChardMonitorModel
 
 @Suite struct FleetTests {
     private let clock = VirtualClock()
@@ -136,7 +139,7 @@ import Testing
 
     @Test func theDeadAreForgottenAndThereIsABound() {
         for number in 0..<6000 { tell("worker-online", "celery@pod-\(number)") }
-        #expect(fleet.workers.count <= Fleet.maxWorkers)
+        #expect(fleet.workers.count <= WorkerTable.maxWorkers)
         #expect(fleet.worker("celery@pod-5999") != nil)
         fleet.forget("celery@pod-5999")
         #expect(fleet.worker("celery@pod-5999") != nil, "it is alive")

@@ -2,6 +2,7 @@ import ChardIO
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardMonitorModel
 
 /// Flower's variables at a monitor that takes its place.
 @Suite struct FlowerVariablesTests {

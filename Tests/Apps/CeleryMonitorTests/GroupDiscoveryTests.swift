@@ -1,9 +1,12 @@
 import CeleryProtocol
+import ChardMonitorModel
+import ChardTestHistory
 import GRDB
 import OrderedCollections
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardHistory
 
 /// Groups and chords on Python workers, whose events name neither.
 @Suite struct GroupDiscoveryTests {

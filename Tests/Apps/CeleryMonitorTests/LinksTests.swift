@@ -5,12 +5,15 @@ import OrderedCollections
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardMonitorModel
 
 /// Names and values on their way into addresses and JSON.
 @Suite struct LinksTests {
     /// Whatever a template puts behind something else in an address would have to be encoded there, which Mustache does not.
     @Test func templatesPutAddressesInWhole() throws {
-        let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appending(path: "../../monitor/pages")
+        let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appending(
+            path: "../../../monitor/pages"
+        )
         let files = try FileManager.default.contentsOfDirectory(at: folder, includingPropertiesForKeys: nil)
         #expect(files.count > 20)
         let address = /(?:href|src|action|formaction)="(?:\{\{prefix\}\})?([^"]*)"/

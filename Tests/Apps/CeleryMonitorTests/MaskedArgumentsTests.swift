@@ -1,9 +1,12 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardHistory
+import ChardTestHistory
 import OrderedCollections
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardMonitorModel
 
 /// A retry must not send display placeholders as arguments.
 @Suite struct MaskedArgumentsTests {

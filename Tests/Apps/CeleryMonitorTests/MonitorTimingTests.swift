@@ -2,13 +2,17 @@ import CeleryProtocol
 import CeleryWorker
 import ChardIO
 import ChardMemory
+import ChardMonitorModel
 import ChardTestClock
+import ChardTestHistory
 import Logging
 import OrderedCollections
 import Synchronization
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardAlerts
+@testable import ChardHistory
 
 /// Parts of a real monitor with its default settings, on a virtual clock.
 struct MonitorTimingTests {
@@ -17,7 +21,9 @@ struct MonitorTimingTests {
 
     /// Only `error-rate` is enabled, because other rules ask the broker.
     private func monitor(_ change: (inout MonitorSettings) -> Void = { _ in }) throws -> Monitor {
-        var settings = Fixture.settings(":memory:", change)
+        var settings = MonitorSettings()
+        settings.history.path = ":memory:"
+        change(&settings)
         for name in settings.alerts.rules.keys { settings.alerts.rules[name]?.isEnabled = name == ErrorRateRule.name }
         let stores = MemoryLink(to: MemoryServers(clock: clock)).stores()
         let celery = Celery(configuration: WorkerConfiguration(), logger: logger, stores: stores)
@@ -27,7 +33,7 @@ struct MonitorTimingTests {
     /// Evaluates the rules from now on, with a task that has just failed. The evaluation at 5 s is the first to see it.
     private func watchFailure(_ monitor: Monitor) async throws -> Task<Void, Never> {
         try await monitor.history.add([Fixture.event("failed", "1", at: monitor.now)], now: monitor.now)
-        return clock.spawn { await monitor.alerts.run(monitor) }
+        return clock.spawn { await monitor.watchAlerts() }
     }
 
     // MARK: Alerts
@@ -57,7 +63,7 @@ struct MonitorTimingTests {
         defer { loop.cancel() }
         try await clock.advance(by: .seconds(5), loops: 1)
         let silence = AlertSilence(rule: ErrorRateRule.name, subject: "", until: monitor.now + 17, who: "ann")
-        try await monitor.alerts.silence(silence, monitor)
+        try await monitor.alerts.silence(silence)
         #expect(try await clock.around(.seconds(22), loops: 1) { monitor.alerts.open.count } == [0, 1])
     }
 
@@ -133,7 +139,7 @@ struct MonitorTimingTests {
 
     /// The list is checked every 2 s.
     @Test func aDeadWorkerIsForgottenAtTheFirstCheckAfterItsTime() async throws {
-        let monitor = try monitor { $0.forgetWorkersAfter = .seconds(60) }
+        let monitor = try monitor { $0.history.forgetWorkersAfter = .seconds(60) }
         heartbeat(monitor)
         let watch = FleetWatch(
             history: monitor.history,
@@ -150,7 +156,7 @@ struct MonitorTimingTests {
 
     /// The history is pruned every 5 s.
     @Test func aTaskIsDeletedAtTheFirstPruningAfterItsMaximumAge() async throws {
-        let monitor = try monitor { $0.maxAge = .seconds(100) }
+        let monitor = try monitor { $0.history.maxAge = .seconds(100) }
         let events = [Fixture.event("failed", "1", at: monitor.now - 0.001), Fixture.event("failed", "2")]
         try await monitor.history.add(events, now: monitor.now)
         let loop = clock.spawn { await HistoryKeeper(history: monitor.history, celery: monitor.celery).run() }

@@ -1,8 +1,11 @@
 import CeleryProtocol
+import ChardHistory
+import ChardTestHistory
 import OrderedCollections
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardMonitorModel
 
 /// Where a task goes that is sent again, and with what.
 @Suite struct RetryQueueTests {

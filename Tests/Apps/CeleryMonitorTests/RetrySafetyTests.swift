@@ -1,8 +1,11 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardHistory
+import ChardTestHistory
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardMonitorModel
 
 /// What keeps a retry from running a task twice.
 @Suite struct RetrySafetyTests {

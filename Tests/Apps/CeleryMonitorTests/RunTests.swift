@@ -1,8 +1,11 @@
 import CeleryProtocol
+import ChardTestHistory
 import OrderedCollections
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardHistory
+@testable import ChardMonitorModel
 
 /// The timeline that the pages of tasks, workflows and durable processes share.
 @Suite struct RunTests {

@@ -1,32 +1,17 @@
 import CeleryProtocol
+import ChardMonitorModel
+import ChardTestHistory
 import Foundation
 import OrderedCollections
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardHistory
 
 /// What autoscalers tell, and what is kept of it.
 @Suite struct ScalingTests {
     /// Samples are chosen by how long ago something was, so these tests live now.
-    private static let now = (Date().timeIntervalSince1970 / 60).rounded(.down) * 60
-
-    static func status(
-        _ replicas: Int,
-        waiting: Double? = 240,
-        leader: Bool = true,
-        by name: String = "autoscaler@a",
-        at time: Double = now
-    ) -> CeleryMap {
-        let service: CeleryValue = [
-            "service": "chard_inference", "queues": ["inference"], "min": 1, "max": 5, "replicas": .int(replicas),
-            "running": 2, "wanted": 4, "reason": "more waits", "cooldown": 42.5,
-            "metrics": ["queue_length": waiting.map { .double($0) } ?? .null, "cpu": 71, "strange": "text"],
-        ]
-        return [
-            "type": "autoscaler-status", "hostname": .string(name), "timestamp": .double(time), "leader": .bool(leader),
-            "dry_run": false, "interval": 15, "services": [service, 7],
-        ]
-    }
+    private static let now = Fixture.minute
 
     static func decision(at time: Double, _ fields: CeleryMap = [:]) -> CeleryMap {
         let event: CeleryMap = [
@@ -41,7 +26,7 @@ import Testing
         try await Fixture.withFolder { folder in
             let path = "\(folder)/history.sqlite"
             let first = try Fixture.history(path)
-            try await first.add([Self.status(3), Self.status(0, leader: false, by: "autoscaler@b")], now: Self.now)
+            try await first.add([Fixture.status(3), Fixture.status(0, leader: false, by: "autoscaler@b")], now: Self.now)
             try await first.add([Self.decision(at: Self.now - 5)], now: Self.now)
             first.resign()
             let again = try Fixture.history(path)
@@ -78,8 +63,8 @@ import Testing
         let history = try Fixture.history()
         for (second, replicas) in [(0, 1), (10, 2), (70, 5)] {
             let time = Self.now - 600 + Double(second)
-            try await history.add([Self.status(replicas, at: time)], now: time)
-            try await history.add([Self.status(9, leader: false, by: "autoscaler@b", at: time)], now: time)
+            try await history.add([Fixture.status(replicas, at: time)], now: time)
+            try await history.add([Fixture.status(9, leader: false, by: "autoscaler@b", at: time)], now: time)
         }
         for (step, wanted) in [(5.0, [1, 2, 5]), (60.0, [2, 5])] {
             let found = try await history.replicas(from: Self.now - 600, to: Self.now, step: step)
@@ -91,7 +76,7 @@ import Testing
     @Test func oldOnesAreTakenAway() async throws {
         let history = try Fixture.history { ($0.maxAge, $0.forgetWorkersAfter) = (.seconds(1000), .seconds(100)) }
         try await history.add(
-            [Self.status(1), Self.decision(at: Self.now), Self.decision(at: Self.now - 900)],
+            [Fixture.status(1), Self.decision(at: Self.now), Self.decision(at: Self.now - 900)],
             now: Self.now
         )
         _ = try await history.prune(now: Self.now + 150)
@@ -107,7 +92,7 @@ import Testing
             "from": .int(.min), "to": .double(.infinity), "rule": 7, "reason": "\0<script>",
             "metrics": ["x": .double(.nan)],
         ]
-        var status = Self.status(1)
+        var status = Fixture.status(1)
         status["services"] = [
             ["service": "s", "max": .double(1e300), "replicas": -1, "cooldown": .double(.nan)], ["service": ""],
         ]

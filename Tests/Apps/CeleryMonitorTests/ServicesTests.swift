@@ -1,33 +1,13 @@
+import ChardAlerts
 import ChardHTTP
+import ChardTestHistory
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardMonitorModel
 
 /// What is made of Consul's answers.
 @Suite struct ServicesTests {
-    static func instance(
-        _ id: String,
-        _ statuses: [String] = ["passing"],
-        service: String = "chard-worker",
-        meta: [String: String] = [:]
-    ) -> ConsulInstance {
-        ConsulInstance(
-            id: id,
-            service: service,
-            node: "n",
-            address: "10.0.0.1",
-            port: 80,
-            meta: meta,
-            checks: statuses.enumerated().map {
-                .init(id: "\(id)/\($0)", name: "health", status: $1, output: "said \($1)")
-            }
-        )
-    }
-
-    static func worker(_ name: String, _ status: String) -> ServicesPicture.Instance {
-        .init(consul: instance(name, [status], meta: ["kind": "worker", "name": name]))
-    }
-
     static func situation(
         _ workers: [ServicesPicture.Instance],
         _ change: (inout ServicesPicture) -> Void = { _ in }
@@ -49,7 +29,7 @@ import Testing
 
     @Test func theWorstCheckDecides() {
         func health(_ statuses: [String]) -> ServicesPicture.Health {
-            ServicesPicture.Instance(consul: Self.instance("a", statuses)).health
+            ServicesPicture.Instance(consul: Fixture.instance("a", statuses)).health
         }
         #expect(health([]) == .passing && health(["passing", "warning"]) == .warning)
         #expect(health(["warning", "critical", "passing"]) == .critical)
@@ -60,7 +40,7 @@ import Testing
     @Test func changesOfChecksAreRemembered() {
         var memory = CheckMemory()
         func look(_ status: String, at time: Double) -> CheckMemory.Moment? {
-            memory.update([Self.instance("a", [status])], now: time)[0].since["a/0"]
+            memory.update([Fixture.instance("a", [status])], now: time)[0].since["a/0"]
         }
         #expect(look("passing", at: 10) == .init(time: 10, isAtLeast: true))
         #expect(look("passing", at: 20) == .init(time: 10, isAtLeast: true))
@@ -70,16 +50,16 @@ import Testing
     }
 
     @Test func whereConsulAndWorkersAgreeNothingIsFound() {
-        #expect(texts(Self.situation([Self.worker("w@a", "passing"), Self.worker("w@b", "warning")])).isEmpty)
+        #expect(texts(Self.situation([Fixture.worker("w@a", "passing"), Fixture.worker("w@b", "warning")])).isEmpty)
         #expect(texts(Self.situation([])).isEmpty, "where no worker registers none has to")
         #expect(texts(FindingsTests.situation()).isEmpty, "without Consul")
     }
 
     @Test func whereTheyDisagreeItIsSaid() {
-        let refused = Self.situation([Self.worker("w@a", "critical"), Self.worker("w@b", "passing")])
+        let refused = Self.situation([Fixture.worker("w@a", "critical"), Fixture.worker("w@b", "passing")])
         #expect(texts(refused) == ["w@a is running, but its Consul health check is critical."])
         #expect(FindingRules.services(refused)[0].advice.contains("said critical"))
-        var missing = Self.situation([Self.worker("w@a", "passing")])
+        var missing = Self.situation([Fixture.worker("w@a", "passing")])
         #expect(texts(missing) == ["w@b is running but not registered in Consul."])
         missing.workers[1].firstHeard = FindingsTests.now - 5
         #expect(texts(missing).isEmpty, "it has just begun")
@@ -89,7 +69,7 @@ import Testing
     }
 
     @Test func consulItselfIsLookedAt() {
-        let server = ServicesPicture.Instance(consul: Self.instance("consul", service: "consul"))
+        let server = ServicesPicture.Instance(consul: Fixture.instance("consul", service: "consul"))
         let away = Self.situation([]) { $0.problem = "refused" }
         #expect(texts(away) == ["Consul is unavailable."])
         #expect(texts(Self.situation([]) { $0.hasLeader = false }) == ["Consul has no leader."])

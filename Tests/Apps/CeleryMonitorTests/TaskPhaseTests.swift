@@ -1,11 +1,15 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardTestHistory
 import GRDB
 import OrderedCollections
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardAlerts
 @testable import ChardClient
+@testable import ChardHistory
+@testable import ChardMonitorModel
 
 /// States as the pages name them, and the counts of held tasks.
 @Suite struct TaskPhaseTests {
@@ -150,7 +154,7 @@ import Testing
 
     @Test func keysAndPausesAreRedacted() async {
         let held = await Self.held([Pause(arguments: ["account.token": "a b"])])
-            .redacted(Redaction(MonitorSettings.usualSecrets))
+            .redacted(Redaction(Redaction.usualSecrets))
         #expect(held.lines.map(\.key) == ["api_key=***", "customer=1"])
         #expect(held.pauses[1].pause.subject == "with account.token=***")
     }

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardMonitorModel
 
 /// What is said of a task's queue, and how sure.
 @Suite struct TaskQueueTests {

@@ -3,10 +3,12 @@ import OrderedCollections
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardHistory
+@testable import ChardMonitorModel
 
 /// The value of a redacted argument must not appear in the task's output.
 @Suite struct TaskSecretsTests {
-    private let usual = Redaction(MonitorSettings.usualSecrets)
+    private let usual = Redaction(Redaction.usualSecrets)
 
     @Test(arguments: [
         ("{'password': 'SEKpass1'}", "login with SEKpass1!", "login with ***!"),

@@ -6,7 +6,7 @@ import Testing
 
 struct TemplateNamesTests {
     private static func sources() throws -> [String: String] {
-        let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appending(path: "../../monitor/pages")
+        let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appending(path: "../../../monitor/pages")
         return try Templates.sources(in: root.standardized.path)
     }
 

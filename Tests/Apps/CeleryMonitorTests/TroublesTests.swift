@@ -1,6 +1,7 @@
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardAlerts
 
 /// What the Overview makes of findings and alerts.
 struct TroublesTests {

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardMonitorModel
 import ChardTestClock
 import OrderedCollections
 import Testing

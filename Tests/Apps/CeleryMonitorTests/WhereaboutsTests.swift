@@ -1,6 +1,7 @@
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardMonitorModel
 
 /// What `WhereaboutsRules` say of a task, by the traces of it.
 @Suite struct WhereaboutsTests {

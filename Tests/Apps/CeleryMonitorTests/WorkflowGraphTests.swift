@@ -2,6 +2,7 @@ import OrderedCollections
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardMonitorModel
 
 struct WorkflowGraphTests {
     private func task(

@@ -1,7 +1,7 @@
 import ChardRedis
 import Testing
 
-@testable import CeleryMonitor
+@testable import ChardAlerts
 
 /// What the gatherer remembers of Redis between two looks.
 @Suite struct AlertMemoryTests {
@@ -62,26 +62,5 @@ import Testing
         #expect(CacheMemory.total(.array([])) == 0)
         #expect(CacheMemory.total(bulk("a:p", "many")) == nil)
         #expect(CacheMemory.total(.null) == nil)
-    }
-
-    @Test func ageOfAQueuesHead() {
-        func sample(_ time: Double, _ ready: Int, _ delivered: Double) -> QueueSample {
-            QueueSample(
-                queue: "q",
-                time: time,
-                ready: ready,
-                unacknowledged: 0,
-                consumers: 1,
-                published: 0,
-                delivered: delivered
-            )
-        }
-        #expect(QueueAges.atLeast([sample(50, 5, 0), sample(90, 5, 0)], ready: 5, now: 100) == 50)
-        #expect(QueueAges.atLeast([sample(50, 5, 0), sample(90, 5, 0)], ready: 0, now: 100) == nil)
-        // Ten a second were taken: nobody of then is there any more.
-        #expect(QueueAges.atLeast([sample(50, 100, 10), sample(90, 100, 10)], ready: 100, now: 95) == 5)
-        #expect(QueueAges.atLeast([sample(50, 0, 0), sample(90, 3, 0)], ready: 3, now: 100) == 10)
-        #expect(QueueAges.atLeast([], ready: 3, now: 100) == nil)
-        #expect(QueueAges.atLeast([sample(50, 5, 0), sample(290, 5, 0)], ready: 5, now: 300) == 10, "nobody looked")
     }
 }

@@ -1,8 +1,10 @@
 import CeleryProtocol
+import ChardTestHistory
 import OrderedCollections
 import Testing
 
-@testable import CeleryMonitor
+@testable import ChardAlerts
+@testable import ChardMonitorModel
 
 /// Each rule on a snapshot: what it measures, and how bad that is.
 @Suite struct AlertRulesTests {
@@ -121,16 +123,6 @@ import Testing
         #expect(level(6, [sample(2, at: 9_000), sample(6, at: 9_500)]) == .good, "it grew before")
         #expect(level(1, [sample(1, at: 9_990)], isNew: true) == .bad, "the queue came with it")
         #expect(level(1, []) == .good, "it was there when the monitor began")
-    }
-
-    @Test func queuesAreNewForAWhile() {
-        var memory = QueueMemory()
-        #expect(memory.update(["a"], now: 1000, window: 600) == [])
-        #expect(memory.update(["a", "b"], now: 1010, window: 600) == ["b"])
-        #expect(memory.update(["a", "b"], now: 1610, window: 600) == ["b"])
-        #expect(memory.update(["a", "b"], now: 1611, window: 600) == [])
-        #expect(memory.update(["b"], now: 1612, window: 600) == [])
-        #expect(memory.update(["a", "b"], now: 1613, window: 600) == ["a"])
     }
 
     @Test func workerLost() {
@@ -280,10 +272,10 @@ import Testing
         picture.services = [
             .init(
                 name: "chard-worker",
-                instances: [ServicesTests.worker("a", "critical"), ServicesTests.worker("b", "passing")]
+                instances: [Fixture.worker("a", "critical"), Fixture.worker("b", "passing")]
             ),
-            .init(name: "chard-beat", instances: [ServicesTests.worker("c", "critical")]),
-            .init(name: "theirs", instances: [.init(consul: ServicesTests.instance("d", ["critical"]))]),
+            .init(name: "chard-beat", instances: [Fixture.worker("c", "critical")]),
+            .init(name: "theirs", instances: [.init(consul: Fixture.instance("d", ["critical"]))]),
         ]
         let services = ServiceHealthRule.watched(picture, wanted: ["rabbitmq"])
         let readings = read(ServiceHealthRule.self) { $0.services = services }
@@ -296,7 +288,7 @@ import Testing
 
     @Test(arguments: [(4, 240, 10, Level.good), (5, 240, 10, .bad), (5, 240, 300, .near), (5, 0, 0, .good)])
     func autoscalerLimit(replicas: Int, waiting: Double, before: Double, level: AlertReading.Level) throws {
-        let status = try #require(AutoscalerStatus(ScalingTests.status(replicas, waiting: waiting), now: 1))
+        let status = try #require(AutoscalerStatus(Fixture.status(replicas, waiting: waiting), now: 1))
         let readings = read(AutoscalerLimitRule.self) {
             $0.scaled = .init(services: status.services, waitingBefore: ["chard_inference": before])
         }
@@ -304,7 +296,7 @@ import Testing
     }
 
     @Test func aHugeBacklogHarmsNothing() throws {
-        let status = try #require(AutoscalerStatus(ScalingTests.status(5, waiting: 1e300), now: 1))
+        let status = try #require(AutoscalerStatus(Fixture.status(5, waiting: 1e300), now: 1))
         let readings = read(AutoscalerLimitRule.self) { $0.scaled = .init(services: status.services) }
         #expect(readings?.map(\.level) == [.near])
     }

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import CeleryMonitor
+@testable import ChardAlerts
 
 /// Steps of one rule on a clock of the test's own.
 @Suite struct AlertStatesTests {

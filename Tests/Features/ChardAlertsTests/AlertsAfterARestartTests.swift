@@ -1,6 +1,7 @@
 import Testing
 
-@testable import CeleryMonitor
+@testable import ChardAlerts
+@testable import ChardMonitorModel
 
 /// A monitor that has just begun resolves nothing by not knowing.
 @Suite struct AlertsAfterARestartTests {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import CeleryMonitor
+@testable import ChardAlerts
 
 @Suite("What a mail server sees of the monitor")
 struct EmailTests {

@@ -1,9 +1,11 @@
 import CeleryWorker
+import ChardTestHistory
 import GRDB
 import Logging
 import Testing
 
-@testable import CeleryMonitor
+@testable import ChardAlerts
+@testable import ChardHistory
 
 /// Who hears of what.
 @Suite struct AlertAudienceTests {

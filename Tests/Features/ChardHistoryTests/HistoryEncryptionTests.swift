@@ -1,12 +1,14 @@
 import CeleryProtocol
 import ChardCrypto
+import ChardMonitorModel
+import ChardTestHistory
 import Foundation
 import GRDB
 import Logging
 import OrderedCollections
 import Testing
 
-@testable import CeleryMonitor
+@testable import ChardHistory
 
 struct HistoryEncryptionTests {
     private static func failure(_ id: String, _ word: String) -> [CeleryMap] {

@@ -1,10 +1,12 @@
 import CeleryProtocol
+import ChardTestHistory
 import Foundation
 import GRDB
 import OrderedCollections
 import Testing
 
-@testable import CeleryMonitor
+@testable import ChardHistory
+@testable import ChardMonitorModel
 
 /// Files: opened again, damaged, newer, full, and shared by several monitors.
 @Suite struct HistoryFileTests {

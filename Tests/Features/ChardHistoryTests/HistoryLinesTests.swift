@@ -1,9 +1,11 @@
 import CeleryProtocol
+import ChardMonitorModel
+import ChardTestHistory
 import GRDB
 import OrderedCollections
 import Testing
 
-@testable import CeleryMonitor
+@testable import ChardHistory
 
 struct HistoryLinesTests {
     private static func line(_ text: String, _ attempt: Int = 0, of id: String = "a", at time: Double = 0) -> CeleryMap

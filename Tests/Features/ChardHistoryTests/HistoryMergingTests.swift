@@ -1,9 +1,11 @@
 import CeleryProtocol
+import ChardTestHistory
 import Logging
 import OrderedCollections
 import Testing
 
-@testable import CeleryMonitor
+@testable import ChardHistory
+@testable import ChardMonitorModel
 
 /// The rules of `Task.event` in `celery/events/state.py`, in whatever order and however often events come.
 @Suite struct HistoryMergingTests {

@@ -1,9 +1,11 @@
 import CeleryProtocol
+import ChardTestHistory
 import GRDB
 import OrderedCollections
 import Testing
 
-@testable import CeleryMonitor
+@testable import ChardHistory
+@testable import ChardMonitorModel
 
 @Suite struct HistoryPagingTests {
     private static let count = 150

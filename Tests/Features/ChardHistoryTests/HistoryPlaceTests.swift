@@ -1,8 +1,9 @@
 import ChardAMQP
+import ChardTestHistory
 import Foundation
 import Testing
 
-@testable import CeleryMonitor
+@testable import ChardHistory
 
 /// Where the history lies when nobody says it.
 @Suite struct HistoryPlaceTests {

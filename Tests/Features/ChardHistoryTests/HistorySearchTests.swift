@@ -1,9 +1,11 @@
 import CeleryProtocol
 import ChardIO
+import ChardMonitorModel
+import ChardTestHistory
 import OrderedCollections
 import Testing
 
-@testable import CeleryMonitor
+@testable import ChardHistory
 
 @Suite struct HistorySearchTests {
     private static func filled() async throws -> History {
@@ -81,12 +83,6 @@ import Testing
         #expect(try await found("mail.* -mail.digest") == ["mail.send"])
         #expect(try await found("-mail.*") == ["shop.pay"])
         #expect(try await found("!shop.pay") == ["mail.send", "mail.digest"])
-    }
-
-    /// However somebody writes them into the address.
-    @Test(arguments: ["state=FAILURE&state=REVOKED", "state=failure,revoked"])
-    func severalStatesAreFound(query: String) {
-        #expect((try? TaskSearch(query: query).filter(now: 0).states) == ["FAILURE", "REVOKED"])
     }
 
     @Test(arguments: [

@@ -1,9 +1,11 @@
 import CeleryProtocol
+import ChardTestHistory
 import Foundation
 import OrderedCollections
 import Testing
 
-@testable import CeleryMonitor
+@testable import ChardHistory
+@testable import ChardMonitorModel
 
 @Suite struct HistorySeriesTests {
     /// Series are chosen by how long ago something was, so these tests live now.
@@ -44,24 +46,6 @@ import Testing
         let runtime = try #require(total.runtime)
         #expect(abs(runtime.p50 - 1) < 0.05 && abs(runtime.p99 - 4) < 0.2, "of all steps together")
         #expect(try await history.total(from: .nan, to: now) == SeriesBucket(time: 0))
-    }
-
-    @Test func whatWasBeforeTheFirstEventIsUnknownNotNothing() async throws {
-        let history = try Fixture.history()
-        #expect(try await history.listenedSince() == nil)
-        for time in [Self.now - 600, Self.now - 300] { try await history.listened(until: time) }
-        let since = try await history.listenedSince()
-        #expect(since == Self.now - 600)
-        let buckets = try await history.series(from: Self.now - 1200, to: Self.now, step: 300)
-        let chart = ChartModel.throughput(buckets, step: 300, TimeRange.hour, since: since)
-        #expect(chart.chartJSON.contains("[null,null,0,0]"))
-        // A worker's clock may tell of a time before.
-        try await history.add(Fixture.run("early", "n", at: Self.now - 1000), now: Self.now - 990)
-        let more = try await history.series(from: Self.now - 1200, to: Self.now, step: 300)
-        #expect(ChartModel.throughput(more, step: 300, .hour, since: since).chartJSON.contains("[0.003333,null,0,0]"))
-        // A history of a version that did not note it.
-        try await history.add(Fixture.run("old", "n", at: Self.now - 7200), now: Self.now - 7190)
-        #expect(try await history.listenedSince() == Self.now - 7200)
     }
 
     @Test func foreignClocksDoNotScatterTheCounts() async throws {

@@ -1,6 +1,7 @@
+import ChardTestHistory
 import Testing
 
-@testable import CeleryMonitor
+@testable import ChardHistory
 
 struct HistorySpeedsTests {
     /// Among workers that take as long for another task, and one that has run too little to say.

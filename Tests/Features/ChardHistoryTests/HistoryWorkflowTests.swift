@@ -1,9 +1,11 @@
 import CeleryProtocol
+import ChardMonitorModel
+import ChardTestHistory
 import GRDB
 import OrderedCollections
 import Testing
 
-@testable import CeleryMonitor
+@testable import ChardHistory
 
 /// Which tasks the history takes for one workflow.
 @Suite struct HistoryWorkflowTests {

@@ -1,13 +1,15 @@
 import CeleryProtocol
+import ChardTestHistory
 import Foundation
 import Logging
 import OrderedCollections
 import Testing
 
-@testable import CeleryMonitor
+@testable import ChardHistory
+@testable import ChardMonitorModel
 
 @Suite struct RedactionTests {
-    private let usual = Redaction(MonitorSettings.usualSecrets)
+    private let usual = Redaction(Redaction.usualSecrets)
 
     @Test(arguments: [
         ("{'user': 'bob', 'password': 'hunter2'}", "{'user': 'bob', 'password': '***'}"),

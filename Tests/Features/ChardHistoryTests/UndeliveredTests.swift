@@ -1,6 +1,8 @@
+import ChardTestHistory
 import Testing
 
-@testable import CeleryMonitor
+@testable import ChardAlerts
+@testable import ChardHistory
 
 /// Notifications that wait in the history for their delivery, and how many of which may.
 @Suite struct UndeliveredTests {

@@ -1,8 +1,10 @@
 import CeleryProtocol
+import ChardTestHistory
 import OrderedCollections
 import Testing
 
-@testable import CeleryMonitor
+@testable import ChardHistory
+@testable import ChardMonitorModel
 
 struct UnfinishedTasksTests {
     private let now = Fixture.now

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import CeleryMonitor
+@testable import ChardMonitorModel
 
 struct FormatTests {
     @Test(arguments: [
@@ -27,11 +27,4 @@ struct FormatTests {
 
     @Test(arguments: [-1, .nan, .infinity, 1e300] as [Double])
     func brokenClocksDoNotTrap(_ seconds: Double) { #expect(!Format.time(seconds).iso.isEmpty) }
-
-    @Test func sparklinesAreEscapedAndHaveGaps() {
-        let svg = Sparkline.svg([1, nil, .nan, 3, 2], label: "<script>")
-        #expect(!svg.contains("<script>") && svg.components(separatedBy: "spark-line").count == 3)
-        let empty = Sparkline.svg([] as [Double?], label: "")
-        #expect(empty.hasSuffix("</svg>"))
-    }
 }

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import CeleryMonitor
+@testable import ChardMonitorModel
 
 struct ReaderZoneTests {
     /// 2026-11-21T21:00:00Z.
@@ -33,13 +33,4 @@ struct ReaderZoneTests {
     /// It comes from a cookie, which anybody can write.
     @Test(arguments: ["", "../../etc/passwd", "Europe/Nowhere", "<script>", String(repeating: "a", count: 10_000)])
     func otherNamesAreNoZones(_ name: String) { #expect(ReaderZone(name) == nil) }
-
-    /// Addresses that were kept from before there was a zone mean UTC; a form tells its own.
-    @Test func aSearchMeansTheSameForEverybody() throws {
-        let old = TaskSearch(query: "from=2026-11-21T21:00")
-        let new = TaskSearch(query: "from=2026-11-21T22:00&zone=Europe/Berlin")
-        for search in [old, new, TaskSearch(query: String(Format.query(new.pairs()).dropFirst()))] {
-            #expect(try search.filter(now: 0).from == Self.moment)
-        }
-    }
 }

@@ -1,7 +1,7 @@
 import Synchronization
 import Testing
 
-@testable import CeleryMonitor
+@testable import ChardMonitorModel
 
 /// `Remembered`: who asks, and who is answered from memory.
 @Suite struct RememberedTests {

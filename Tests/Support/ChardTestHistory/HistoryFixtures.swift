@@ -1,29 +1,28 @@
 import CeleryProtocol
+import ChardHistory
 import Foundation
 import Logging
 import OrderedCollections
 
-@testable import CeleryMonitor
-
 /// Histories and events for tests.
-enum Fixture {
-    static let now = 1_800_000_000.0
+package enum Fixture {
+    package static let now = 1_800_000_000.0
 
-    static func settings(
+    package static func settings(
         _ path: String = ":memory:",
-        _ change: (inout MonitorSettings) -> Void = { _ in }
+        _ change: (inout HistorySettings) -> Void = { _ in }
     )
-        -> MonitorSettings
+        -> HistorySettings
     {
-        var settings = MonitorSettings()
-        settings.history = path
+        var settings = HistorySettings()
+        settings.path = path
         change(&settings)
         return settings
     }
 
-    static func history(
+    package static func history(
         _ path: String = ":memory:",
-        _ change: (inout MonitorSettings) -> Void = { _ in }
+        _ change: (inout HistorySettings) -> Void = { _ in }
     ) throws
         -> History
     {
@@ -31,14 +30,14 @@ enum Fixture {
     }
 
     /// A folder of its own, taken away with everything in it.
-    static func withFolder<Value>(_ body: (String) async throws -> Value) async throws -> Value {
+    package static func withFolder<Value>(_ body: (String) async throws -> Value) async throws -> Value {
         let folder = FileManager.default.temporaryDirectory.appending(path: "chard-history-\(UUID().uuidString)")
         try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(at: folder) }
         return try await body(folder.path)
     }
 
-    static func event(
+    package static func event(
         _ type: String,
         _ id: String,
         at time: Double = now,
@@ -54,7 +53,7 @@ enum Fixture {
     }
 
     /// What a worker tells of a task that ran.
-    static func run(
+    package static func run(
         _ id: String,
         _ name: String,
         at time: Double,

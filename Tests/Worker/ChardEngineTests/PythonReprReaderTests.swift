@@ -1,9 +1,7 @@
 import CeleryProtocol
-import CeleryWorker
+import ChardEngine
 import OrderedCollections
 import Testing
-
-@testable import CeleryMonitor
 
 struct PythonReprReaderTests {
     @Test func readsWhatSafereprWrites() throws {

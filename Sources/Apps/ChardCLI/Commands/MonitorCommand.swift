@@ -3,6 +3,7 @@ import CeleryMonitor
 import CeleryWorker
 import ChardChildProcesses
 import ChardDependencyChecks
+import ChardHistory
 import Cluster
 import Foundation
 import Logging

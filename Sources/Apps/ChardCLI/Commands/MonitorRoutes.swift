@@ -1,6 +1,7 @@
 import ArgumentParser
 import CeleryMonitor
 import CeleryWorker
+import ChardHistory
 
 /// `chard monitor routes`: method, path and role of every endpoint, for tests that must not forget one.
 struct MonitorRoutes: AsyncParsableCommand {

@@ -5,7 +5,8 @@ import ChardMonitorModel
 /// Certificates of the monitor and of Chard workers that were not renewed in time.
 package enum CertificateRule: AlertRule {
     package static let name = "certificate-expiry"
-    package static let summary = "A certificate of the monitor or of a Chard worker expires soon, has expired or cannot be used"
+    package static let summary =
+        "A certificate of the monitor or of a Chard worker expires soon, has expired or cannot be used"
     package static let unit = AlertUnit.flag
     package static let defaults = AlertRuleSettings(hold: 60, severity: .critical)
 

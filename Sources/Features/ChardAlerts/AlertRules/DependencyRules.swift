@@ -19,7 +19,8 @@ package enum DependencyRule: AlertRule {
 /// Tasks are waiting, and none finishes. `Dependency.progress` applies the threshold.
 package enum NoProgressRule: AlertRule {
     package static let name = "no-progress"
-    package static let summary = "Time for which tasks have been waiting while none finished, unless long tasks explain it"
+    package static let summary =
+        "Time for which tasks have been waiting while none finished, unless long tasks explain it"
     package static let unit = AlertUnit.seconds
     package static let defaults = AlertRuleSettings(threshold: 60, hold: 0, severity: .critical)
 

@@ -33,6 +33,10 @@ package struct ServicesPicture: Sendable {
         /// When each check came to say what it says, by its id; seconds since 1970.
         package var since: [String: CheckMemory.Moment] = [:]
 
+        package init(consul: ConsulInstance, since: [String: CheckMemory.Moment] = [:]) {
+            (self.consul, self.since) = (consul, since)
+        }
+
         /// That of its worst check; without any it counts as healthy, as it does for Consul.
         package var health: Health { consul.checks.map { Health($0) }.max() ?? .passing }
 
@@ -50,7 +54,7 @@ package struct ServicesPicture: Sendable {
         package var instance: Instance?
         package var isLeader: Bool
 
-        package init(address: String, instance: Instance?, isLeader: Bool) {
+        package init(address: String, instance: Instance? = nil, isLeader: Bool) {
             (self.address, self.instance, self.isLeader) = (address, instance, isLeader)
         }
 

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardMonitorModel
 
 @Suite struct FlowerSearchTests {
     private var task: TaskRecord {

@@ -6,6 +6,7 @@ import Synchronization
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardMonitorModel
 
 @Suite struct ExpositionTests {
     private func text(_ write: (inout PrometheusText) -> Void) -> String {

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardTestHistory
 import Foundation
 import OrderedCollections
 import Testing
@@ -33,7 +34,7 @@ struct AutoscalerPageTests {
     }
 
     private func status(_ services: [CeleryValue], ago: Double = 0) -> CeleryMap {
-        var status = ScalingTests.status(0, by: "autoscaler@one", at: now - ago)
+        var status = Fixture.status(0, by: "autoscaler@one", at: now - ago)
         status["services"] = .array(services)
         return status
     }
@@ -45,7 +46,7 @@ struct AutoscalerPageTests {
         ]
         let inference = service("inference", 6, of: 3...6, ["running": 5, "cooldown": 42, "metrics": metrics])
         try await site.hear([
-            ScalingTests.status(0, leader: false, by: "autoscaler@two", at: now),
+            Fixture.status(0, leader: false, by: "autoscaler@two", at: now),
             status([inference, service("training", 1, of: 0...2, ["wanted": 2])]),
             ScalingTests.decision(at: now - 900, ["service": "inference", "from": 3, "to": 6]),
             ScalingTests.decision(

@@ -1,6 +1,7 @@
 import CeleryProtocol
 import CeleryWorker
 import ChardAMQP
+import ChardHistory
 import Foundation
 import Logging
 import Testing
@@ -18,8 +19,9 @@ final class OfflineMonitor {
         var configuration = WorkerConfiguration()
         configuration.broker.urls = [try BrokerURL("amqp://127.0.0.1:\(try Self.bind(brokerSocket))")]
         configuration.resultBackend.url = nil
-        let assets = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appending(path: "../../../monitor")
-        let settings = Fixture.settings { $0.assets = assets.standardized.path }
+        let assets = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appending(path: "../../../../monitor")
+        var settings = MonitorSettings()
+        (settings.history.path, settings.assets) = (":memory:", assets.standardized.path)
         let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
         let celery = Celery(configuration: configuration, logger: logger)
         monitor = try MonitorServer(celery: celery, settings: settings, shards: nil, logger: logger) { _ in }.monitor

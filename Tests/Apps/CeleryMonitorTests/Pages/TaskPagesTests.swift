@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardTestHistory
 import Foundation
 import OrderedCollections
 import Testing
