@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardAlerts
+import ChardHistory
 import ChardMonitorModel
 
 extension Monitor {
