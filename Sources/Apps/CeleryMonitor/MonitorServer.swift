@@ -2,6 +2,7 @@ import CeleryWorker
 import ChardAlerts
 import ChardHistory
 import ChardMonitorModel
+import ChardNIOTLS
 import ChardWeb
 import Hummingbird
 import Logging
@@ -140,13 +141,35 @@ package struct MonitorServer: Service {
     }
 
     package func run() async throws {
-        let application = try await application()
+        let settings = monitor.settings
+        try settings.checkAuthentication(logger: logger)
+        let servers = try await webServers()
+        let brokers = BrokerResponder(
+            main: servers[0].router().buildResponder(),
+            others: servers.dropFirst().map { ($0.monitor.settings.urlPrefix, $0.router().buildResponder()) }
+        )
+        let responder = PrefixResponder(inner: brokers, prefix: settings.urlPrefix)
+        let listener = try HTTPListener(
+            address: settings.address,
+            port: settings.port,
+            tls: settings.tls,
+            name: "monitor",
+            logger: logger
+        )
+        var quiet = logger
+        quiet.logLevel = max(logger.logLevel, .warning)
         try await withThrowingTaskGroup(of: Void.self) { group in
             for part in ([monitor] + monitor.branches).flatMap(parts) {
                 group.addTask { await part.keepRunning(logger) }
             }
             defer { group.cancelAll() }
-            do { try await application.run() } catch { throw Listener.problem(error, monitor.settings) }
+            do {
+                try await listener.serve(responder, maxConnections: 2000, isStrict: true, logger: quiet) {
+                    await onReady("\(listener.url(boundPort: $0))\(settings.urlPrefix)/")
+                }
+            } catch {
+                throw listener.problem(error)
+            }
             for one in [monitor] + monitor.branches {
                 await one.deadLetters.stop()
                 await one.processes?.close()
@@ -172,23 +195,5 @@ package struct MonitorServer: Service {
             brokers: brokers
         )
         return [main] + monitor.branches.map(main.serving)
-    }
-
-    private func application() async throws -> some ApplicationProtocol {
-        let listener = try Listener(monitor.settings, logger: logger)
-        let servers = try await webServers()
-        let responder = BrokerResponder(
-            main: servers[0].router().buildResponder(),
-            others: servers.dropFirst().map { ($0.monitor.settings.urlPrefix, $0.router().buildResponder()) }
-        )
-        var quiet = logger
-        quiet.logLevel = max(logger.logLevel, .warning)
-        return Application(
-            responder: PrefixResponder(inner: responder, prefix: monitor.settings.urlPrefix),
-            server: try listener.server(),
-            configuration: listener.configuration(logger: quiet),
-            onServerRunning: { await onReady(listener.url($0.localAddress?.port ?? 0)) },
-            logger: quiet
-        )
     }
 }

@@ -3,10 +3,8 @@ import ChardNIOTLS
 import Foundation
 import HTTPTypes
 import Hummingbird
-import HummingbirdCore
 import Logging
 import NIOCore
-import NIOPosix
 import Synchronization
 
 /// Answers `/health`, `/ready`, `/live` and `/metrics` over HTTP or HTTPS, and nothing else.
@@ -17,9 +15,7 @@ final class HealthServer: Sendable {
     }
 
     private let source: any HealthSource
-    private let address: String
-    private let port: Int
-    private let certificate: Certificate?
+    private let listener: HTTPListener
     private let files: [CertificateFile]
     private let said: Logger
     private let logger: Logger
@@ -28,10 +24,9 @@ final class HealthServer: Sendable {
     /// - Throws: `TLSError` if the certificate cannot be used.
     init(_ source: any HealthSource, _ configuration: WorkerConfiguration, port: Int, logger: Logger) throws {
         self.source = source
-        address = configuration.health.address
-        certificate = try configuration.health.tls.map { try Certificate($0, name: "health", logger: logger) }
+        let health = configuration.health
+        listener = try HTTPListener(address: health.address, port: port, tls: health.tls, name: "health", logger: logger)
         files = configuration.certificateFiles(of: source.kind)
-        self.port = port
         said = logger
         // The server calls it an error that it is told to end; what keeps it from starting is thrown.
         var quiet = logger
@@ -40,28 +35,21 @@ final class HealthServer: Sendable {
     }
 
     /// Where it listens: `http://127.0.0.1:8080`.
-    var url: String {
-        let host = address.contains(":") ? "[\(address)]" : address
-        return "\(certificate == nil ? "http" : "https")://\(host):\(state.withLock { $0.port })"
-    }
+    var url: String { listener.url(boundPort: state.withLock { $0.port }) }
 
     /// Returns when it listens.
     ///
     /// - Throws: `Failure`.
     func start() async throws {
         let (ports, continuation) = AsyncThrowingStream.makeStream(of: Int.self)
-        let application = Application(
-            router: router(),
-            server: server(),
-            configuration: ApplicationConfiguration(
-                address: .hostname(address, port: port),
-                availableConnectionsDelegate: .maximum(100, logger: logger)
-            ),
-            onServerRunning: { continuation.yield($0.localAddress?.port ?? 0) },
-            logger: logger
-        )
-        let task = Task {
-            do { try await application.run() } catch { continuation.finish(throwing: error) }
+        let task = Task { [listener, logger, responder = router().buildResponder()] in
+            do {
+                try await listener.serve(responder, maxConnections: 100, isStrict: false, logger: logger) {
+                    continuation.yield($0)
+                }
+            } catch {
+                continuation.finish(throwing: error)
+            }
             continuation.finish()
         }
         do {
@@ -73,21 +61,13 @@ final class HealthServer: Sendable {
         } catch {
             throw failure(error)
         }
-        throw Failure(description: "serving health checks at \(address):\(port): the server stopped")
+        throw Failure(description: "serving health checks at \(listener.address):\(listener.port): the server stopped")
     }
 
     func stop() async {
         let task = state.withLock { $0.task }
         task?.cancel()
         await task?.value
-    }
-
-    private func server() -> HTTPServerBuilder {
-        // Connections that say nothing must not keep out those that ask.
-        let http = HTTP1Channel.Configuration(idleTimeout: .seconds(15))
-        return HTTPServerBuilder { [certificate] responder in
-            HTTPServerChannel(certificate: certificate, http: HTTP1Channel(responder: responder, configuration: http))
-        }
     }
 
     private func router() -> Router<BasicRequestContext> {
@@ -106,7 +86,7 @@ final class HealthServer: Sendable {
     }
 
     private func failure(_ error: any Error) -> Failure {
-        let place = "serving health checks at \(address):\(port)"
+        let place = "serving health checks at \(listener.address):\(listener.port)"
         guard let error = error as? IOError else { return Failure(description: "\(place): \(error)") }
         let reason =
             switch error.errnoCode {

@@ -1,6 +1,8 @@
 import CeleryWorker
 import ChardIO
+import ChardMonitorModel
 import ChardWeb
+import Logging
 
 extension MonitorSettings {
     /// The monitor's part of `chard check --security`. Empty while it is a local tool without logins, as by default.
@@ -38,4 +40,17 @@ extension MonitorSettings {
         return [transport, metrics]
     }
 
+    /// - Throws: `MonitorError` if other machines could reach the monitor without a login, unless `access.open` is set.
+    func checkAuthentication(logger: Logger) throws {
+        guard !access.isConfigured else { return }
+        let risk = "anyone who can reach \(address) can view and change everything"
+        if access.isOpen {
+            logger.warning("monitor: authentication is off: \(risk); configure monitor.access to require a login")
+        } else if !HostName.isLoopback(address) {
+            throw MonitorError(
+                "cannot start the monitor without authentication: \(risk); configure users, tokens, jwt or oidc "
+                    + "in monitor.access, listen on 127.0.0.1, or set monitor.access.open: true"
+            )
+        }
+    }
 }

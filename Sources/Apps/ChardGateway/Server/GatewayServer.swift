@@ -2,7 +2,6 @@ import CeleryWorker
 import ChardIO
 import ChardNIOTLS
 import ChardRedis
-import ChardWeb
 import Glibc
 import NIOCore
 import NIOHTTP1
@@ -13,13 +12,19 @@ import Synchronization
 package final class GatewayServer: Sendable {
     private let gateway: Gateway
     private let status: GatewayHealth
-    private let certificate: Certificate?
+    private let listener: HTTPListener
 
     package var health: any HealthSource { status }
 
     /// - Throws: An error that says which setting to fix.
     package init(celery: Celery, settings: GatewaySettings) throws {
-        certificate = try settings.tls.map { try Certificate($0, name: "gateway", logger: celery.logger) }
+        listener = try HTTPListener(
+            address: settings.address,
+            port: settings.port,
+            tls: settings.tls,
+            name: "gateway",
+            logger: celery.logger
+        )
         gateway = try Gateway(GatewaySite(celery: celery, settings: settings))
         status = GatewayHealth(gateway)
     }
@@ -43,18 +48,17 @@ package final class GatewayServer: Sendable {
                 await responder.respond(to: $0)
             }
         }
-        let listener = try await listen(on: group, sets)
+        let channel = try await listen(on: group, sets)
         let background = Task { [gateway, status] in
             await withDiscardingTaskGroup { group in
                 for part in gateway.parts { group.addTask { await part.run(in: gateway) } }
                 group.addTask { await GatewayReplicas.report(status, of: gateway) }
             }
         }
-        let host = settings.address.contains(":") ? "[\(settings.address)]" : settings.address
-        let port = listener.localAddress?.port ?? settings.port
+        let port = channel.localAddress?.port ?? settings.port
         status.port.store(port, ordering: .relaxed)
-        await shutdown("\(certificate == nil ? "http" : "https")://\(host):\(port)")
-        await drain(listener, sets)
+        await shutdown(listener.url(boundPort: port))
+        await drain(channel, sets)
         background.cancel()
         await background.value
     }
@@ -63,7 +67,6 @@ package final class GatewayServer: Sendable {
     package func announceShutdown() { status.load.isStopping.store(true, ordering: .relaxed) }
 
     private func listen(on group: any EventLoopGroup, _ sets: [ConnectionSet]) async throws -> any Channel {
-        let settings = gateway.site.settings
         let bootstrap = ServerBootstrap(group: group)
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
             .serverChannelOption(.backlog, value: 4096)
@@ -77,7 +80,7 @@ package final class GatewayServer: Sendable {
             }
             .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
             .childChannelOption(.maxMessagesPerRead, value: 1)
-            .childChannelInitializer { [certificate] channel in
+            .childChannelInitializer { [certificate = listener.certificate] channel in
                 channel.eventLoop.makeCompletedFuture {
                     let pipeline = channel.pipeline.syncOperations
                     if let certificate { try pipeline.addHandler(TLSHandler(certificate.current())) }
@@ -86,9 +89,9 @@ package final class GatewayServer: Sendable {
                 }
             }
         do {
-            return try await bootstrap.bind(host: settings.address, port: settings.port).get()
+            return try await bootstrap.bind(host: listener.address, port: listener.port).get()
         } catch {
-            throw HTTPListener.problem(error, address: settings.address, port: settings.port)
+            throw listener.problem(error)
         }
     }
 
@@ -100,12 +103,12 @@ package final class GatewayServer: Sendable {
         try pipeline.addHandler(HTTPConnection(in: set))
     }
 
-    private func drain(_ listener: any Channel, _ sets: [ConnectionSet]) async {
+    private func drain(_ channel: any Channel, _ sets: [ConnectionSet]) async {
         let (load, site) = (status.load, gateway.site)
         announceShutdown()
         site.logger.info("gateway: shutting down; finishing the requests in progress")
         try? await site.clock.sleep(for: site.settings.drainDelay)
-        try? await listener.close()
+        try? await channel.close()
         for set in sets { set.drain() }
         // A request makes at most four calls to the broker and Redis.
         let deadline = site.clock.now.advanced(by: site.settings.timeout * 4)
