@@ -1,79 +1,76 @@
 import CeleryWorker
+import ChardWeb
 
 /// Makes the OpenAPI 3.1 document from the table of endpoints.
 package struct OpenAPI {
-    private var components: [String: CeleryValue] = [:]
+    private var components = CeleryMap()
 
     package static func document() -> CeleryValue {
-        var api = OpenAPI()
-        var paths: OrderedDictionary<String, CeleryMap> = [:]
+        var (api, writer) = (OpenAPI(), OpenAPIWriter())
         for endpoint in Endpoints.all {
-            paths[endpoint.path, default: [:]][endpoint.method.rawValue.lowercased()] = api.operation(endpoint)
+            let tag = String(endpoint.path.split(separator: "/").dropFirst().first ?? "")
+            let (method, fields) = (endpoint.method.rawValue, api.operation(endpoint))
+            writer.add(method, endpoint.path, id: endpoint.id, summary: endpoint.summary, tag: tag, fields)
         }
         var webhooks: CeleryMap = [:]
         for hook in Endpoints.webhooks {
             let post: CeleryValue = [
                 "summary": .string(hook.summary),
-                "requestBody": ["required": true, "content": api.content(hook.body, "application/json")],
+                "requestBody": OpenAPIWriter.body(api.value(hook.body), as: "application/json", isRequired: true),
                 "responses": ["2XX": ["description": "The receiver has accepted the event."]],
             ]
             webhooks[hook.name] = ["post": post]
         }
-        let schemas = CeleryMap(
-            uniqueKeysWithValues: api.components.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
+        api.components.sort()
+        return writer.document(
+            title: "Chard gateway",
+            security: ["bearer": ["type": "http", "scheme": "bearer", "description": "An API key or a JWT."]],
+            schemas: api.components,
+            ["webhooks": .map(webhooks)]
         )
-        let bearer: CeleryValue = ["type": "http", "scheme": "bearer", "description": "An API key or a JWT."]
-        return [
-            "openapi": "3.1.0",
-            "info": ["title": "Chard gateway", "version": .string(ChardVersion.current)],
-            "security": [["bearer": []]],
-            "paths": .map(paths.mapValues(CeleryValue.map)),
-            "webhooks": .map(webhooks),
-            "components": ["schemas": .map(schemas), "securitySchemes": ["bearer": bearer]],
-        ]
     }
 
-    private mutating func operation(_ endpoint: Endpoint) -> CeleryValue {
-        let tag = endpoint.path.split(separator: "/").dropFirst().first ?? ""
-        var operation: CeleryMap = [
-            "operationId": .string(endpoint.id), "summary": .string(endpoint.summary), "tags": [.string(String(tag))],
-        ]
-        operation["parameters"] = .array(
-            endpoint.parameters.map {
-                [
-                    "name": .string($0.name), "in": .string($0.place.rawValue), "required": .bool($0.place == .path),
-                    "description": .string($0.description), "schema": .map(json($0.schema, isInput: true)),
-                ]
-            }
-        )
+    private mutating func operation(_ endpoint: Endpoint) -> CeleryMap {
+        let parameters = endpoint.parameters.map {
+            let (place, schema) = ($0.place, value($0.schema, isInput: true))
+            return OpenAPIWriter.parameter(
+                $0.name,
+                in: place.rawValue,
+                isRequired: place == .path,
+                $0.description,
+                schema
+            )
+        }
+        var operation: CeleryMap = ["parameters": .array(parameters)]
         var problems: [Problem.Kind] = [
             .malformed, .unauthenticated, .forbidden, .invalid, .rateLimited, .headersTooLarge, .unavailable,
         ]
         if endpoint.parameters.contains(where: { $0.place == .path }) { problems.append(.notFound) }
         if let body = endpoint.body {
-            let content = content(body, "application/json", isInput: true)
-            operation["requestBody"] = ["required": .bool(body.violation(in: [:]) != nil), "content": content]
+            let (schema, isRequired) = (value(body, isInput: true), body.violation(in: [:]) != nil)
+            operation["requestBody"] = OpenAPIWriter.body(schema, as: "application/json", isRequired: isRequired)
             problems += [.requestTimeout, .tooLarge, .unsupportedMediaType]
         }
         var responses: CeleryMap = [:]
         for response in endpoint.responses {
-            var entry: CeleryMap = ["description": .string(response.description)]
-            if let schema = response.schema { entry["content"] = content(schema, response.contentType) }
-            responses[String(response.status)] = .map(entry)
+            let schema = response.schema.map { value($0) }
+            responses["\(response.status)"] = OpenAPIWriter.response(
+                response.description,
+                schema,
+                as: response.contentType
+            )
         }
         let byStatus = Dictionary(grouping: Set(problems + endpoint.problems), by: \.status)
         for (status, kinds) in byStatus.sorted(by: { $0.key < $1.key }) {
-            responses[String(status)] = [
-                "description": .string(kinds.map { "`\($0.code)`: \($0.title)." }.sorted().joined(separator: " ")),
-                "content": content(Problem.schema, "application/problem+json"),
-            ]
+            let text = kinds.map { "`\($0.code)`: \($0.title)." }.sorted().joined(separator: " ")
+            responses["\(status)"] = OpenAPIWriter.response(text, value(Problem.schema), as: "application/problem+json")
         }
         operation["responses"] = .map(responses)
-        return .map(operation)
+        return operation
     }
 
-    private mutating func content(_ schema: Schema, _ type: String, isInput: Bool = false) -> CeleryValue {
-        .map([type: ["schema": .map(json(schema, isInput: isInput))]])
+    private mutating func value(_ schema: Schema, isInput: Bool = false) -> CeleryValue {
+        .map(json(schema, isInput: isInput))
     }
 
     /// - Parameter isInput: Whether unknown properties are rejected. Responses may gain properties in later versions.

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardWeb
 import HTTPTypes
 import OrderedCollections
 
@@ -14,30 +15,23 @@ enum OpenAPI: API {
     }
 
     static func document(urlPrefix: String) -> CeleryValue {
-        var paths = CeleryMap()
+        var writer = OpenAPIWriter()
         for api in Routes.apis {
-            let path = pathTemplate(api.path)
-            var item = paths[path]?.mapValue ?? [:]
-            item[api.method.rawValue.lowercased()] = operation(api)
-            paths[path] = .map(item)
+            let (path, about) = (pathTemplate(api.path), api.description)
+            writer.add(api.method.rawValue, path, id: "\(api)", summary: about.summary, tag: about.tag, operation(api))
         }
-        return [
-            "openapi": "3.1.0",
-            "info": [
-                "title": "Chard monitor", "version": .string(ChardVersion.current),
+        return writer.document(
+            title: "Chard monitor",
+            info: [
                 "description": "Flower's REST API under its original paths, and Chard's own API under /api/v1.",
                 "license": ["name": "See the project"],
             ],
-            "servers": [["url": .string(urlPrefix.isEmpty ? "/" : urlPrefix)]],
-            "security": [["basic": []], ["bearer": []]],
-            "paths": .map(paths),
-            "components": [
-                "securitySchemes": [
-                    "basic": ["type": "http", "scheme": "basic"],
-                    "bearer": ["type": "http", "scheme": "bearer", "bearerFormat": "JWT"],
-                ]
+            security: [
+                "basic": ["type": "http", "scheme": "basic"],
+                "bearer": ["type": "http", "scheme": "bearer", "bearerFormat": "JWT"],
             ],
-        ]
+            ["servers": [["url": .string(urlPrefix.isEmpty ? "/" : urlPrefix)]]]
+        )
     }
 
     /// `/api/task/info/:id` as `/api/task/info/{id}`.
@@ -46,51 +40,37 @@ enum OpenAPI: API {
             .map { $0.hasPrefix(":") ? "{\($0.dropFirst())}" : String($0) }.joined(separator: "/")
     }
 
-    private static func operation(_ api: any API.Type) -> CeleryValue {
+    private static func operation(_ api: any API.Type) -> CeleryMap {
         let description = api.description
-        var operation: CeleryMap = [
-            "operationId": .string("\(api)"), "tags": [.string(description.tag)],
-            "summary": .string(description.summary),
-        ]
+        var operation = CeleryMap()
         let role = api.isPublic ? "No authentication required." : "Role: \(api.role.rawValue)."
         operation["description"] = .string([description.details, role].compactMap { $0 }.joined(separator: " "))
         if api.isPublic { operation["security"] = [] }
         let parameters = parameters(api)
         if !parameters.isEmpty { operation["parameters"] = .array(parameters) }
         if let body = description.body {
-            operation["requestBody"] = [
-                "required": .bool(body.isRequired),
-                "content": .map([body.contentType: ["schema": body.schema]]),
-            ]
+            operation["requestBody"] = OpenAPIWriter.body(body.schema, as: body.contentType, isRequired: body.isRequired)
         }
         operation["responses"] = responses(api)
-        return .map(operation)
+        return operation
     }
 
     private static func parameters(_ api: any API.Type) -> [CeleryValue] {
         let inPath = api.path.split(separator: "/").filter { $0.hasPrefix(":") }.map { part -> CeleryValue in
             let name = String(part.dropFirst())
-            return [
-                "name": .string(name), "in": "path", "required": true, "schema": ["type": "string"],
-                "description": .string(api.description.path[name] ?? ""),
-            ]
+            let text = api.description.path[name] ?? ""
+            return OpenAPIWriter.parameter(name, in: "path", isRequired: true, text, ["type": "string"])
         }
         return inPath
-            + api.description.query.map { parameter -> CeleryValue in
-                [
-                    "name": .string(parameter.name), "in": "query", "required": .bool(parameter.isRequired),
-                    "schema": ["type": .string(parameter.type)], "description": .string(parameter.text),
-                ]
+            + api.description.query.map {
+                OpenAPIWriter.parameter($0.name, in: "query", isRequired: $0.isRequired, $0.text, ["type": .string($0.type)])
             }
     }
 
     private static func responses(_ api: any API.Type) -> CeleryValue {
         let description = api.description
         var responses: CeleryMap = [
-            "200": [
-                "description": .string(description.summary),
-                "content": .map([description.contentType: ["schema": description.schema]]),
-            ]
+            "200": OpenAPIWriter.response(description.summary, description.schema, as: description.contentType)
         ]
         var refusals = description.refusals
         if !api.isPublic {
@@ -102,12 +82,9 @@ enum OpenAPI: API {
             refusals[429] = "too many requests"
         }
         let isOurs = api.path.hasPrefix("/api/v1/")
-        let content: CeleryMap =
-            isOurs
-            ? ["application/json": ["schema": .schema([("error", "string")])]]
-            : ["text/plain": ["schema": ["type": "string"]]]
+        let schema: CeleryValue = isOurs ? .schema([("error", "string")]) : ["type": "string"]
         for (status, text) in refusals.sorted(by: { $0.key < $1.key }) {
-            responses["\(status)"] = ["description": .string(text), "content": .map(content)]
+            responses["\(status)"] = OpenAPIWriter.response(text, schema, as: isOurs ? "application/json" : "text/plain")
         }
         return .map(responses)
     }
