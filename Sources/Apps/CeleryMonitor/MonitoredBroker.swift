@@ -2,17 +2,17 @@ import CeleryWorker
 import ChardAlerts
 import ChardHistory
 
-/// A further broker that the monitor looks after (`monitor.brokers`), as the settings name it.
+/// An additional broker of the monitor (`monitor.brokers`).
 package struct MonitoredBroker: Sendable, Hashable {
-    /// In the menu, in addresses and in notifications.
+    /// Used in the menu, in URLs and in notifications.
     package var name: String
     /// One URL, or several separated by `;`.
     package var url: String
-    /// nil: results are not looked at.
+    /// Nil if results are not read.
     package var resultBackend: String?
-    /// nil: what the broker says by AMQP has to do.
+    /// Nil if only AMQP is used.
     package var management: String?
-    /// nil: that of the monitor.
+    /// Nil for the monitor's own.
     package var environment: String?
 
     static func all(_ reader: SettingsReader) -> [MonitoredBroker] {
@@ -38,7 +38,7 @@ package struct MonitoredBroker: Sendable, Hashable {
         }
     }
 
-    /// Where its pages are, below the monitor's own prefix.
+    /// The path of its pages, below the monitor's prefix.
     var path: String { "/brokers/\(name)" }
 }
 
@@ -53,7 +53,7 @@ extension ConfigKeys {
 }
 
 extension MonitorSettings {
-    /// Those of the monitor of a further broker, which is a part of this one.
+    /// The settings for monitoring an additional broker.
     func branch(_ broker: MonitoredBroker) -> MonitorSettings {
         var settings = self
         settings.brokers = []

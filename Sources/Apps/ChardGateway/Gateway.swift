@@ -40,7 +40,7 @@ extension GatewayPart {
     func close() {}
 }
 
-/// What every part is made with.
+/// The dependencies that all parts share.
 final class GatewaySite: Sendable {
     let settings: GatewaySettings
     /// The gateway's own environment. Its Redis holds the records of all clients.

@@ -1,23 +1,23 @@
 import CeleryWorker
 
-/// Which process an alert is about: some want to hear of some only.
+/// The durable process that an alert is about, for subscriptions to filter by.
 package struct AlertTopic: Sendable, Hashable, Codable {
-    /// What the process is called.
+    /// The name of the process.
     package var process: String
     package var project: String?
 
     package init(process: String, project: String?) { (self.process, self.project) = (process, project) }
 }
 
-/// Which alerts somebody is told of.
+/// Selects the alerts that a receiver gets.
 package struct AlertAudience: Sendable, Hashable {
-    /// Names of rules; nil: all but `others`.
+    /// Rule names. Nil for all except `others`.
     package var rules: Set<String>?
-    /// Rules that are looked at for somebody else.
+    /// Rules that are enabled only for other receivers.
     var others: Set<String> = []
-    /// Names of processes, with `*`; empty: all, and alerts that are about none.
+    /// Patterns of process names. Empty matches all alerts, also those without a process.
     package var processes: [GlobPattern] = []
-    /// Likewise.
+    /// Empty matches all.
     package var projects: Set<String> = []
 
     func hears(of rule: String) -> Bool { rules?.contains(rule) ?? !others.contains(rule) }
@@ -30,10 +30,10 @@ package struct AlertAudience: Sendable, Hashable {
     }
 }
 
-/// A notifier, and what it is told.
+/// A notifier with its selection of alerts.
 struct AlertReceiver: Sendable {
     let notifier: any AlertNotifier
-    /// Of several that go the same way each has its own.
+    /// Unique, even among notifiers of one kind.
     let name: String
     var audience = AlertAudience()
 }

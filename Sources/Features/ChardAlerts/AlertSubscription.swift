@@ -1,6 +1,6 @@
 import CeleryWorker
 
-/// Somebody who wants to hear of some alerts (one of `monitor.alerts.subscriptions`).
+/// A receiver of selected alerts (one of `monitor.alerts.subscriptions`).
 struct AlertSubscription: Sendable, Hashable {
     static let usualRules: Set<String> = [ProcessFailedRule.name, StuckProcessRule.name, ProcessDecisionRule.name]
 
@@ -8,7 +8,7 @@ struct AlertSubscription: Sendable, Hashable {
     var audience = AlertAudience()
     var webhook: AlertSettings.Webhook?
     var slack: AlertSettings.Webhook?
-    /// Addresses, by the server of `monitor.alerts.email`.
+    /// Recipients, through the server in `monitor.alerts.email`.
     var email: [String] = []
 
     init(_ name: String, reading reader: SettingsReader) {
@@ -37,7 +37,7 @@ struct AlertSubscription: Sendable, Hashable {
         }
     }
 
-    /// - Parameter server: Of mails.
+    /// - Parameter server: The mail server.
     func receivers(_ server: EmailSettings?) -> [AlertReceiver] {
         var server = email.isEmpty ? nil : server
         server?.to = email

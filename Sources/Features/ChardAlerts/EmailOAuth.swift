@@ -4,8 +4,8 @@ import ChardMonitorModel
 import ChardWeb
 import Foundation
 
-/// Where access tokens for the mail server come from (`monitor.alerts.email.oauth:`): those of an application (RFC 6749
-/// §4.4), or with a refresh token those of a person (§6).
+/// The source of access tokens for the mail server (`monitor.alerts.email.oauth`): client credentials (RFC 6749 §4.4)
+/// or a refresh token (§6).
 struct EmailOAuth: Sendable, Hashable {
     var url: String
     var clientID: String
@@ -14,7 +14,7 @@ struct EmailOAuth: Sendable, Hashable {
     var refreshToken: String?
     var client: HTTPClientSettings
 
-    /// Nil, with a note of each problem, when it can't be used.
+    /// Returns nil, and records each problem, if the section is invalid.
     init?(reading reader: SettingsReader) {
         let keys = ConfigKeys.EmailOAuthKeys.self
         let required = [keys.tokenURL, keys.clientID, keys.clientSecret].map { key in
@@ -30,7 +30,7 @@ struct EmailOAuth: Sendable, Hashable {
         refreshToken = reader.text(keys.refreshToken)?.text
     }
 
-    /// A new one: mails are few, and tokens last an hour.
+    /// Not cached, because emails are rare and tokens last an hour.
     ///
     /// - Throws: `AlertDeliveryError`.
     func token() async throws -> String {

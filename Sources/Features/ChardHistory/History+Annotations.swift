@@ -1,23 +1,23 @@
 import ChardCrypto
 import GRDB
 
-/// What was changed, and may be why a chart looks as it does.
+/// A change that may explain a chart.
 package struct Annotation: Sendable, Hashable {
     package enum Kind: String, Sendable {
-        /// A worker came, went or is another one.
+        /// A worker started, stopped or was replaced.
         case worker
-        /// Somebody did it here.
+        /// An operator's action.
         case action
-        /// The autoscaler did.
+        /// A decision of the autoscaler.
         case scaling
     }
 
     /// Seconds since 1970.
     package var time: Double
     package var kind: Kind
-    /// A worker, a queue, a service.
+    /// A worker, a queue or a service.
     package var subject: String
-    /// What became of a worker or a service; a whole sentence for an action.
+    /// A predicate for a worker or a service, and a whole sentence for an action.
     package var text: String
 
     package init(time: Double, kind: Kind, subject: String, text: String) {
@@ -26,11 +26,11 @@ package struct Annotation: Sendable, Hashable {
 }
 
 extension History {
-    /// As many are read at most.
+    /// The limit of one query.
     private static let mostAnnotations = 500
     private static let keptAnnotations = 100_000
 
-    /// Writes down what became of workers.
+    /// Records changes of workers.
     package func annotate(_ annotations: [Annotation]) async throws {
         guard !annotations.isEmpty else { return }
         _ = try await write("recording worker changes") { db in
@@ -43,7 +43,7 @@ extension History {
 
     /// The newest first.
     ///
-    /// - Parameter subject: A worker or a queue; what was done to all workers is there too. nil: everything.
+    /// - Parameter subject: A worker or a queue. Actions on all workers are included. Nil for all.
     package func annotations(from: Double, to: Double, of subject: String? = nil) async throws -> [Annotation] {
         try await database.read { db in
             try Row.fetchAll(
@@ -90,7 +90,7 @@ extension Annotation {
         let (who, action, details) = (
             row["who"] as String, row["action"] as String, Ciphertext.revealed(row["details"])
         )
-        // A worker's answer to a new limit does not say which.
+        // A worker's reply to a new limit does not name the limit.
         if action.hasPrefix("worker-"), !details.isEmpty {
             text = "\(action.dropFirst("worker-".count).replacing("-", with: " ")) \(details)"
         }

@@ -1,30 +1,30 @@
 import ChardMonitorModel
 import GRDB
 
-/// Failed tasks of one name and one kind of exception.
+/// Failed tasks with the same name and exception type.
 package struct FailureGroup: Sendable, Hashable {
     package var name: String
-    /// Without what it says: `ValueError`. Empty: no event has told.
+    /// The type, such as `ValueError`. Empty if no event has reported it.
     package var exception: String
     package var count: Int
     /// Seconds since 1970.
     package var first: Double
     package var last: Double
-    /// Of the newest.
+    /// The newest task.
     package var exampleID: String
     package var exampleText: String
 }
 
 extension History {
-    /// How many failures are looked at, the newest: some hundredths of a second.
+    /// Only this many of the newest failures are read, which takes tens of milliseconds.
     package static let mostFailures = 20_000
     private static let mostGroups = 200
 
-    /// The kind of an exception, which events tell as Python writes it: `ValueError('bad')`.
+    /// The type of an exception, from its repr in an event: `ValueError('bad')`.
     static let exceptionKind =
         "coalesce(substr(x.exception, 1, coalesce(nullif(instr(x.exception, '('), 0) - 1, 100)), '')"
 
-    /// Those of a span of time; many who look at once share one answer, which is some seconds old at most.
+    /// The failures in a time range, cached for a few seconds.
     package func failures(of span: TimeRange, now: Double) async throws -> [FailureGroup] {
         guard let remembered = causes[span] else { return try await failures(from: now - span.length) }
         return try await remembered.recent(age: .seconds(3), atMost: .seconds(15)) { [self] in
@@ -32,7 +32,7 @@ extension History {
         }
     }
 
-    /// The newest of a span of the Overview, some seconds old at most; whoever goes on looking need not wait for them.
+    /// The newest failures for the Overview, cached for a few seconds and refreshed in the background.
     package func newestFailures(of range: TimeRange, most: Int, now: Double) async throws -> [FailureGroup] {
         guard let remembered = newestCauses[range] else {
             return try await failures(from: now - range.length, most: most)
@@ -43,8 +43,8 @@ extension History {
     }
 
     /// - Parameters:
-    ///   - from: Failures of then and later; seconds since 1970.
-    ///   - most: How many are looked at, the newest.
+    ///   - from: The earliest time, in seconds since 1970.
+    ///   - most: How many of the newest failures to read.
     package func failures(from: Double, most: Int = mostFailures) async throws -> [FailureGroup] {
         try await database.read { db in
             try Row.fetchAll(

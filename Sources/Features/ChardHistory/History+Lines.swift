@@ -5,9 +5,9 @@ import Foundation
 import GRDB
 import OrderedCollections
 
-/// A line that a task has logged, as Chard's workers tell it.
+/// A task's log line, as Chard's workers report it.
 package struct LogLine: Sendable, Hashable {
-    /// How often the task was tried before.
+    /// The number of earlier attempts.
     package var attempt: Int
     /// Seconds since 1970.
     package var time: Double
@@ -17,10 +17,10 @@ package struct LogLine: Sendable, Hashable {
 }
 
 extension History {
-    /// Lines of all tasks that are kept, and of one.
+    /// The number of lines kept in total, and per task.
     private static let (mostLines, mostOfTask) = (1_000_000, 2000)
 
-    /// The lines among events.
+    /// The log lines in a batch of events.
     struct LineBatch {
         fileprivate let lines: [(task: String, line: LogLine)]
 
@@ -55,7 +55,7 @@ extension History {
         }
     }
 
-    /// What a task has logged, in order.
+    /// A task's log lines, in order.
     package func lines(of id: String) async throws -> [LogLine] {
         try await database.read { db in
             try Row.fetchAll(
@@ -66,12 +66,12 @@ extension History {
         }
     }
 
-    /// Takes away the oldest of too many.
+    /// Deletes the oldest lines over the limit.
     static func pruneLines(_ db: Database) throws {
         try deleteLines(db, where: "number <= (SELECT max(number) FROM lines) - ?", mostLines)
     }
 
-    /// Takes away what those tasks have logged.
+    /// Deletes the lines of these tasks.
     static func deleteLines(of tasks: [String], _ db: Database) throws {
         let ids = String(decoding: try JSONEncoder().encode(tasks), as: UTF8.self)
         try deleteLines(db, where: "task IN (SELECT value FROM json_each(?))", ids)
@@ -83,7 +83,7 @@ extension History {
         where condition: String,
         _ argument: any DatabaseValueConvertible
     ) throws {
-        // Deleting several rows makes every index of words write down what it has gathered in this transaction.
+        // Deleting several rows makes every full-text index flush its pending changes.
         let exist = try db.cachedStatement(sql: "SELECT 1 FROM lines WHERE \(condition) LIMIT 1")
         guard try Bool.fetchOne(exist, arguments: [argument]) == true else { return }
         for sql in [

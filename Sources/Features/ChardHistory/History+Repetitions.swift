@@ -1,7 +1,7 @@
 import ChardMonitorModel
 import GRDB
 
-/// Among the moments of the task that was sent again.
+/// Retries are stored among the moments of the retried task.
 extension History {
     private static let type = "sent-again"
 
@@ -56,7 +56,7 @@ extension History {
         ).execute(arguments: [type, repetition.time, repetition.who, repetition.newID, id])
     }
 
-    /// The newest last, by the ids of those that were sent again.
+    /// By the ID of the retried task, the newest last.
     package func repetitions(of ids: [String]) async throws -> [String: [Repetition]] {
         guard !ids.isEmpty else { return [:] }
         return try await database.read { db in

@@ -1,21 +1,21 @@
 import ChardMonitorModel
 import GRDB
 
-/// A worker that takes longer than others for the same tasks.
+/// A worker that is slower than others at the same tasks.
 package struct Slowness: Sendable, Hashable {
     /// The task at which it is slowest.
     package var name: String
-    /// How many times as long as the others it takes.
+    /// Its runtime divided by that of the others.
     package var factor: Double
 }
 
 extension History {
-    /// Tasks that are looked at, the newest: some hundredths of a second.
+    /// Only this many of the newest tasks are read, which takes tens of milliseconds.
     private static let mostRuns = 20_000
-    /// What counts: so many runs of a task at a worker, and so many times as long as at others.
+    /// The minimum number of runs of a task on a worker, and the minimum factor.
     private static let (leastRuns, leastFactor) = (10.0, 2.0)
 
-    /// Those of the last hour, by worker; found out anew every 15 seconds, and nobody waits for that but the first to ask.
+    /// By worker, for the last hour. Refreshed in the background every 15 seconds, so only the first caller waits.
     package func slowWorkers(lately now: Double) async throws -> [String: Slowness] {
         try await slowness.recent(age: .seconds(15), atMost: .seconds(60)) { [self] in
             try await slowWorkers(from: now - 3600)
@@ -24,7 +24,7 @@ extension History {
 
     /// By worker.
     ///
-    /// - Parameter from: Runs that ended then and later; seconds since 1970.
+    /// - Parameter from: The earliest end of a run, in seconds since 1970.
     package func slowWorkers(from: Double) async throws -> [String: Slowness] {
         let rows = try await database.read { db in
             try Row.fetchAll(
@@ -39,7 +39,7 @@ extension History {
             ).map { (name: $0[0] as String, worker: $0[1] as String, runs: $0[2] as Double, seconds: $0[3] as Double) }
         }
         var slow: [String: Slowness] = [:]
-        // A few long runs say nothing of a worker, and would hide who is slow among the others.
+        // A few long runs prove nothing about a worker, and would hide other slow workers.
         let telling = rows.filter { $0.runs >= Self.leastRuns }
         for (name, all) in Dictionary(grouping: telling, by: \.name) where all.count > 1 {
             let (runs, seconds) = all.reduce((0.0, 0.0)) { ($0.0 + $1.runs, $0.1 + $1.seconds) }

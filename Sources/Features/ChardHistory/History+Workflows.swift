@@ -2,7 +2,7 @@ import ChardMonitorModel
 import GRDB
 
 extension History {
-    /// The members of the group behind which this task was to run.
+    /// The members of the chord whose body is this task.
     package func members(ofChord body: String, limit: Int) async throws -> [TaskRecord] {
         try await database.read { db in
             try Row.fetchAll(
@@ -15,7 +15,7 @@ extension History {
 
     /// The newest workflows that have more than one task.
     ///
-    /// - Parameter onlyFailed: Those in which a task has failed, by the time of its newest failure.
+    /// - Parameter onlyFailed: Only those with a failed task, ordered by their newest failure.
     package func workflows(
         after: String?,
         limit: Int,
@@ -46,7 +46,7 @@ extension History {
         }
     }
 
-    /// Workflows by their ids, in that order; those that there are.
+    /// The existing workflows with these IDs, in the same order.
     package func workflows(_ ids: [String]) async throws -> [WorkflowRow] {
         try await database.read { db in
             try ids.filter { id in
@@ -59,7 +59,7 @@ extension History {
         try await database.read { try Self.workflow(id, $0) }
     }
 
-    /// - Parameter id: As `workflows.root` has it.
+    /// - Parameter id: As in `workflows.root`.
     private static func workflow(_ id: String, _ db: Database) throws -> WorkflowRow? {
         let columns = "SELECT id, name, state, parent, group_id, chord, chord_task, number FROM tasks"
         let members = "(\(columns) WHERE root = ?1 UNION ALL \(columns) WHERE workflow = ?1 LIMIT 30000)"

@@ -1,4 +1,4 @@
-/// Why the monitor can't run, in one line for a person.
+/// Why the monitor cannot run, in one line.
 package struct MonitorError: Error, Sendable, CustomStringConvertible {
     package let description: String
 

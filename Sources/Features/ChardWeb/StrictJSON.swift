@@ -1,10 +1,10 @@
 import CeleryProtocol
 import OrderedCollections
 
-/// JSON that browsers read, of any value that Python can store.
+/// Standard JSON for any value that Python can store.
 package enum StrictJSON {
-    /// As `JSONWriter` writes it, but for the numbers that Python writes as bare words, which no other reader takes: they
-    /// become the texts `NaN`, `Infinity` and `-Infinity`, as in Protocol Buffers (https://protobuf.dev/programming-guides/json/).
+    /// Like `JSONWriter`, but non-finite numbers become the strings `NaN`, `Infinity` and `-Infinity`, as in Protocol
+    /// Buffers (https://protobuf.dev/programming-guides/json/). Only Python accepts them unquoted.
     package static func bytes(_ value: CeleryValue) -> [UInt8] {
         JSONWriter.bytes(isStrict(value) ? value : strict(value))
     }

@@ -1,4 +1,4 @@
-/// Why a server cannot start or cannot reach an identity provider, with the fix.
+/// Why an identity provider's keys cannot be loaded.
 package struct WebError: Error, Sendable, CustomStringConvertible {
     package let description: String
 

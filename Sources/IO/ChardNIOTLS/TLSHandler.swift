@@ -1,10 +1,10 @@
 import ChardIO
 import NIOCore
 
-/// TLS between a channel's socket and its other handlers, which read and write plain bytes.
+/// TLS between a channel's socket and its other handlers, which read and write plaintext.
 ///
-/// They see a `TLSError` when the peer can't be trusted or speaks something else, and the channel is closed; also when
-/// the peer ends the connection without a close_notify, since what it said may be cut short then.
+/// They get a `TLSError`, and the channel closes, if the peer is untrusted or does not speak TLS. The same happens if
+/// the peer closes without a close_notify, because its data may be truncated.
 package final class TLSHandler: ChannelDuplexHandler {
     package typealias InboundIn = ByteBuffer
     package typealias InboundOut = ByteBuffer
@@ -16,18 +16,18 @@ package final class TLSHandler: ChannelDuplexHandler {
         case idle
         case handshaking
         case open
-        /// Closed by us; the peer gets what was written before, and time to end its side.
+        /// Closed locally. The peer gets the pending writes, and time to close its side.
         case closing
         case closed
     }
 
-    /// What was asked for before the end of the handshake.
+    /// An operation that was requested before the handshake finished.
     private enum Held {
         case write(ByteBuffer, EventLoopPromise<Void>?)
         case closeOutput(EventLoopPromise<Void>?)
     }
 
-    /// As much as one record of TLS carries (RFC 8446 §5.1).
+    /// The maximum payload of a TLS record (RFC 8446 §5.1).
     private static let recordSize = 16 << 10
     private static let closeTimeout = TimeAmount.seconds(5)
 
@@ -42,8 +42,8 @@ package final class TLSHandler: ChannelDuplexHandler {
     private var deadline: Scheduled<Void>?
 
     /// - Parameters:
-    ///   - host: For a client: the name or IP address of the server, as it has to be in its certificate.
-    ///   - handshakeTimeout: Peers that need longer lose the connection.
+    ///   - host: For a client, the name or IP address that the server's certificate must contain.
+    ///   - handshakeTimeout: Slower peers are disconnected.
     package init(
         _ context: TLSContext,
         host: String = "",
@@ -75,7 +75,8 @@ package final class TLSHandler: ChannelDuplexHandler {
             hasDelivered = false
             context.fireChannelReadComplete()
         } else if state != .closed {
-            // Nothing for those who asked for bytes: they still wait. When we close, nobody else asks.
+            // Read again if no plaintext was delivered, because readers still wait, or if closing, because nobody else
+            // reads.
             context.read()
         }
     }
@@ -113,12 +114,12 @@ package final class TLSHandler: ChannelDuplexHandler {
         switch mode {
         case .all: close(context, promise)
         case .output: if isHolding { held.append(.closeOutput(promise)) } else { closeOutput(context, promise) }
-        // TLS has no words for it.
+        // TLS cannot express this.
         case .input: promise?.fail(ChannelError.operationUnsupported)
         }
     }
 
-    /// What is asked for while earlier things wait waits behind them.
+    /// New operations queue behind earlier ones that are still held.
     private var isHolding: Bool { state == .idle || state == .handshaking || !held.isEmpty }
 }
 
@@ -140,7 +141,7 @@ extension TLSHandler {
         do {
             let isDone = try session.handshake()
             send(context)
-            // What is sent can end the connection at once.
+            // Sending can close the connection at once.
             guard isDone, state == .handshaking else { return }
         } catch {
             return fail(context, error)
@@ -172,7 +173,7 @@ extension TLSHandler {
         }
     }
 
-    /// - Returns: Whether the peer said that nothing follows.
+    /// - Returns: Whether the peer has sent close_notify.
     private func decrypt(into plain: inout ByteBuffer) throws -> Bool {
         while true {
             var reading = TLSSession.Reading.nothing
@@ -214,7 +215,7 @@ extension TLSHandler {
         buffer.writeWithUnsafeMutableBytes(minimumWritableBytes: session.unsentCount) { session.takeUnsent(into: $0) }
     }
 
-    /// Sends what TLS itself has to say.
+    /// Sends the records that TLS has produced.
     private func send(_ context: ChannelHandlerContext) {
         guard session.unsentCount > 0 else { return }
         var bytes = context.channel.allocator.buffer(capacity: session.unsentCount)
@@ -243,7 +244,7 @@ extension TLSHandler {
     }
 
     private func closeOutput(_ context: ChannelHandlerContext, _ promise: EventLoopPromise<Void>?) {
-        // With both ways closed nothing is left of the connection.
+        // Both directions are closed.
         guard state == .open, !isInputClosed else { return close(context, promise) }
         sendCloseNotify(context)
         context.close(mode: .output, promise: promise)
@@ -263,7 +264,7 @@ extension TLSHandler {
         context.writeAndFlush(wrapOutboundOut(bytes), promise: sent)
     }
 
-    /// Nothing more comes from the peer.
+    /// Handles the end of the peer's input.
     private func endInput(_ context: ChannelHandlerContext, isOrderly: Bool) {
         guard !isInputClosed else { return }
         isInputClosed = true
@@ -275,8 +276,8 @@ extension TLSHandler {
         if !staysHalfOpen || isOutputClosed { close(context, nil) }
     }
 
-    /// Not before the peer has ended its side: a socket that is closed while bytes come in resets the connection, and
-    /// the peer may lose what we wrote.
+    /// Wait for the peer to close its side. Closing a socket with incoming data resets the connection, and the peer may
+    /// lose our writes.
     private func closeWhenDone(_ context: ChannelHandlerContext) {
         guard state == .closing, isInputClosed, isCloseNotifySent else { return }
         end(ChannelError.ioOnClosedChannel)
@@ -287,7 +288,7 @@ extension TLSHandler {
         guard state != .closed else { return }
         let isExpected = state == .closing
         end(error)
-        // An alert tells the peer why.
+        // An alert reports the reason to the peer.
         send(context)
         if !isExpected { context.fireErrorCaught(error) }
         context.close(promise: nil)

@@ -3,7 +3,7 @@ import Testing
 
 @testable import CeleryMonitor
 
-/// Who may decide where a process waits for a role.
+/// Who may decide the approvals of a role.
 @Suite struct ApproversTests {
     private let approvers: Approvers = {
         var approvers = Approvers()

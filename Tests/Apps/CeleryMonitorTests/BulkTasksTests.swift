@@ -8,7 +8,7 @@ import Testing
 @testable import ChardMonitorModel
 
 struct BulkTasksTests {
-    /// More failures than are sent at once: the next time it is the others' turn.
+    /// More failures than one request can retry. The next request takes the rest.
     @Test func allThatMatchAreSentAgainInTurn() async throws {
         let history = try Fixture.history()
         let now = Format.now

@@ -47,11 +47,11 @@ struct ChartTests {
         let buckets = try await history.series(from: now - 1200, to: now, step: 300)
         let chart = ChartModel.throughput(buckets, step: 300, TimeRange.hour, since: since)
         #expect(chart.chartJSON.contains("[null,null,0,0]"))
-        // A worker's clock may tell of a time before.
+        // A worker's clock may report an earlier time.
         try await history.add(Fixture.run("early", "n", at: now - 1000), now: now - 990)
         let more = try await history.series(from: now - 1200, to: now, step: 300)
         #expect(ChartModel.throughput(more, step: 300, .hour, since: since).chartJSON.contains("[0.003333,null,0,0]"))
-        // A history of a version that did not note it.
+        // A history from a version that did not record it.
         try await history.add(Fixture.run("old", "n", at: now - 7200), now: now - 7190)
         #expect(try await history.listenedSince() == now - 7200)
     }

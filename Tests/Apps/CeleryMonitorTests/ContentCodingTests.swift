@@ -14,7 +14,7 @@ struct ContentCodingTests {
         #expect(Self.coding(accepted, site: "same-origin") == coding)
     }
 
-    /// The length of a packed answer tells what is in it to whoever puts words of his own beside it.
+    /// The length of a compressed response reveals its content to an attacker who can inject text.
     @Test func anotherSitesRequestIsNotPacked() { #expect(Self.coding("gzip", site: "cross-site") == "") }
 
     private static func coding(_ accepted: String, site: String) -> String {

@@ -4,7 +4,7 @@ import Testing
 @testable import CeleryMonitor
 @testable import ChardMonitorModel
 
-/// Flower's variables at a monitor that takes its place.
+/// Flower's environment variables.
 @Suite struct FlowerVariablesTests {
     private func settings(
         _ variables: [String: String],
@@ -47,7 +47,7 @@ import Testing
         #expect(error?.description.contains("hunter2") == false, "it may be a secret")
     }
 
-    /// An empty one locks everybody out of Flower; here nobody would have to log in.
+    /// An empty password locks everybody out of Flower, but would disable the login here.
     @Test func anEmptyPasswordIsRefused() {
         #expect(throws: MonitorError.self) { try settings(["FLOWER_BASIC_AUTH": ""]) }
     }

@@ -3,7 +3,7 @@ import Testing
 
 @testable import CeleryMonitor
 
-/// What workers say of their tasks' limits.
+/// The task limits that workers report.
 @Suite struct LimitRowTests {
     @Test func whereWorkersDifferMostCount() {
         let rows = LimitRow.all([

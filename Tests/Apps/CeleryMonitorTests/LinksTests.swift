@@ -7,9 +7,9 @@ import Testing
 @testable import CeleryMonitor
 @testable import ChardMonitorModel
 
-/// Names and values on their way into addresses and JSON.
+/// The escaping of names and values in URLs and JSON.
 @Suite struct LinksTests {
-    /// Whatever a template puts behind something else in an address would have to be encoded there, which Mustache does not.
+    /// Mustache does not percent-encode, so a template must not append a value to a URL.
     @Test func templatesPutAddressesInWhole() throws {
         let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appending(
             path: "../../../monitor/pages"

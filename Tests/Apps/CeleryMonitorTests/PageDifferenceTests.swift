@@ -4,7 +4,7 @@ import Testing
 @testable import CeleryMonitor
 
 @Suite struct PageDifferenceTests {
-    /// The same ones in each run (Steele et al., SplitMix64).
+    /// Deterministic (Steele et al., SplitMix64).
     private struct Numbers: RandomNumberGenerator {
         var state: UInt64
 

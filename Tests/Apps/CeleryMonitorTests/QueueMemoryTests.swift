@@ -18,7 +18,7 @@ struct QueueMemoryTests {
         }
         #expect(QueueAges.atLeast([sample(50, 5, 0), sample(90, 5, 0)], ready: 5, now: 100) == 50)
         #expect(QueueAges.atLeast([sample(50, 5, 0), sample(90, 5, 0)], ready: 0, now: 100) == nil)
-        // Ten a second were taken: nobody of then is there any more.
+        // Ten per second were consumed, so none of the earlier messages remains.
         #expect(QueueAges.atLeast([sample(50, 100, 10), sample(90, 100, 10)], ready: 100, now: 95) == 5)
         #expect(QueueAges.atLeast([sample(50, 0, 0), sample(90, 3, 0)], ready: 3, now: 100) == 10)
         #expect(QueueAges.atLeast([], ready: 3, now: 100) == nil)

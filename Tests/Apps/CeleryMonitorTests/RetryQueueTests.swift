@@ -7,7 +7,7 @@ import Testing
 @testable import CeleryMonitor
 @testable import ChardMonitorModel
 
-/// Where a task goes that is sent again, and with what.
+/// The queue and the options of a retry.
 @Suite struct RetryQueueTests {
     private static func queue(
         _ change: (inout TaskRecord) -> Void = { _ in },

@@ -5,13 +5,13 @@ import Testing
 @testable import ChardMonitorModel
 
 struct TaskSearchTests {
-    /// However somebody writes them into the address.
+    /// In either form of the query.
     @Test(arguments: ["state=FAILURE&state=REVOKED", "state=failure,revoked"])
     func severalStatesAreFound(query: String) {
         #expect((try? TaskSearch(query: query).filter(now: 0).states) == ["FAILURE", "REVOKED"])
     }
 
-    /// Addresses that were kept from before there was a zone mean UTC; a form tells its own.
+    /// Older URLs without a zone mean UTC. A form sends its zone.
     @Test func aSearchMeansTheSameForEverybody() throws {
         let old = TaskSearch(query: "from=2026-11-21T21:00")
         let new = TaskSearch(query: "from=2026-11-21T22:00&zone=Europe/Berlin")

@@ -3,7 +3,7 @@ import Testing
 @testable import CeleryMonitor
 @testable import ChardAlerts
 
-/// What the Overview makes of findings and alerts.
+/// How the Overview combines findings and alerts.
 struct TroublesTests {
     private static let now = 1_800_000_000.0
 

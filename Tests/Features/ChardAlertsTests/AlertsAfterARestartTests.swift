@@ -3,12 +3,12 @@ import Testing
 @testable import ChardAlerts
 @testable import ChardMonitorModel
 
-/// A monitor that has just begun resolves nothing by not knowing.
+/// A monitor that has just started resolves no alert for lack of data.
 @Suite struct AlertsAfterARestartTests {
     private struct Case: Sendable {
         var rule: any AlertRule.Type
         var subject: String
-        /// So many seconds after the start it is known enough.
+        /// Seconds after the start until it has enough data.
         var patience: Double
     }
 

@@ -7,7 +7,7 @@ import Testing
 @testable import ChardAlerts
 @testable import ChardHistory
 
-/// Who hears of what.
+/// Which receiver gets which alert.
 @Suite struct AlertAudienceTests {
     private func alert(_ rule: String, _ process: String? = nil, _ project: String? = nil) -> FiringAlert {
         FiringAlert(
@@ -59,7 +59,7 @@ import Testing
         #expect(post.notices(of: [alert("no-consumer")], [], at: 1).keys.sorted() == ["all"])
     }
 
-    /// What the version before wrote is opened, and what an alert is about is kept from now on.
+    /// The previous version's file is migrated, and then stores the topics of alerts.
     @Test func topicsAreKept() async throws {
         try await Fixture.withFolder { folder in
             let path = folder + "/monitor.sqlite"

@@ -11,7 +11,7 @@ struct HistoryFailuresTests {
         "0a1b2c3d-0000-4000-8000-000000000001", "0a1b2c3d-0000-4000-8000-000000000002", "ffff-3", "x4",
     ]
 
-    /// Two kinds of exception of one task, one of another, and a task that succeeds.
+    /// Two exception types of one task, one of another, and a task that succeeds.
     private static func filled() async throws -> History {
         let history = try Fixture.history()
         let failures = [
@@ -47,7 +47,7 @@ struct HistoryFailuresTests {
         (TaskFilter(name: "shop.* -shop.charge"), 0), (TaskFilter(name: "-shop.*"), 1),
         (TaskFilter(name: "!mail.send"), 4),
         (TaskFilter(name: "mail.send, shop.* -x"), 5),
-        // An id, whole or its beginning, among the words.
+        // A whole ID or a prefix, among the search words.
         (TaskFilter(text: ids[0]), 1), (TaskFilter(text: "0a1b2c3d"), 2), (TaskFilter(text: "ffff-3"), 1),
         (TaskFilter(text: "x4"), 0),
     ])

@@ -59,7 +59,7 @@ struct HistoryLinesTests {
         #expect(try await found("refused") == ["c"])
     }
 
-    /// Events come from anybody who may publish them.
+    /// Any publisher can send malformed events.
     @Test func whatIsNoLineIsNone() async throws {
         let history = try Fixture.history()
         let wrong: [CeleryMap] = [

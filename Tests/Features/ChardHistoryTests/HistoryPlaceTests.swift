@@ -5,7 +5,7 @@ import Testing
 
 @testable import ChardHistory
 
-/// Where the history lies when nobody says it.
+/// The default path of the history.
 @Suite struct HistoryPlaceTests {
     private func path(
         _ environment: [String: String],

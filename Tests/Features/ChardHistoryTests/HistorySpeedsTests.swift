@@ -4,7 +4,7 @@ import Testing
 @testable import ChardHistory
 
 struct HistorySpeedsTests {
-    /// Among workers that take as long for another task, and one that has run too little to say.
+    /// The workers are equally fast at another task, and one has too few runs to count.
     @Test func theWorkerThatIsSlowerThanOthersIsFound() async throws {
         let history = try Fixture.history()
         let runs: [(worker: String, name: String, seconds: Double, count: Int)] = [

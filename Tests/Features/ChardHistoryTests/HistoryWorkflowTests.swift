@@ -7,9 +7,9 @@ import Testing
 
 @testable import ChardHistory
 
-/// Which tasks the history takes for one workflow.
+/// Which tasks the history groups into one workflow.
 @Suite struct HistoryWorkflowTests {
-    /// A chord that a client has sent: each member is a root of its own, and the body has that of the last one.
+    /// A chord from a client: each member is its own root, and the body has the root of the last one.
     private static let chord: [CeleryMap] =
         ["a", "b", "c"].map { id in
             Fixture.event(
@@ -39,7 +39,7 @@ import Testing
         #expect(try await history.database.read { try Int.fetchOne($0, sql: "SELECT count(*) FROM workflows") } == 0)
     }
 
-    /// Its body has told of nothing, and is known by its members.
+    /// Its body has no events, and is known only from its members.
     @Test func aChordThatFailedIsFoundByItsBody() async throws {
         let history = try Fixture.history()
         let failure = Fixture.event("failed", "b", at: Fixture.now + 1, ["exception": "ValueError('x')"])

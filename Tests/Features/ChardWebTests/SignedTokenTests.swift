@@ -34,7 +34,7 @@ import Testing
         await #expect(throws: TokenProblem("it is not signed with a trusted key")) {
             try await TokenVerifier(secrets: [secret + "."], keys: nil).claims(token)
         }
-        // Nobody has signed it, whatever it says.
+        // It is unsigned, whatever it claims.
         let unsigned = "\(Base64URL.encode(Data(#"{"alg":"none"}"#.utf8))).\(token.split(separator: ".")[1])."
         await #expect(throws: TokenProblem.self) { try await verifier.claims(unsigned) }
     }

@@ -1,16 +1,16 @@
 import CeleryWorker
 import ChardWeb
 
-/// Who may decide where processes wait for somebody of a role (`monitor.access.approvers` in queues.yaml).
+/// Who may decide the approvals of each role (`monitor.access.approvers` in queues.yaml).
 struct Approvers: Sendable, Hashable {
     struct Members: Sendable, Hashable {
-        /// Names of users and tokens, and e-mail addresses in small letters.
+        /// User names, token names and lowercase email addresses.
         var people: Set<String> = []
-        /// Values of the claim that names groups.
+        /// Values of the groups claim.
         var groups: Set<String> = []
     }
 
-    /// By role; empty: every operator has all of them.
+    /// By role. If it is empty, every operator has all roles.
     var roles: [String: Members] = [:]
 
     init() {}
@@ -27,16 +27,16 @@ struct Approvers: Sendable, Hashable {
         }
     }
 
-    /// The roles of a user or a token of the settings.
+    /// The roles of a configured user or token.
     func roles(of name: String) -> Set<String> {
         let name = Self.folded(name)
         return Set(roles.filter { $0.value.people.contains(name) }.keys)
     }
 
-    /// E-mail addresses are the same in small and large letters, names are not.
+    /// Email addresses are case-insensitive, but names are not.
     private static func folded(_ name: String) -> String { name.contains("@") ? name.lowercased() : name }
 
-    /// The roles of whom a token tells; of addresses only those that its issuer calls verified.
+    /// The roles of a token's subject. An email address counts only if the issuer has verified it.
     func roles(_ claims: Claims, groups claim: String, trustsUnverified: Bool = false) -> Set<String> {
         let email = claims.email(trustsUnverified: trustsUnverified)
         let groups = claims.roles(claim)
@@ -47,9 +47,9 @@ struct Approvers: Sendable, Hashable {
         )
     }
 
-    /// Why somebody may not decide; nil: he may.
+    /// Why the user may not decide, or nil if they may.
     ///
-    /// - Parameter role: That the step names; nil: none.
+    /// - Parameter role: The role that the step names, if any.
     func objection(to identity: Identity, for role: String?) -> String? {
         guard let role, !roles.isEmpty else {
             return identity.role >= .operator_ ? nil : "\(identity.name) is a viewer; this requires the operator role"
@@ -58,7 +58,7 @@ struct Approvers: Sendable, Hashable {
         return "this requires the \(role) role, which \(identity.name) does not have; approvers: \(text(role))"
     }
 
-    /// Who may decide, for people.
+    /// A readable list of the approvers.
     func text(_ role: String) -> String {
         guard let members = roles[role] else { return "none in monitor.access.approvers for \(role)" }
         let names = members.people.sorted() + members.groups.sorted().map { "the group \($0)" }

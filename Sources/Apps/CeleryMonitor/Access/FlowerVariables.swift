@@ -5,21 +5,21 @@ import ChardWeb
 import Foundation
 import Logging
 
-/// Flower's environment variables, for a monitor that takes its place (`flower/options.py`): what protects something is
-/// obeyed, or the start is refused by its name; of the others a warning tells.
+/// Flower's environment variables (`flower/options.py`). A security setting is honoured, or startup fails and names it.
+/// Other variables cause a warning.
 ///
-/// `FLOWER_UNAUTHENTICATED_API` is a setting of ours.
+/// `FLOWER_UNAUTHENTICATED_API` is read as one of Chard's own settings.
 struct FlowerVariables: Sendable {
     private let values: [String: String]
 
-    /// What Chard can't do as Flower does, and what to use instead.
+    /// Unsupported security variables, and what to use instead.
     private static let refused = [
         "AUTH": "monitor.access.oidc", "AUTH_PROVIDER": "monitor.access.oidc", "OAUTH2_KEY": "monitor.access.oidc",
         "OAUTH2_SECRET": "monitor.access.oidc", "OAUTH2_REDIRECT_URI": "monitor.access.oidc",
         "CA_CERTS": "monitor.tls.require_client_certificate", "UNIX_SOCKET": "monitor.address and monitor.access",
         "CONF": "the equivalent settings under monitor",
     ]
-    /// What protects nothing: the setting in its place, empty where there is none.
+    /// Other variables, and the setting that replaces each. Empty if there is none.
     private static let ignored = [
         "PORT": "monitor.port", "URL_PREFIX": "monitor.url_prefix", "BROKER_API": "management.url",
         "MAX_TASKS": "monitor.max_tasks", "PERSISTENT": "monitor.history", "DB": "monitor.history",
@@ -35,13 +35,13 @@ struct FlowerVariables: Sendable {
         }
     }
 
-    /// A value that is not empty.
+    /// Nil if the variable is unset or empty.
     private func value(_ name: String) -> String? { values[name].flatMap { $0.isEmpty ? nil : $0 } }
 
-    /// Takes over what is obeyed; what the settings say themselves stays.
+    /// Applies the supported variables. Explicit settings take precedence.
     ///
     /// - Returns: Warnings.
-    /// - Throws: `MonitorError` for what protects Flower and would not protect the monitor. It repeats no value.
+    /// - Throws: `MonitorError` for an unsupported security variable. The message contains no value.
     func apply(to settings: inout MonitorSettings) throws(MonitorError) -> [String] {
         for (name, instead) in Self.refused.sorted(by: { $0.key < $1.key }) where value(name) != nil {
             throw Self.problem(
@@ -86,7 +86,7 @@ struct FlowerVariables: Sendable {
 
     private func warnings(_ settings: MonitorSettings) -> [String] {
         var warnings = Self.ignored.sorted { $0.key < $1.key }.compactMap { name, instead -> String? in
-            // Kubernetes makes FLOWER_PORT=tcp://… for a service that is called flower.
+            // Kubernetes sets FLOWER_PORT=tcp://… for a service named flower.
             guard let value = value(name), !value.hasPrefix("tcp://") else { return nil }
             return "environment variable FLOWER_\(name) is ignored"
                 + (instead.isEmpty ? "" : "; use \(instead)")
@@ -115,9 +115,9 @@ struct FlowerVariables: Sendable {
 }
 
 extension MonitorSettings {
-    /// Obeys the variables of a Flower whose place this monitor takes.
+    /// Applies Flower's environment variables.
     ///
-    /// - Throws: `MonitorError` when one of them protects Flower and would not protect the monitor.
+    /// - Throws: `MonitorError` for an unsupported security variable.
     package mutating func obeyFlower(_ environment: [String: String], logger: Logger) throws {
         for warning in try FlowerVariables(environment).apply(to: &self) { logger.warning("\(warning)") }
     }

@@ -24,7 +24,7 @@ struct PauseDetails: Sendable {
     }
 }
 
-/// Lets tasks of a kind, or with an argument's value, begin nowhere until they are resumed.
+/// Pauses tasks by name or argument value on all workers.
 struct PauseTasks: Action {
     static let name = "tasks-pause"
 
@@ -65,7 +65,7 @@ struct PauseTasks: Action {
     }
 }
 
-/// Lets them go on.
+/// Resumes paused tasks.
 struct ResumeTasks: Action {
     static let name = "tasks-resume"
 
@@ -88,7 +88,7 @@ struct ResumeTasks: Action {
     }
 }
 
-/// Sets rules of a task while workers run.
+/// Sets a task's flow rules at runtime.
 struct SetFlowRules: Action {
     static let name = "flow-set"
 
@@ -109,7 +109,7 @@ struct SetFlowRules: Action {
     }
 }
 
-/// Makes what queues.yaml says hold again.
+/// Restores the rules from queues.yaml.
 struct ResetFlowRules: Action {
     static let name = "flow-reset"
 
@@ -127,7 +127,7 @@ struct ResetFlowRules: Action {
 }
 
 extension Monitor {
-    /// - Throws: `PageError` without Redis, by which workers agree.
+    /// - Throws: `PageError` without Redis, which the workers coordinate through.
     func flow() throws(PageError) -> FlowControl {
         do { return try FlowControl(celery) } catch { throw .unavailable("\(error)") }
     }

@@ -3,13 +3,13 @@ import CeleryWorker
 import ChardAlerts
 import ChardMonitorModel
 
-/// Where a task goes that is sent again: to the queue that it came from, which is not always known.
+/// The queue for a retried task: its original one, which is not always known.
 enum RetryQueue: Sendable, Hashable {
     case known(String)
-    /// Somebody has to choose: what the routes say, where a worker serves it, and all that could be.
+    /// The operator must choose. Holds the routed queue, if a worker consumes it, and all candidates.
     case unknown(guess: String?, choices: [String])
 
-    /// A queue as a worker's `active_queues` tell of it.
+    /// A queue in a worker's `active_queues` reply.
     struct Consumed: Sendable, Hashable {
         var name: String
         var routingKey: String?
@@ -22,10 +22,10 @@ enum RetryQueue: Sendable, Hashable {
     }
 
     /// - Parameters:
-    ///   - storedKey: The routing key that the stored result tells.
-    ///   - route: Where the monitor's settings route the task's name.
+    ///   - storedKey: The routing key in the stored result.
+    ///   - route: The queue that the monitor's settings route the task to.
     ///   - consumed: By worker.
-    ///   - queues: Those of tasks that the broker has.
+    ///   - queues: The broker's task queues.
     init(
         _ task: TaskRecord,
         storedKey: String?,
@@ -59,20 +59,20 @@ enum RetryQueue: Sendable, Hashable {
         }
     }
 
-    /// What an operator wants where it is not known.
+    /// The operator's choice for an unknown queue.
     enum Choice: Sendable, Hashable {
-        /// As the monitor's routes say.
+        /// Use the monitor's routes.
         case routes
         case named(String)
 
-        /// - Parameter field: Of a form; nil: he has not chosen.
+        /// - Parameter field: The form field. Nil if nothing was chosen.
         init?(_ field: String?) {
             guard let field else { return nil }
             self = field == "*" ? .routes : .named(field)
         }
     }
 
-    /// - Throws: `PageError.badRequest` when somebody has to choose and nobody has.
+    /// - Throws: `PageError.badRequest` if a choice is required but missing.
     func name(_ choice: Choice?) throws(PageError) -> String {
         guard case .unknown(let guess, let choices) = self else { return known ?? "" }
         switch choice {
@@ -92,9 +92,9 @@ enum RetryQueue: Sendable, Hashable {
 }
 
 extension Monitor {
-    /// Where the task is to go when it is sent again.
+    /// The queue for a retry of the task.
     ///
-    /// - Parameter waits: Whether workers that have not told what they consume are waited for.
+    /// - Parameter waits: Whether to wait for workers that have not reported their queues.
     func retryQueue(of task: TaskRecord, _ stored: ResultMeta?, waits: Bool) async -> RetryQueue {
         var reports = inspector.known
         if !task.isQueueTold, waits || reports.isEmpty {
@@ -111,7 +111,7 @@ extension Monitor {
         )
     }
 
-    /// - Throws: `PageError.badRequest` for a queue that is not there: it would be made, and nobody would serve it.
+    /// - Throws: `PageError.badRequest` for a missing queue, which would be created without a consumer.
     func expectQueue(_ name: String) async throws {
         guard broker.queue(name) == nil, try await broker.status(name) == nil else { return }
         throw PageError.badRequest("Cannot retry the task: queue \(Format.short(name, 100)) no longer exists.")

@@ -1,7 +1,7 @@
 import CeleryWorker
 import ChardMonitorModel
 
-/// Leaves out the runs of a periodic task until it is resumed.
+/// Pauses a periodic task.
 struct PauseSchedule: Action {
     static let name = "schedule-pause"
 
@@ -16,7 +16,7 @@ struct PauseSchedule: Action {
     }
 }
 
-/// Lets a paused periodic task go on.
+/// Resumes a periodic task.
 struct ResumeSchedule: Action {
     static let name = "schedule-resume"
 
@@ -31,7 +31,7 @@ struct ResumeSchedule: Action {
     }
 }
 
-/// Sends a periodic task out of turn.
+/// Sends a periodic task now.
 struct TriggerSchedule: Action {
     static let name = "schedule-trigger"
 
@@ -47,7 +47,7 @@ struct TriggerSchedule: Action {
     }
 }
 
-/// Makes a periodic task, or changes one.
+/// Creates or changes a periodic task.
 struct SetSchedule: Action {
     static let name = "schedule-set"
 
@@ -67,7 +67,7 @@ struct SetSchedule: Action {
     }
 }
 
-/// Takes back what was set of a periodic task.
+/// Removes the runtime settings of a periodic task.
 struct DeleteSchedule: Action {
     static let name = "schedule-delete"
 
@@ -88,7 +88,7 @@ struct DeleteSchedule: Action {
 }
 
 extension Monitor {
-    /// - Throws: `PageError` when there is no such entry, or no Redis that could tell the beats.
+    /// - Throws: `PageError` if the entry does not exist, or without Redis.
     fileprivate func schedules(with entry: String) async throws -> BeatControl {
         let control = try BeatControl(celery)
         guard try await control.entries().contains(where: { $0.name == entry }) else {

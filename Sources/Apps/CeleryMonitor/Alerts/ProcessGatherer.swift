@@ -6,9 +6,9 @@ import ChardMonitorModel
 import OrderedCollections
 import ProcessEngine
 
-/// Asks for the processes that rules want to know of. Without an answer nothing begins and nothing ends.
+/// Queries the durable processes for the alert rules. If a query fails, no alert fires or resolves.
 struct ProcessGatherer: Sendable {
-    /// Of very many the newest.
+    /// Only the newest are read.
     private static let most = 100
 
     let engine: ProcessEngine
@@ -36,8 +36,8 @@ struct ProcessGatherer: Sendable {
         }
     }
 
-    /// For each audience its own, so that nobody's are lost among others'. What ended longer ago than notifications are kept
-    /// interests nobody.
+    /// One query per audience, so that no audience crowds out another. Processes that ended before the retention of
+    /// notifications are ignored.
     func ended(_ status: ProcessState.Status, for audiences: [AlertAudience]) async -> [AlertInputs.ProcessAtIssue]? {
         let since = Timestamp(microsecondsSince1970: Int64((now - AlertPost.maxAge) * 1e6))
         var found: OrderedDictionary<String, AlertInputs.ProcessAtIssue> = [:]

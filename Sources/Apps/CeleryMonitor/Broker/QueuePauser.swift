@@ -1,8 +1,8 @@
 import CeleryWorker
 import ChardIO
 
-/// Takes a queue from all who consume it, and gives it back: Chard's workers read that it is paused, also those that begin later; workers
-/// of other makes are told by control commands.
+/// Pauses and resumes a queue. Chard's workers read the stored pause, even if they start later. Celery workers get
+/// control commands.
 package struct QueuePauser: Sendable {
     private let celery: Celery
     private let paused: PausedQueues
@@ -14,13 +14,13 @@ package struct QueuePauser: Sendable {
 
     package init(_ celery: Celery) { self.init(celery, PausedQueues(celery), patience: .seconds(2)) }
 
-    /// - Returns: Who consumed it, and which of them did not answer.
+    /// - Returns: Its consumers, and those that did not reply.
     package func pause(_ pause: Pause) async throws -> (workers: Int, silent: [String]) {
         guard let queue = pause.queue else { return (0, []) }
         await paused.refresh()
         let known = paused.all[queue]
         let consuming = try await QueueConsumers.of(queue, celery, patience: patience)
-        // Kept before they are asked: what is known is what can be given back, whatever happens next.
+        // Store the consumers first, so that they can be restored after a failure.
         let earlier = (known?.consumers ?? []).filter { old in !consuming.contains { $0.worker == old.worker } }
         if known == nil || !consuming.isEmpty {
             try await paused.set(
@@ -47,7 +47,7 @@ package struct QueuePauser: Sendable {
         return (consuming.count, Set(consuming.map(\.worker)).subtracting(answers.map(\.node)).sorted())
     }
 
-    /// - Returns: How many have it again, and which of them did not answer; nil when it is not paused.
+    /// - Returns: The number of restored consumers, and those that did not reply. Nil if it is not paused.
     package func resume(_ queue: String) async throws -> (workers: Int, silent: [String])? {
         await paused.refresh()
         let known = paused.all[queue]
@@ -56,7 +56,7 @@ package struct QueuePauser: Sendable {
         }
         guard let known else { return nil }
         var answered: Set<String> = []
-        // Workers may have declared it differently: those that did so alike are asked together.
+        // Workers may have declared the queue differently, so each declaration gets its own command.
         for (form, consumers) in Dictionary(grouping: known.consumers, by: \.form) {
             let answers = try await celery.control.addConsumer(
                 queue,

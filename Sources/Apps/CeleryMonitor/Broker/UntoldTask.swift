@@ -5,17 +5,17 @@ import ChardHistory
 import ChardMonitorModel
 import OrderedCollections
 
-/// A task of which no event has told, as others have it: a worker, the broker, its chord, or the result store.
+/// A task without events, reconstructed from a worker, the broker, its chord or the result backend.
 struct UntoldTask: Sendable {
     var record: TaskRecord
-    /// Who says so, in words.
+    /// The source, for display.
     var origin: String
     /// It is the body of a chord whose members have not all ended.
     var isBody = false
 
     /// - Parameters:
-    ///   - held: What workers say of it: `{id: [state, info]}`.
-    ///   - meta: What the result store has of it.
+    ///   - held: The workers' replies, `{id: [state, info]}`.
+    ///   - meta: Its stored result.
     init?(_ id: String, held: [String: Inspector.Held], meta: ResultMeta?, _ monitor: Monitor, now: Double) async {
         let redaction = monitor.redaction(for: meta)
         if let (worker, held) = held.min(by: { ($0.value.state, $0.key) < ($1.value.state, $1.key) }) {
@@ -29,7 +29,7 @@ struct UntoldTask: Sendable {
         if let meta {
             record = TaskRecord(stored: meta, id: id, redaction, now: now)
             origin = "the result backend"
-            // A chord's body that never ran because a member has failed is known by that alone.
+            // This is the only record of a chord body that never ran because a member failed.
             if let member = members.first { record.join(member) }
             return
         }
@@ -46,13 +46,13 @@ struct UntoldTask: Sendable {
 }
 
 extension TaskRecord {
-    /// Takes from a member of its chord what is known of the body.
+    /// Completes a chord's body from one of its members.
     fileprivate mutating func join(_ member: TaskRecord) {
         name = name ?? member.chordTask
         (rootID, workflow) = (member.rootID, member.workflowID)
     }
 
-    /// As `request.info()` of Celery's worker tells it (`celery/worker/request.py`).
+    /// From `request.info()` of Celery's worker (`celery/worker/request.py`).
     fileprivate init(held: Inspector.Held, by worker: String, id: String, _ redaction: Redaction, now: Double) {
         self.init(id: id, timestamp: now)
         state = held.state == "active" ? "STARTED" : "RECEIVED"

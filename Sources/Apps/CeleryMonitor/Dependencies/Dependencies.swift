@@ -4,7 +4,7 @@ import ChardAlerts
 enum Dependencies {
     /// Causes come before their effects. nil: not configured.
     ///
-    /// - Parameter further: nil for the monitor of a further broker, which has no stores and no schedule.
+    /// - Parameter further: nil for an additional broker, which has no stores and no schedule.
     static func all(of monitor: Monitor, further: [Dependency]?) -> [Dependency] {
         let servers: [Dependency?] = [
             .broker(monitor),

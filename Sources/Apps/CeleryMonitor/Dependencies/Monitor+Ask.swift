@@ -8,14 +8,14 @@ struct DependencyUnavailable: Error, Hashable, CustomStringConvertible {
     var description: String
 }
 
-/// The scope of work that must not wait for a sick server: one render of a page, or one round of the alert rules.
+/// Work that must not wait for a failing server: one render of a page, or one evaluation of the alert rules.
 final class Impatience: Sendable {
     @TaskLocal static var current: Impatience?
 
-    /// When to stop waiting for replies that no server check can vouch for, such as those of workers.
+    /// When to stop waiting for replies that no server check covers, such as those of workers.
     let deadline: ContinuousClock.Instant
-    /// A slow call is not a sick server, so a call that takes longer than `slowCall` triggers a check. It is abandoned
-    /// only if the check takes longer than `slowCheck`.
+    /// A slow call does not prove a failure, so a call that takes longer than `slowCall` triggers a check. It is
+    /// abandoned only if the check takes longer than `slowCheck`.
     fileprivate let slowCall: Duration
     fileprivate let slowCheck: Duration
     private let failures = Mutex<[DependencyUnavailable]>([])
@@ -25,7 +25,7 @@ final class Impatience: Sendable {
         (slowCall, slowCheck) = (limit / 5, limit * 3 / 4)
     }
 
-    /// What the work had to do without.
+    /// The dependencies that were skipped.
     var missing: [DependencyUnavailable] { failures.withLock { $0 } }
 
     fileprivate func note(_ failure: DependencyUnavailable) {
@@ -34,7 +34,8 @@ final class Impatience: Sendable {
 }
 
 extension Monitor {
-    /// Calls a dependency. Within an `Impatience`, it throws `DependencyUnavailable` rather than wait for a sick one.
+    /// Calls a dependency. Within an `Impatience`, it throws `DependencyUnavailable` rather than wait for a failing
+    /// one.
     func ask<Answer: Sendable>(
         _ id: Dependency.ID,
         _ body: @escaping @Sendable () async throws -> Answer

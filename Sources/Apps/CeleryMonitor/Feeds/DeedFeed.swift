@@ -3,7 +3,7 @@ import ChardHistory
 import ChardMonitorModel
 import Logging
 
-/// Takes what was done on the command line, and the gateway's denials, into the audit log.
+/// Copies command-line actions and the gateway's denials into the audit log.
 struct DeedFeed: Sendable {
     let monitor: Monitor
 

@@ -1,8 +1,8 @@
 import Foundation
 
-/// What all drawings of graphs share.
+/// SVG that all graphs share.
 extension GraphLayout {
-    /// Around them.
+    /// Around the graph.
     static let margin = 14.0
 
     /// The head of an edge, for `marker-end`.
@@ -25,6 +25,6 @@ extension GraphLayout {
 
     private static func place(_ point: Point) -> String { "\(text(point.x + margin)) \(text(point.y + margin))" }
 
-    /// A length, to a tenth.
+    /// A length with one decimal.
     static func text(_ value: Double) -> String { "\((value * 10).rounded() / 10)" }
 }

@@ -1,7 +1,7 @@
 import ChardHistory
 import ChardMonitorModel
 
-/// What fails, and why: failed tasks by their name and exception.
+/// Failed tasks, grouped by name and exception.
 struct FailuresPage: Page {
     struct Model: Sendable {
         var spans: [TasksPage.Chip]

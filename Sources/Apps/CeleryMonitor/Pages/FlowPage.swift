@@ -2,12 +2,12 @@ import CeleryWorker
 import ChardAlerts
 import ChardMonitorModel
 
-/// What begins where: pauses, rules that were set while workers run, and who waits for what.
+/// Pauses, runtime rules and parked tasks.
 struct FlowPage: Page {
     struct PauseRow: Sendable {
         var pauseID: String
         var subject: String
-        /// Resuming a queue also gives it back to Celery's workers.
+        /// Resuming a queue also restores it on Celery workers.
         var wholeQueue: String?
         var reason: String
         var who: String

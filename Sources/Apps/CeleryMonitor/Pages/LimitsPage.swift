@@ -3,7 +3,7 @@ import ChardAlerts
 import ChardMonitorModel
 import Foundation
 
-/// The limits of all tasks at all workers.
+/// The rate and time limits of all tasks on all workers.
 struct LimitsPage: Page {
     struct Model: Sendable {
         var limits: [LimitRow]
@@ -11,7 +11,7 @@ struct LimitsPage: Page {
         var words: String
         var problem: String?
         var canOperate: Bool
-        /// For the partial: who is asked.
+        /// The worker to query, for the partial.
         var worker = "all workers"
         var isForAll = true
     }

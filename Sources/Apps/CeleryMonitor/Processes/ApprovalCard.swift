@@ -11,7 +11,7 @@ struct ApprovalCard: Sendable {
     var processName: String
     var stepName: String
     var role: String
-    /// Who has that role, if the settings say.
+    /// The users with that role, if they are configured.
     var people: String?
     /// Whether the reader can decide.
     var isMine: Bool

@@ -3,7 +3,7 @@ import ChardMonitorModel
 import OrderedCollections
 import ProcessEngine
 
-/// The steps of a process as SVG, each with how far it is and how long it took.
+/// The steps of a process as SVG, with their states and durations.
 struct ProcessDrawing: Sendable {
     private static let (width, height) = (148.0, GraphDrawing.nodeHeight)
 
@@ -15,7 +15,7 @@ struct ProcessDrawing: Sendable {
         self.now = now
     }
 
-    /// For graphviz; only keys of ours, never a name.
+    /// For graphviz. It contains only generated keys, never a name.
     var dot: String {
         let steps = details.definition.steps
         var text = "digraph p{rankdir=LR;nodesep=0.18;ranksep=0.4;node[shape=box,fixedsize=true,label=\"\","

@@ -10,7 +10,7 @@ struct ProcessVersionsPage: Page {
         var processName: String
         var versionText: String
         var versionPath: String
-        /// Beside the version before it.
+        /// Compares it with the previous version.
         var comparePath: String?
         var published: FormattedTime
         var publisher: String
@@ -93,7 +93,7 @@ struct ProcessVersionsPage: Page {
         )
     }
 
-    /// The text of a version; nil when none is asked for.
+    /// The text of a version. Nil if none was requested.
     private func source(_ version: String?, _ monitor: Monitor) async throws -> [String]? {
         guard let name, let version else { return nil }
         guard let number = SemanticVersion(version),
@@ -104,7 +104,7 @@ struct ProcessVersionsPage: Page {
         return found.yaml.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
     }
 
-    /// Line by line, what is gone at the left and what is new at the right.
+    /// A line diff, with removals on the left and additions on the right.
     private static func lines(_ left: [String]?, _ right: [String]) -> [Line] {
         guard let left else { return right.map { Line(left: "", right: $0, leftClass: "", rightClass: "") } }
         let difference = right.difference(from: left)

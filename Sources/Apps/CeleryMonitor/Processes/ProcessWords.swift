@@ -2,7 +2,7 @@ import ChardDurableProcesses
 import ChardMonitorModel
 import ProcessEngine
 
-/// Styles and addresses that the process pages share.
+/// Styles and URLs that the process pages share.
 enum ProcessWords {
     static let needsApproval = RunState("needs approval", "waiting", .unfinished)
 

@@ -29,7 +29,7 @@ struct ProcessesPage: Page {
         var nameWords: String
         var projectWords: String
         var inputWords: String
-        /// What is wrong with them.
+        /// Why the input filter is invalid.
         var inputProblem: String?
         var stateWord: String?
         var summary: String
@@ -51,7 +51,7 @@ struct ProcessesPage: Page {
     /// As in `order_id=7`.
     private let input: String
     private let status: ProcessState.Status?
-    /// The last one of each page before.
+    /// The last process of each previous page.
     private let trail: [String]
 
     init(_ request: PageRequest) throws(PageError) {

@@ -5,7 +5,7 @@ import ProcessEngine
 
 /// The steps of a durable process as the rows of a timeline.
 ///
-/// The process knows when it sent a task and when the task ended. The task's events tell when it started.
+/// The process records when it sent a task and when the task ended. The start time comes from the task's events.
 struct ProcessSteps {
     private let definition: ProcessDefinition
     private let outline: WorkflowOutline
@@ -14,7 +14,7 @@ struct ProcessSteps {
     private let now: Double
     private let state: (TaskRecord) -> RunState
 
-    /// Finding a step's part in branches takes a look at all other steps.
+    /// Finding a step's role in branches examines all other steps.
     private static let maxStepsWithRoles = 200
 
     init(

@@ -87,7 +87,7 @@ struct RunTimeline: Sendable {
         if let scale { addAxis(scale) }
     }
 
-    /// Shows the arguments of the rows that are tasks, which is all that tells the members of a group apart.
+    /// Shows the arguments of task rows, because nothing else distinguishes the members of a group.
     func withArguments(from history: History) async throws -> RunTimeline {
         let tasks = rows.filter { $0.target?.linkPath.hasPrefix("/tasks/") == true }
         let arguments = try await history.arguments(of: tasks.map(\.rowKey))

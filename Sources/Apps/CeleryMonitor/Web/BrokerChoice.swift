@@ -2,13 +2,13 @@ import CeleryWorker
 import ChardAMQP
 import ChardAlerts
 
-/// The switch between the brokers of one monitor; empty where there is only one.
+/// The broker selector. It is empty if there is only one broker.
 struct BrokerChoice: Sendable {
     struct Entry: Sendable {
         var brokerName: String
         var brokerPath: String
         var isCurrent: Bool
-        /// Alerts that nobody has acknowledged.
+        /// Unacknowledged alerts.
         var brokerAlerts: String?
     }
 
@@ -30,7 +30,7 @@ struct BrokerChoice: Sendable {
 }
 
 extension Monitor {
-    /// As the settings call it, else its host.
+    /// Its configured name, or its host.
     var brokerName: String {
         settings.alerts.broker ?? celery.configuration.broker.urls.first.map(\.host) ?? "broker"
     }

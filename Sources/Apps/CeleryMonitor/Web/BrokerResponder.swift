@@ -1,9 +1,9 @@
 import Hummingbird
 
-/// Gives each request to the monitor of the broker that its path names.
+/// Routes each request to the monitor of the broker in its path.
 struct BrokerResponder<Inner: HTTPResponder>: HTTPResponder {
     let main: Inner
-    /// Their whole prefixes: `/chard/brokers/eu`.
+    /// With their full prefixes, such as `/chard/brokers/eu`.
     let others: [(prefix: String, responder: Inner)]
 
     func respond(to request: Request, context: Inner.Context) async throws -> Response {

@@ -3,10 +3,10 @@ import HTTPTypes
 import Hummingbird
 import NIOCore
 
-/// Packs answers for whoever can read them packed (RFC 9110 §12.5.3). A live page sends itself whole each time: with zstd, which
-/// still knows the page before, it costs what has changed.
+/// Compresses responses for clients that accept it (RFC 9110 §12.5.3). A live page is resent in full, but zstd
+/// remembers the previous one, so only the changes cost bytes.
 struct ContentCoding: RouterMiddleware {
-    /// Below this many bytes the headers weigh more.
+    /// Smaller responses are not worth compressing.
     private static let least = 1000
     private static let types: Set = [
         "text/html", "text/css", "text/javascript", "text/plain", "text/event-stream", "application/json",
@@ -30,7 +30,7 @@ struct ContentCoding: RouterMiddleware {
         response.headers[.contentLength] = nil
         if let tag = response.headers[.eTag], !tag.hasPrefix("W/") { response.headers[.eTag] = "W/\(tag)" }
         let body = response.body
-        // The metrics of a thousand workers have many megabytes, all alike.
+        // The metrics of a thousand workers are many megabytes of repetitive text.
         let isQuick = type == "text/plain"
         response.body = ResponseBody { writer in
             try await body.write(PackingWriter(inner: writer, packer: try StreamPacker(coding, isQuick: isQuick)))
@@ -38,8 +38,8 @@ struct ContentCoding: RouterMiddleware {
         return response
     }
 
-    /// The best that the client takes. None for a request that another site has made a browser send: from the length of packed
-    /// answers it could guess what stands in them beside its own words (https://www.breachattack.com).
+    /// The best coding that the client accepts. None for a cross-site request, because the compressed length could
+    /// reveal the content (https://www.breachattack.com).
     static func coding(for request: Request) -> StreamPacker.Coding? {
         guard request.headers[.secFetchSite]?.lowercased() != "cross-site" else { return nil }
         let accepted = Set(
@@ -54,7 +54,7 @@ struct ContentCoding: RouterMiddleware {
     }
 }
 
-/// Passes on packed what is written to it.
+/// Compresses a response body.
 private struct PackingWriter: ResponseBodyWriter {
     var inner: any ResponseBodyWriter
     let packer: StreamPacker

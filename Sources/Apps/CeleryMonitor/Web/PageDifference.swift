@@ -1,11 +1,11 @@
 import Foundation
 
-/// A page's HTML told by what is like the one before: between two updates most of a list stays as it is.
+/// Encodes a page's HTML as a diff against the previous version, because most of a list stays the same.
 ///
-/// Both are cut before each `<`, in the browser too (monitor/live.js).
+/// Both are split before each `<`, as in the browser (monitor/live.js).
 struct PageDifference: Encodable, Sendable {
     enum Part: Sendable, Hashable {
-        /// So many pieces of the page before, from that one on.
+        /// A range of pieces of the previous page.
         case known(from: Int, count: Int)
         case new(String)
     }
@@ -19,7 +19,7 @@ struct PageDifference: Encodable, Sendable {
         for (place, piece) in known.enumerated() where places.updateValue(place, forKey: piece) != nil {
             repeated.insert(piece)
         }
-        // Where the page before goes on, if this one is like it.
+        // The position in the previous page at which a match would continue.
         var next = 0
         for piece in wanted {
             if next < known.count, known[next] == piece {

@@ -1,10 +1,9 @@
 import Hummingbird
 
-/// Answers also those whose proxy has taken the prefix away from the path: as if it were there, for the links of our pages
-/// have it.
+/// Restores the URL prefix if a proxy has stripped it from the path. The links in pages keep the prefix.
 struct PrefixResponder<Inner: HTTPResponder>: HTTPResponder {
     let inner: Inner
-    /// Empty or as in `/chard`.
+    /// Empty, or for example `/chard`.
     let prefix: String
 
     func respond(to request: Request, context: Inner.Context) async throws -> Response {

@@ -5,7 +5,7 @@ import HTTPTypes
 import Hummingbird
 import ProcessEngine
 
-/// Addresses that lead to a page: `/find?q=…` of the search box that every page has, and `/task/ID`, as Flower has it.
+/// Redirects: `/find?q=…` from the search box, and Flower's `/task/ID`.
 struct Shortcuts: Sendable {
     let monitor: Monitor
 
@@ -26,7 +26,7 @@ struct Shortcuts: Sendable {
         return Response(status: .seeOther, headers: [.location: location, .cacheControl: "no-store"])
     }
 
-    /// The run with this ID or its beginning, where there is just one; else all tasks that the words find.
+    /// The only run with this ID or ID prefix, or else a task search for the words.
     private func place(of text: String) async throws -> String {
         guard !text.isEmpty else { return "/tasks" }
         // The task that starts a process has the ID of the process.
@@ -65,7 +65,7 @@ struct Shortcuts: Sendable {
         return found ?? []
     }
 
-    /// As Celery makes them. The page of one that no event has told of says where it may be.
+    /// Whether it has the form of Celery's IDs. Such a task has a page even without events.
     private static func isWholeID(_ text: String) -> Bool {
         text.wholeMatch(of: /[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/) != nil
     }

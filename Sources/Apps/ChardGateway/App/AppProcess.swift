@@ -94,7 +94,7 @@ final class AppProcess: Sendable {
         }.run()
     }
 
-    /// - Throws: A `Problem` if the app refuses the call, `Unavailable`, or `CeleryError.timedOut`.
+    /// - Throws: A `Problem` if the app rejects the call, `Unavailable`, or `CeleryError.timedOut`.
     func ask(_ operation: String, _ arguments: CeleryMap, timeout: Duration? = nil) async throws -> CeleryValue {
         let timeout = timeout ?? site.settings.timeout
         let (replies, reply) = AsyncThrowingStream<CeleryValue, any Error>.makeStream()

@@ -52,7 +52,7 @@ struct ClientProcesses: Sendable {
         }
     }
 
-    /// - Parameter empty: The answer while nothing is published, and so there are no tables.
+    /// - Parameter empty: The result while nothing is published, and so there are no tables.
     private func reading<Value: Sendable>(
         or empty: Value,
         _ body: @escaping @Sendable (ProcessEngine) async throws -> Value

@@ -94,7 +94,7 @@ final class TaskStates: Sendable {
         }
     }
 
-    /// Most backends announce nothing. The pause grows with the wait, and with the number of those who wait.
+    /// Most backends send no notifications. The interval grows with the wait and with the number of waiters.
     private func poll(_ record: TaskRecord, _ receive: (TaskView) async throws -> Void) async throws {
         pollers.add(1, ordering: .relaxed)
         defer { pollers.subtract(1, ordering: .relaxed) }

@@ -89,7 +89,7 @@ final class Responder: Sendable {
         )
     }
 
-    /// Logs what the client is not told.
+    /// Logs the details that the response omits.
     private func problem(for error: any Error, _ head: RequestHead) -> Problem {
         if let problem = error as? Problem ?? (error as? any ProblemConvertible)?.problem { return problem }
         if error is CancellationError { return Problem(.unavailable, "the request was interrupted; try again") }

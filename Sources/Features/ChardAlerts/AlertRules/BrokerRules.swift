@@ -1,7 +1,7 @@
 import ChardHTTP
 import ChardMonitorModel
 
-/// The broker, or its management API where one is configured, does not answer.
+/// The broker, or its management API if one is configured, does not respond.
 package enum BrokerSilentRule: AlertRule {
     package static let name = "broker-silent"
     package static let summary = "The broker or its management API does not respond, so queues cannot be monitored"
@@ -9,7 +9,7 @@ package enum BrokerSilentRule: AlertRule {
     package static let defaults = AlertRuleSettings(hold: 60, severity: .critical)
 
     package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
-        // Nobody has asked it yet.
+        // It has not been polled yet.
         guard inputs.broker.time > 0 || inputs.broker.problem != nil else { return nil }
         guard let problem = inputs.broker.problem, !inputs.isAMQPEnough else { return [] }
         return [
@@ -24,7 +24,7 @@ package enum BrokerSilentRule: AlertRule {
     }
 }
 
-/// A node of the broker's cluster that does not run.
+/// A node of the broker's cluster is down.
 package enum BrokerNodeRule: AlertRule {
     package static let name = "broker-node"
     package static let summary = "A broker node is down or partitioned"
@@ -50,7 +50,7 @@ package enum BrokerNodeRule: AlertRule {
     }
 }
 
-/// The broker takes no messages.
+/// A resource alarm blocks publishers.
 package enum BrokerAlarmRule: AlertRule {
     package static let name = "broker-alarm"
     package static let summary = "The broker has a memory or disk alarm, which blocks publishers"

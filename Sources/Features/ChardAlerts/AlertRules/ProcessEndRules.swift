@@ -1,6 +1,6 @@
 import ChardDurableProcesses
 
-/// Processes that have failed. Nothing has to be done for it to be over, so nobody is told of an end.
+/// Failed processes. This is an event, so no notification reports its end.
 package enum ProcessFailedRule: AlertRule {
     package static let name = "process-failed"
     package static let summary = "A durable process failed and its finished steps were compensated"

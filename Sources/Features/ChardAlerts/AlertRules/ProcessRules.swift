@@ -1,7 +1,7 @@
 import ChardDurableProcesses
 import ChardMonitorModel
 
-/// Processes that somebody must look after.
+/// Processes that need an operator.
 package enum StuckProcessRule: AlertRule {
     package static let name = "process-stuck"
     package static let summary = "A durable process is stuck and needs manual intervention"
@@ -22,7 +22,7 @@ package enum StuckProcessRule: AlertRule {
     }
 }
 
-/// Decisions that processes wait for.
+/// Pending approvals.
 package enum ProcessDecisionRule: AlertRule {
     package static let name = "process-decision"
     package static let summary = "Time that a durable process has waited for an approval"

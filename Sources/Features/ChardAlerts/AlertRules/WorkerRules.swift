@@ -1,16 +1,16 @@
 import ChardMonitorModel
 
-/// Workers that fell silent without saying goodbye.
+/// Workers whose heartbeats stopped without a shutdown.
 package enum WorkerLostRule: AlertRule {
     package static let name = "worker-lost"
     package static let summary = "Time since the last heartbeat of a worker that did not shut down"
     package static let unit = AlertUnit.seconds
     package static let defaults = AlertRuleSettings(threshold: 0, hold: 10, severity: .critical)
-    /// Seconds after which a lost worker is no news any more: machines go for ever, and others take their place.
+    /// Seconds after which a lost worker is no longer reported, because machines get replaced.
     package static let memory = 3600.0
 
     package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
-        // Then silence says nothing.
+        // Missing heartbeats then mean nothing.
         guard inputs.isListening else { return nil }
         let busy = SilentWorkers(workers: inputs.workers, reports: inputs.reports, broker: inputs.broker).busy
         return inputs.workers.compactMap { worker in
@@ -27,7 +27,7 @@ package enum WorkerLostRule: AlertRule {
     }
 }
 
-/// Machines with more to do than they can.
+/// Machines with a high CPU load.
 package enum WorkerCPURule: AlertRule {
     package static let name = "worker-cpu"
     package static let summary =
@@ -53,7 +53,7 @@ package enum WorkerCPURule: AlertRule {
     }
 }
 
-/// Machines that run out of memory.
+/// Machines that are low on memory.
 package enum WorkerMemoryRule: AlertRule {
     package static let name = "worker-memory"
     package static let summary = "Memory use of a worker's machine or control group (Chard workers only)"

@@ -26,7 +26,7 @@ package struct DependencyStatus: Sendable {
         (condition, checked) = (new, now)
     }
 
-    /// The used ones, with those as unknown that could not be checked.
+    /// The dependencies in use. Those that could not be checked are unknown.
     package static func shown(_ all: [DependencyStatus], now: Double) -> [DependencyStatus] {
         all.filter { $0.condition.state != .unused }.map { status in
             var status = status

@@ -1,10 +1,10 @@
 import Foundation
 
-/// Whose time of day a page tells: the reader's, whose browser names its zone in a cookie (monitor/theme.js); else UTC, as in all
-/// APIs.
+/// The time zone of a page, which the browser sends in a cookie (monitor/theme.js). The default, and that of all APIs,
+/// is UTC.
 package struct ReaderZone: Sendable, Hashable {
     package static let utc = ReaderZone(zone: .gmt, name: "UTC")
-    /// Of the page that is being made.
+    /// The zone of the page that is being rendered.
     @TaskLocal package static var current = utc
 
     private let zone: TimeZone
@@ -16,7 +16,7 @@ package struct ReaderZone: Sendable, Hashable {
         self.name = name
     }
 
-    /// - Parameter name: Of the IANA's list; nil for any other text.
+    /// - Parameter name: An IANA name. Returns nil for any other string.
     package init?(_ name: String) {
         let isName =
             name.utf8.count <= 64
@@ -48,8 +48,8 @@ package struct ReaderZone: Sendable, Hashable {
         return "\(minutes < 0 ? "−" : "+")\(hour < 10 ? "0" : "")\(hour):\(minute < 10 ? "0" : "")\(minute)"
     }
 
-    /// `2026-11-21T20:00`, also without hours or with seconds, in this zone, or in the one that its end names (`Z`, `+02:00`); or
-    /// seconds since 1970.
+    /// Parses seconds since 1970, or a time such as `2026-11-21T20:00`. Hours and seconds are optional, and an offset
+    /// (`Z`, `+02:00`) overrides this zone.
     package func moment(_ text: String) -> Double? {
         if let seconds = Double(text) { return seconds.isFinite ? seconds : nil }
         let pattern =

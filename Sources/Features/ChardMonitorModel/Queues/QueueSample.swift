@@ -1,4 +1,4 @@
-/// A queue's figures at a moment, from the broker.
+/// A queue's metrics at one time, from the broker.
 package struct QueueSample: Sendable, Hashable {
     package var queue: String
     /// Seconds since 1970.

@@ -1,4 +1,4 @@
-/// That a task was sent once more by somebody here.
+/// A retry of a task by an operator.
 package struct Repetition: Sendable, Hashable {
     package var newID: String
     package var who: String

@@ -1,9 +1,9 @@
 import Foundation
 import NIOCore
 
-/// What a `Host` header or a URL names, without its port.
+/// The host in a `Host` header or a URL.
 package enum HostName {
-    /// The host of `host:port`, `[::1]:port`; in small letters, without brackets.
+    /// The host of `host:port` or `[::1]:port`, in lower case and without brackets.
     package static func host(of authority: String) -> String {
         let text = authority.lowercased()
         if text.hasPrefix("[") { return String(text.dropFirst().prefix { $0 != "]" }) }
@@ -12,7 +12,7 @@ package enum HostName {
 
     package static func isAddress(_ host: String) -> Bool { (try? SocketAddress(ipAddress: host, port: 0)) != nil }
 
-    /// Whether it leads to this machine and nowhere else.
+    /// Whether it can only refer to this machine.
     package static func isLoopback(_ host: String) -> Bool {
         let host = host.hasPrefix("[") ? Self.host(of: host) : host.lowercased()
         return host == "localhost" || host == "::1" || host.hasPrefix("127.") && isAddress(host)

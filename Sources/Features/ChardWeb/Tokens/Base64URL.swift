@@ -1,6 +1,6 @@
 import Foundation
 
-/// Base 64 with the letters of URLs, without padding (RFC 4648 §5).
+/// URL-safe Base64 without padding (RFC 4648 §5).
 package enum Base64URL {
     package static func encode(_ data: Data) -> String {
         data.base64EncodedString().replacing("+", with: "-").replacing("/", with: "_").replacing("=", with: "")

@@ -20,7 +20,7 @@ struct PublicKey: Sendable, Hashable {
     private(set) var algorithms: Set<String>
     private let material: Material
 
-    /// Nil: it is no key, or not one that signs.
+    /// Returns nil unless it is a signing key.
     init?(_ value: ClaimValue) {
         guard case .object(let members) = value, members["use"] != .string("enc") else { return nil }
         func text(_ name: String) -> String? { if case .string(let text) = members[name] { text } else { nil } }

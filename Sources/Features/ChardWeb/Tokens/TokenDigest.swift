@@ -1,6 +1,6 @@
 import ChardIO
 
-/// The SHA-256 of a token: enough to know it again, for tokens are long and random. Compared in constant time.
+/// The SHA-256 of a token, compared in constant time. A fast hash suffices, because tokens are long and random.
 package struct TokenDigest: Sendable, Hashable {
     private var bytes: [UInt8]
 
@@ -9,7 +9,7 @@ package struct TokenDigest: Sendable, Hashable {
     /// The form that settings and Redis store: `sha256:` and 64 hexadecimal digits.
     package var setting: String { "sha256:" + Digest.hex(bytes) }
 
-    /// As in the settings: the token, or `sha256:` and its digest. Nil: too short, or no digest.
+    /// From a setting: the token, or `sha256:` and its digest. Nil if the token is too short or the digest is invalid.
     package init?(setting text: String) {
         guard text.hasPrefix("sha256:") else {
             guard text.utf8.count >= 20 else { return nil }

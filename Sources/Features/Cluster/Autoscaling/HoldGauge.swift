@@ -1,7 +1,7 @@
 import CeleryWorker
 import ChardHTTP
 
-/// Sorts out the tasks that more replicas cannot help with: those of a paused queue, and parked ones.
+/// Excludes the tasks that more replicas cannot help with: those of a paused queue, and parked ones.
 enum HoldGauge {
     /// - Parameters:
     ///   - all: The queues of the virtual host, by name.

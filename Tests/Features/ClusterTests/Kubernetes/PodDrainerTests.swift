@@ -39,7 +39,7 @@ struct PodDrainerTests {
             }
         }
 
-        /// The replica count that is safe after one more look.
+        /// The replica count that is safe after one more round.
         func look(
             _ drainer: inout PodDrainer,
             wanted: Int,

@@ -3,7 +3,7 @@ import CeleryWorker
 import ChardMonitorModel
 import HTTPTypes
 
-/// `GET /api/v1/flow`: what is paused, which rules were set, and who waits for a turn.
+/// `GET /api/v1/flow`: pauses, runtime rules and parked tasks.
 enum FlowAPI: API {
     static let method = HTTPRequest.Method.get
     static let path = "/api/v1/flow"

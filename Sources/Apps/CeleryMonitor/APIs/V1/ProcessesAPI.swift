@@ -179,7 +179,7 @@ extension ProcessSummary {
 
 /// Texts that the descriptions of the process endpoints share.
 enum ProcessAPIs {
-    /// Under which its starter is recorded. A task can have the same ID.
+    /// The key under which its starter is recorded. A task can have the same ID.
     static func senderKey(_ id: String) -> String { "process:" + ProcessID.of(task: id) }
 
     static let id = ["id": "The process ID, percent-encoded."]

@@ -37,7 +37,7 @@ extension Dependency {
         )
     }
 
-    /// A connection for checks only, so that slow pages do not look like a sick server.
+    /// A connection for checks only, so that slow pages do not look like a failing server.
     package static func pool(_ url: PostgresURL) -> PostgresPool {
         let limit = DependencyWatch.callTimeout
         var options = PostgresPoolOptions(

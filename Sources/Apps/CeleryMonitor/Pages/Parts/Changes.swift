@@ -1,7 +1,7 @@
 import ChardHistory
 import ChardMonitorModel
 
-/// What was changed in the time of a page's charts, for the partial `changes.html`: a list, and marks on the charts.
+/// The changes in a page's time range, for the partial `changes.html`: a list, and markers on the charts.
 struct Changes: Sendable {
     struct Line: Sendable {
         var key: String
@@ -19,16 +19,16 @@ struct Changes: Sendable {
     private static let shown = 4
     private static let mostNames = 3
 
-    /// nil when nothing was.
+    /// Nil if nothing has changed.
     ///
-    /// - Parameter subject: A worker or a queue; nil: everything.
+    /// - Parameter subject: A worker or a queue. Nil for all.
     init?(_ monitor: Monitor, _ range: TimeRange, of subject: String? = nil, now: Double = Format.now) async throws {
         let (from, to) = range.bounds(now: now)
         let found = try await monitor.history.annotations(from: from, to: to, of: subject)
         self.init(found, step: range.step, now: now)
     }
 
-    /// - Parameter step: What became of several workers within so many seconds is one line.
+    /// - Parameter step: Equal changes of several workers within this many seconds share one line.
     init?(_ annotations: [Annotation], step: Double, now: Double) {
         guard !annotations.isEmpty else { return nil }
         let lines = Self.grouped(annotations, step: step).map { Self.line($0, now: now) }
@@ -37,7 +37,7 @@ struct Changes: Sendable {
         olderText = "\(Format.count(older.count)) more"
     }
 
-    /// Those of a point of the chart that say the same of several.
+    /// Merges equal changes that fall on one point of the chart.
     private static func grouped(_ annotations: [Annotation], step: Double) -> [[Annotation]] {
         struct Key: Hashable {
             var point: Double
@@ -75,7 +75,7 @@ struct Changes: Sendable {
         )
     }
 
-    /// `a, b, c and 2 more`; the same worker may have come more than once.
+    /// `a, b, c and 2 more`. A worker may appear more than once.
     private static func names(_ group: [Annotation]) -> String {
         let names = Set(group.map(\.subject)).sorted()
         let shown = names.prefix(mostNames).joined(separator: ", ")

@@ -7,7 +7,7 @@ struct FailureRow: Sendable {
     var taskName: String
     var exception: String
     var count: String
-    /// More than are sent again at once.
+    /// Whether there are more than one bulk retry can send.
     var isMore: Bool
     var first: FormattedTime
     var last: FormattedTime
@@ -17,7 +17,7 @@ struct FailureRow: Sendable {
     /// The search for all of them, for the form.
     var query: String
 
-    /// - Parameter span: The raw value of a `TimeRange`: how far back they were looked for.
+    /// - Parameter span: The raw value of the `TimeRange` that was searched.
     init(_ group: FailureGroup, span: String, now: Double) {
         var fields = [(key: "state", value: "FAILURE")]
         if !group.name.isEmpty { fields.append(("name", group.name)) }

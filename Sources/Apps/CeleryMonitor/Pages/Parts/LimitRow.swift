@@ -2,16 +2,16 @@ import CeleryProtocol
 import ChardMonitorModel
 import OrderedCollections
 
-/// A task with its limits, for the partial `limits.html`: of one worker, or of all.
+/// A task with its limits on one worker or on all, for the partial `limits.html`.
 struct LimitRow: Sendable {
     var taskName: String
     var taskPath: String
-    /// As workers write it: `9/m`.
+    /// In the workers' format: `9/m`.
     var rate: String?
     /// Seconds.
     var soft: String?
     var hard: String?
-    /// How many workers say so, where they differ.
+    /// How many workers report these limits, if they disagree.
     var doubt: String?
 
     private struct Limits: Hashable {
@@ -20,7 +20,7 @@ struct LimitRow: Sendable {
         var hard: String?
     }
 
-    /// What `registered` adds to a name.
+    /// The options that `registered` appends to a name.
     static let items = ("rate_limit", "soft_time_limit", "time_limit")
 
     /// - Parameter answers: `name [rate_limit=9/m time_limit=30]`, by worker.

@@ -4,7 +4,7 @@ import ChardMonitorModel
 extension TimeRange {
     init(_ request: PageRequest) { self = request.value("range").flatMap(TimeRange.init(rawValue:)) ?? .hour }
 
-    /// The switch between ranges.
+    /// An entry of the range selector.
     struct Choice: Sendable {
         var text: String
         var words: String
@@ -12,7 +12,7 @@ extension TimeRange {
         var isCurrent: Bool
     }
 
-    /// - Parameter fields: What else the address carries.
+    /// - Parameter fields: The other fields of the query.
     func choices(keeping fields: [(key: String, value: String)] = []) -> [Choice] {
         Self.allCases.map {
             Choice(

@@ -3,13 +3,13 @@ import ChardMonitorModel
 
 /// What needs attention, one line for each cause: the most severe first, then root causes, then the newest. Pure.
 struct Troubles: Sendable {
-    /// Something that is wrong, by what was found, by an alert, or by both.
+    /// A problem from a finding, an alert or both.
     struct Trouble: Sendable, Hashable {
         var severity: Finding.Severity
         var text: String
         var advice: String
         var link: String?
-        /// Seconds since 1970; nil: it has just begun, or nobody can say.
+        /// Seconds since 1970. Nil if it has just begun, or if the time is unknown.
         var since: Double?
         /// The earliest time at which it is known to have existed.
         var onset: Double?
@@ -19,19 +19,19 @@ struct Troubles: Sendable {
         var explains: Set<String> = []
         var queues: Set<String> = []
         var fix: Finding.Fix?
-        /// The troubles that it explains.
+        /// The incidents that it explains.
         var effects: [Trouble] = []
     }
 
     private(set) var open: [Trouble] = []
-    /// Of which somebody wants to hear nothing.
+    /// The silenced alerts.
     private(set) var silent: [(trouble: Trouble, silence: AlertSilence)] = []
 
-    /// Rules that say of the same subject what follows from another one.
+    /// Rules that report a consequence of another rule for the same subject.
     private static let consequences = [OldestMessageRule.name: NoConsumerRule.name]
 
     /// - Parameters:
-    ///   - alerts: That fire and that nobody has acknowledged.
+    ///   - alerts: The firing alerts that are not acknowledged.
     init(findings: [Finding], alerts: [FiringAlert], silences: [AlertSilence], now: Double) {
         // The checks behind these rules are more current than their alerts.
         var untold = alerts.filter { ![DependencyRule.name, NoProgressRule.name].contains($0.rule) }
@@ -103,7 +103,7 @@ struct Troubles: Sendable {
             && finding.text.contains(alert.subject)
     }
 
-    /// What one rule says of several subjects becomes one line, in the place of the first.
+    /// Merges one rule's lines for several subjects, at the position of the first.
     private static func grouped(_ all: [Trouble]) -> [Trouble] {
         let groups = Dictionary(grouping: all.filter { $0.alert?.subject.isEmpty == false && $0.rank > 0 }) {
             $0.alert?.rule
@@ -152,12 +152,12 @@ struct Troubles: Sendable {
 extension Troubles.Trouble {
     /// Whether it began too early to be an effect. Checks need up to half a minute to confirm a cause.
     fileprivate func predates(_ cause: Self) -> Bool {
-        // A standstill is reported only after it has lasted for a while.
+        // A stall is reported only after it has lasted for a while.
         guard let onset, let began = cause.onset, cause.alert?.rule != NoProgressRule.name else { return false }
         return onset < began - 30
     }
 
-    /// 0 for a root cause, 1 for the standstill that stands in for an unknown one, 2 for the rest.
+    /// 0 for a root cause, 1 for a stall with an unknown cause, 2 for the rest.
     fileprivate var rank: Int {
         if alert?.rule == NoProgressRule.name { return 1 }
         return explains.isEmpty && alert?.rule != DependencyRule.name ? 2 : 0

@@ -48,7 +48,6 @@ struct WorkerOverview: Sendable {
 /// How large its pool is.
 struct WorkerPool: Sendable {
     var poolSlots: String
-    var canRestart = true
 
     init(_ report: WorkerReport?) { poolSlots = WorkerStats(report).slots.map(Format.count) ?? "unknown" }
 }

@@ -3,9 +3,9 @@ import CeleryWorker
 import ChardKubernetes
 import OrderedCollections
 
-/// Prepares the pods of one Deployment for a scale-down, over several looks.
+/// Prepares the pods of one Deployment for a scale-down, over several rounds.
 ///
-/// 1. The chosen workers are drained, so that none can take a task between the last look and its removal.
+/// 1. The chosen workers are drained, so that none can take a task between the last round and its removal.
 /// 2. A worker that reports that it is idle becomes unready, and its pod gets the lowest deletion cost.
 /// 3. The replica count drops only by as many pods as are certain to be such pods.
 struct PodDrainer: Sendable {
@@ -28,7 +28,7 @@ struct PodDrainer: Sendable {
 
     init(control: @escaping Control) { self.control = control }
 
-    /// - Parameter interval: Seconds between looks.
+    /// - Parameter interval: Seconds between rounds.
     init(_ celery: Celery, interval: Double) {
         let seconds = max(60, 4 * interval)
         control = { command, nodes in
@@ -67,7 +67,7 @@ struct PodDrainer: Sendable {
             if isIdle != (pod.deletionCost == RemovalOrder.cost) {
                 try await pods.client.setDeletionCost(isIdle ? RemovalOrder.cost : nil, ofPod: pod.name)
             } else if isIdle {
-                // The cost was set before this look, so the ReplicaSet controller has seen it too.
+                // The cost was set before this round, so the ReplicaSet controller has seen it too.
                 marked.insert(pod.name)
             }
         }
