@@ -51,7 +51,7 @@ package struct MonitorServer: Service {
         let changes = ChangeHub()
         var settings = settings
         settings.history.path =
-            settings.history.path ?? HistoryPlace.current.path(of: celery.configuration.broker.urls.first)
+            settings.history.path ?? HistoryLocation.current.path(of: celery.configuration.broker.urls.first)
         if let environment = celery.configuration.environment.name, settings.alerts.broker == nil {
             // Monitors of several environments may share a machine, their settings and their alert channels.
             settings.history.path = settings.history.path.map { MonitorSettings.history($0, for: environment) }
@@ -136,7 +136,7 @@ package struct MonitorServer: Service {
             MonitorPart(name: "doubts") { await monitor.doubts.run(monitor) },
             MonitorPart(name: "dependencies") { await monitor.dependencies.run() },
             MonitorPart(name: "services") { await monitor.services.run() },
-            MonitorPart(name: "deeds") { await DeedFeed(monitor: monitor).run() },
+            MonitorPart(name: "deeds") { await AuditLogFeed(monitor: monitor).run() },
         ] + (monitor.proxies.hasHosts ? [lookup] : [])
     }
 
@@ -187,7 +187,7 @@ package struct MonitorServer: Service {
     /// The main one first.
     private func webServers() async throws -> [WebServer] {
         let assets = try WebAssets(monitor.settings)
-        let brokers = BrokerChoice([monitor] + monitor.branches)
+        let brokers = BrokerSelector([monitor] + monitor.branches)
         let main = try WebServer(
             monitor: monitor,
             assets: assets,

@@ -20,10 +20,10 @@ package struct AlertAudience: Sendable, Hashable {
     /// Empty matches all.
     package var projects: Set<String> = []
 
-    func hears(of rule: String) -> Bool { rules?.contains(rule) ?? !others.contains(rule) }
+    func includes(_ rule: String) -> Bool { rules?.contains(rule) ?? !others.contains(rule) }
 
     func wants(_ rule: String, _ topic: AlertTopic?) -> Bool {
-        guard hears(of: rule) else { return false }
+        guard includes(rule) else { return false }
         let isProcess =
             processes.isEmpty || topic.map { topic in processes.contains { $0.matches(topic.process) } } ?? false
         return isProcess && (projects.isEmpty || topic?.project.map(projects.contains) ?? false)

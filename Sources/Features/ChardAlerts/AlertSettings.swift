@@ -90,7 +90,7 @@ package struct AlertSettings: Sendable, Hashable {
 
     /// Those of all who hear of a rule.
     package func audiences(of rule: String) -> [AlertAudience] {
-        receivers.map(\.audience).filter { $0.hears(of: rule) }
+        receivers.map(\.audience).filter { $0.includes(rule) }
     }
 }
 

@@ -27,7 +27,7 @@ package struct Annotation: Sendable, Hashable {
 
 extension History {
     /// The limit of one query.
-    private static let mostAnnotations = 500
+    private static let maxAnnotations = 500
     private static let keptAnnotations = 100_000
 
     /// Records changes of workers.
@@ -68,7 +68,7 @@ extension History {
                       ORDER BY time DESC LIMIT :limit
                     ) ORDER BY time DESC LIMIT :limit
                     """,
-                arguments: ["from": from, "to": to, "subject": subject, "limit": Self.mostAnnotations]
+                arguments: ["from": from, "to": to, "subject": subject, "limit": Self.maxAnnotations]
             ).map(Annotation.init)
         }
     }

@@ -17,8 +17,8 @@ package struct FailureGroup: Sendable, Hashable {
 
 extension History {
     /// Only this many of the newest failures are read, which takes tens of milliseconds.
-    package static let mostFailures = 20_000
-    private static let mostGroups = 200
+    package static let maxFailures = 20_000
+    private static let maxGroups = 200
 
     /// The type of an exception, from its repr in an event: `ValueError('bad')`.
     static let exceptionKind =
@@ -45,7 +45,7 @@ extension History {
     /// - Parameters:
     ///   - from: The earliest time, in seconds since 1970.
     ///   - most: How many of the newest failures to read.
-    package func failures(from: Double, most: Int = mostFailures) async throws -> [FailureGroup] {
+    package func failures(from: Double, most: Int = maxFailures) async throws -> [FailureGroup] {
         try await database.read { db in
             try Row.fetchAll(
                 db,
@@ -63,7 +63,7 @@ extension History {
                     FROM groups g JOIN tasks t ON t.number = g.newest LEFT JOIN texts x ON x.number = g.newest
                     ORDER BY g.count DESC, g.last DESC
                     """,
-                arguments: [from, most, Self.mostGroups]
+                arguments: [from, most, Self.maxGroups]
             ).map { row in
                 FailureGroup(
                     name: row[0],

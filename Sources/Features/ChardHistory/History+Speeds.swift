@@ -11,9 +11,9 @@ package struct Slowness: Sendable, Hashable {
 
 extension History {
     /// Only this many of the newest tasks are read, which takes tens of milliseconds.
-    private static let mostRuns = 20_000
+    private static let maxRuns = 20_000
     /// The minimum number of runs of a task on a worker, and the minimum factor.
-    private static let (leastRuns, leastFactor) = (10.0, 2.0)
+    private static let (minRuns, minFactor) = (10.0, 2.0)
 
     /// By worker, for the last hour. Refreshed in the background every 15 seconds, so only the first caller waits.
     package func slowWorkers(lately now: Double) async throws -> [String: Slowness] {
@@ -35,18 +35,18 @@ extension History {
                       WHERE state = 'SUCCESS' AND timestamp >= ? ORDER BY timestamp DESC LIMIT ?
                     ) WHERE runtime >= 0 GROUP BY name, worker
                     """,
-                arguments: [from, Self.mostRuns]
+                arguments: [from, Self.maxRuns]
             ).map { (name: $0[0] as String, worker: $0[1] as String, runs: $0[2] as Double, seconds: $0[3] as Double) }
         }
         var slow: [String: Slowness] = [:]
         // A few long runs prove nothing about a worker, and would hide other slow workers.
-        let telling = rows.filter { $0.runs >= Self.leastRuns }
-        for (name, all) in Dictionary(grouping: telling, by: \.name) where all.count > 1 {
+        let significant = rows.filter { $0.runs >= Self.minRuns }
+        for (name, all) in Dictionary(grouping: significant, by: \.name) where all.count > 1 {
             let (runs, seconds) = all.reduce((0.0, 0.0)) { ($0.0 + $1.runs, $0.1 + $1.seconds) }
             for one in all {
                 let others = (seconds - one.seconds) / (runs - one.runs)
                 let factor = one.seconds / one.runs / max(others, 0.001)
-                guard factor >= Self.leastFactor, factor > slow[one.worker]?.factor ?? 0 else { continue }
+                guard factor >= Self.minFactor, factor > slow[one.worker]?.factor ?? 0 else { continue }
                 slow[one.worker] = Slowness(name: name, factor: factor)
             }
         }

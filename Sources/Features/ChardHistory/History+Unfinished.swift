@@ -8,7 +8,7 @@ extension History {
     /// How long a final event may take to arrive; seconds.
     package static let grace = 5.0
 
-    package struct SweepPlace: Sendable {
+    package struct SweepCursor: Sendable {
         var arrived: Double
         package var number: Int64
     }
@@ -16,9 +16,9 @@ extension History {
     /// The tasks in a state, the newest first. `next` is nil at the end.
     package func sweep(
         _ state: String,
-        after place: SweepPlace?,
+        after place: SweepCursor?,
         limit: Int
-    ) async throws -> (tasks: [TaskRecord], next: SweepPlace?) {
+    ) async throws -> (tasks: [TaskRecord], next: SweepCursor?) {
         try await database.read { db in
             let rows = try Row.fetchAll(
                 db,
@@ -28,7 +28,7 @@ extension History {
                     """,
                 arguments: [state, place?.arrived ?? 1e300, place?.number ?? 0, limit]
             )
-            let next = rows.count < limit ? nil : rows.last.map { SweepPlace(arrived: $0[1], number: $0[2]) }
+            let next = rows.count < limit ? nil : rows.last.map { SweepCursor(arrived: $0[1], number: $0[2]) }
             return (try rows.compactMap { try EventBatch.row($0[0], db)?.record }, next)
         }
     }

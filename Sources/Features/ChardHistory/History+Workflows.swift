@@ -29,7 +29,7 @@ extension History {
                 ? """
                 (SELECT w.root, max(f.timestamp) AS newest FROM (
                   SELECT coalesce(workflow, root, id) AS root, timestamp FROM tasks INDEXED BY tasks_state_timestamp
-                  WHERE state = 'FAILURE' ORDER BY timestamp DESC LIMIT \(Self.mostFailures)
+                  WHERE state = 'FAILURE' ORDER BY timestamp DESC LIMIT \(Self.maxFailures)
                 ) f JOIN workflows w ON w.root = f.root GROUP BY w.root)
                 """ : "workflows"
             let roots = try Row.fetchAll(

@@ -5,7 +5,7 @@ import ChardWeb
 import Foundation
 
 /// The default path of the history. It does not depend on the working directory, and each broker has its own file.
-package struct HistoryPlace: Sendable {
+package struct HistoryLocation: Sendable {
     /// The earlier default, in the working directory. It is still used if it exists.
     static let former = ".chard/monitor.sqlite"
 
@@ -14,8 +14,8 @@ package struct HistoryPlace: Sendable {
     package var folder: String
     var isRoot: Bool
 
-    package static var current: HistoryPlace {
-        HistoryPlace(
+    package static var current: HistoryLocation {
+        HistoryLocation(
             environment: ProcessInfo.processInfo.environment,
             folder: FileManager.default.currentDirectoryPath,
             isRoot: geteuid() == 0

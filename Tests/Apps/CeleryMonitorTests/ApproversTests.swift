@@ -28,23 +28,23 @@ import Testing
     }
 
     @Test func whoIsNotNamedHearsWhoIs() {
-        #expect(approvers.objection(to: identity(.viewer, ["manager"]), for: "manager") == nil)
-        let text = approvers.objection(to: identity(.operator_, ["legal"]), for: "manager")
+        #expect(approvers.denial(of: identity(.viewer, ["manager"]), for: "manager") == nil)
+        let text = approvers.denial(of: identity(.operator_, ["legal"]), for: "manager")
         #expect(
             text
                 == "this requires the manager role, which x does not have; approvers: ann, bob@example.org, the group leads"
         )
         #expect(
-            approvers.objection(to: identity(.operator_), for: "boss")?.contains(
+            approvers.denial(of: identity(.operator_), for: "boss")?.contains(
                 "none in monitor.access.approvers for boss"
             ) == true
         )
-        #expect(approvers.objection(to: identity(.operator_), for: nil) == nil)
-        #expect(approvers.objection(to: identity(.viewer, ["manager"]), for: nil) != nil)
+        #expect(approvers.denial(of: identity(.operator_), for: nil) == nil)
+        #expect(approvers.denial(of: identity(.viewer, ["manager"]), for: nil) != nil)
     }
 
     @Test func withoutApproversOperatorsDecide() {
-        #expect(Approvers().objection(to: identity(.operator_), for: "manager") == nil)
-        #expect(Approvers().objection(to: identity(.viewer), for: "manager") != nil)
+        #expect(Approvers().denial(of: identity(.operator_), for: "manager") == nil)
+        #expect(Approvers().denial(of: identity(.viewer), for: "manager") != nil)
     }
 }

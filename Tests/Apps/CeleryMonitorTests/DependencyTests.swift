@@ -35,8 +35,8 @@ struct DependencyTests {
         _ alerts: [FiringAlert] = []
     ) -> Verdict {
         let all = dependencies.compactMap(\.finding) + findings
-        let troubles = Troubles(findings: all, alerts: alerts, silences: [], now: now)
-        return Verdict(troubles, dependencies: dependencies, workers: 1, now: now)
+        let incidents = Incidents(findings: all, alerts: alerts, silences: [], now: now)
+        return Verdict(incidents, dependencies: dependencies, workers: 1, now: now)
     }
 
     // MARK: States
@@ -152,14 +152,14 @@ struct DependencyTests {
         #expect(WorkerStats(report).slots == 16)
     }
 
-    // MARK: Standstill
+    // MARK: StallDetector
 
     private static func standstill(
         software: String = "chard 1",
         queue: (inout QueuePicture) -> Void,
         finished: Int = 0
     ) -> Double {
-        var (standstill, seconds) = (Standstill(), 0.0)
+        var (standstill, seconds) = (StallDetector(), 0.0)
         for time in [0.0, 90] {
             let worker = FindingsTests.worker("w") {
                 ($0.software, $0.counts.succeeded) = (software, time > 0 ? finished : 0)
@@ -185,7 +185,7 @@ struct DependencyTests {
     func aLongTaskIsOverdueOnlyIfItIsUsuallyQuick(runs: Int, usual: Double, isOverdue: Bool) {
         var history = SeriesBucket(time: 0)
         (history.succeeded, history.runtime) = (runs, Percentiles(p50: usual, p95: usual, p99: usual))
-        #expect(Standstill.Run(name: "t", elapsed: 600, history: history).isOverdue == isOverdue)
+        #expect(StallDetector.Run(name: "t", elapsed: 600, history: history).isOverdue == isOverdue)
     }
 
     // MARK: Pages never wait
@@ -199,9 +199,9 @@ struct DependencyTests {
             return .ok()
         }
         let (watch, scope) = (
-            DependencyWatch([dependency], changes: ChangeHub()), Impatience(limit: .milliseconds(750))
+            DependencyWatch([dependency], changes: ChangeHub()), FailFastScope(limit: .milliseconds(750))
         )
-        await Impatience.$current.withValue(scope) {
+        await FailFastScope.$current.withValue(scope) {
             await #expect(throws: DependencyUnavailable.self) { try await watch.ask(.redis) { await Self.hang() } }
             await #expect(throws: DependencyUnavailable.self) { try await watch.ask(.redis) { 1 } }
         }
@@ -212,7 +212,7 @@ struct DependencyTests {
         let watch = DependencyWatch([Dependency(.redis, "Redis", server: Self.server) { .ok() }], changes: ChangeHub())
         // A busy machine can delay even this check, so one success is enough.
         for _ in 1...20 {
-            let answer: Void? = try? await Impatience.$current.withValue(Impatience(limit: .milliseconds(750))) {
+            let answer: Void? = try? await FailFastScope.$current.withValue(FailFastScope(limit: .milliseconds(750))) {
                 try await watch.ask(.redis) { try await Task.sleep(for: .seconds(1)) }
             }
             if answer != nil { return }

@@ -4,7 +4,7 @@ import Testing
 @testable import ChardAlerts
 
 /// How the Overview combines findings and alerts.
-struct TroublesTests {
+struct IncidentsTests {
     private static let now = 1_800_000_000.0
 
     private static func finding(
@@ -39,17 +39,17 @@ struct TroublesTests {
         )
     }
 
-    private static func troubles(
+    private static func incidents(
         _ findings: [Finding],
         _ alerts: [FiringAlert] = [],
         _ silences: [AlertSilence] = []
-    ) -> Troubles {
-        Troubles(findings: findings, alerts: alerts, silences: silences, now: now)
+    ) -> Incidents {
+        Incidents(findings: findings, alerts: alerts, silences: silences, now: now)
     }
 
     @Test func oneCauseIsOneLine() throws {
         let queues = ["shop", "mail", "crm"]
-        let found = Self.troubles(
+        let found = Self.incidents(
             queues.enumerated().map { Self.finding($1, 100 + $0) },
             queues.map { Self.alert(NoConsumerRule.name, $0, since: Self.now - 600) }
                 + queues.map { Self.alert(OldestMessageRule.name, $0, .warning) }
@@ -60,13 +60,13 @@ struct TroublesTests {
     }
 
     @Test func oneSubjectKeepsItsOwnWords() {
-        let found = Self.troubles([Self.finding("shop", 3)], [Self.alert(NoConsumerRule.name, "shop")])
+        let found = Self.incidents([Self.finding("shop", 3)], [Self.alert(NoConsumerRule.name, "shop")])
         #expect(found.open.map(\.text) == ["3 messages wait in queue shop, and nobody consumes it."])
         #expect(found.open.map(\.link) == ["/queues/shop"])
     }
 
     @Test func theGravestAndNewestAreFirst() {
-        let found = Self.troubles(
+        let found = Self.incidents(
             [],
             [
                 Self.alert("error-rate", "", .warning, since: Self.now - 5),
@@ -80,11 +80,11 @@ struct TroublesTests {
     @Test func whatIsSilencedIsApart() {
         let silence = AlertSilence(rule: NoConsumerRule.name, subject: "shop", until: Self.now + 60, who: "ann")
         let findings = [Self.finding("shop", 3), Self.finding("mail", 1)]
-        let found = Self.troubles(findings, [Self.alert(NoConsumerRule.name, "shop")], [silence])
+        let found = Self.incidents(findings, [Self.alert(NoConsumerRule.name, "shop")], [silence])
         #expect(found.open.map(\.alert?.subject) == ["mail"])
-        #expect(found.silent.map(\.trouble.alert?.subject) == ["shop"])
+        #expect(found.silent.map(\.incident.alert?.subject) == ["shop"])
         var over = silence
         over.until = Self.now - 1
-        #expect(Self.troubles(findings, [], [over]).silent.isEmpty)
+        #expect(Self.incidents(findings, [], [over]).silent.isEmpty)
     }
 }

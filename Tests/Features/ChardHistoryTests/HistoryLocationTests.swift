@@ -6,7 +6,7 @@ import Testing
 @testable import ChardHistory
 
 /// The default path of the history.
-@Suite struct HistoryPlaceTests {
+@Suite struct HistoryLocationTests {
     private func path(
         _ environment: [String: String],
         isRoot: Bool = false,
@@ -14,7 +14,7 @@ import Testing
         port: Int? = nil,
         virtualHost: String = "/"
     ) -> String {
-        HistoryPlace(environment: environment, folder: "/nowhere", isRoot: isRoot)
+        HistoryLocation(environment: environment, folder: "/nowhere", isRoot: isRoot)
             .path(of: BrokerURL(host: host, port: port, virtualHost: virtualHost))
     }
 
@@ -39,7 +39,7 @@ import Testing
 
     @Test func whatLiesInTheCurrentFolderGoesOn() async throws {
         try await Fixture.withFolder { folder in
-            let place = HistoryPlace(environment: [:], folder: folder, isRoot: true)
+            let place = HistoryLocation(environment: [:], folder: folder, isRoot: true)
             #expect(place.path(of: nil) == "/var/lib/chard/monitor.sqlite")
             try FileManager.default.createDirectory(atPath: "\(folder)/.chard", withIntermediateDirectories: true)
             #expect(FileManager.default.createFile(atPath: "\(folder)/.chard/monitor.sqlite", contents: nil))

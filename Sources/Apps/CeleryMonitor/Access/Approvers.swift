@@ -50,7 +50,7 @@ struct Approvers: Sendable, Hashable {
     /// Why the user may not decide, or nil if they may.
     ///
     /// - Parameter role: The role that the step names, if any.
-    func objection(to identity: Identity, for role: String?) -> String? {
+    func denial(of identity: Identity, for role: String?) -> String? {
         guard let role, !roles.isEmpty else {
             return identity.role >= .operator_ ? nil : "\(identity.name) is a viewer; this requires the operator role"
         }

@@ -118,7 +118,7 @@ extension MonitorSettings {
     /// Applies Flower's environment variables.
     ///
     /// - Throws: `MonitorError` for an unsupported security variable.
-    package mutating func obeyFlower(_ environment: [String: String], logger: Logger) throws {
+    package mutating func applyFlowerVariables(_ environment: [String: String], logger: Logger) throws {
         for warning in try FlowerVariables(environment).apply(to: &self) { logger.warning("\(warning)") }
     }
 }

@@ -29,7 +29,7 @@ struct TaskRetries: Sendable {
     }
 
     /// Retries of retries that are followed to find one that is still under way.
-    private static let mostGenerations = 20
+    private static let maxGenerations = 20
 
     private let monitor: Monitor
     private var steps: StepRetries
@@ -111,7 +111,7 @@ struct TaskRetries: Sendable {
 
     private func isUnderWay(_ repetition: Repetition?, of task: TaskRecord) async -> Bool {
         var (next, parent) = (repetition, task)
-        for _ in 0..<Self.mostGenerations {
+        for _ in 0..<Self.maxGenerations {
             guard let repetition = next else { return false }
             // The second click may reach another monitor.
             if Format.now - repetition.time < 1 { return true }

@@ -2,7 +2,7 @@ import ChardMonitorModel
 
 /// What a bulk action left alone, by reason.
 struct SkippedTasks: Sendable, Hashable {
-    private static let mostReasons = 3
+    private static let maxReasons = 3
 
     private var reasons: [String: Int] = [:]
 
@@ -15,8 +15,8 @@ struct SkippedTasks: Sendable, Hashable {
     /// Sentences to append to a message, each with a space before it.
     var text: String {
         let sorted = reasons.sorted { ($1.value, $0.key) < ($0.value, $1.key) }
-        let rest = sorted.dropFirst(Self.mostReasons).reduce(0) { $0 + $1.value }
-        return sorted.prefix(Self.mostReasons).map { " \(Format.count($0.value)) skipped: \($0.key)" }.joined()
+        let rest = sorted.dropFirst(Self.maxReasons).reduce(0) { $0 + $1.value }
+        return sorted.prefix(Self.maxReasons).map { " \(Format.count($0.value)) skipped: \($0.key)" }.joined()
             + (rest > 0 ? " \(Format.count(rest)) skipped for other reasons." : "")
     }
 }

@@ -28,7 +28,7 @@ struct StepRetries: Sendable {
     typealias Read = @Sendable (_ process: String) async throws -> ProcessDetails?
 
     /// For recognizing a step by its ID alone.
-    private static let mostCalls = 2000
+    private static let maxCalls = 2000
 
     private let engine: ProcessEngine?
     private let read: Read
@@ -53,7 +53,7 @@ struct StepRetries: Sendable {
         if case .success(let standings?)? = processes[process] {
             return standings[task.id] ?? .refused("It belongs to a durable process. Use the page of the process.")
         }
-        guard (0...Self.mostCalls).contains(where: { ProcessID.of(call: $0, by: process) == task.id }) else {
+        guard (0...Self.maxCalls).contains(where: { ProcessID.of(call: $0, by: process) == task.id }) else {
             return nil
         }
         if case .failure? = processes[process] {

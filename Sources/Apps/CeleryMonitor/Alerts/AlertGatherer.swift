@@ -157,7 +157,7 @@ extension Monitor {
         let gatherer = AlertGatherer()
         await alerts.run { now in
             // A server that hangs must not delay the alert about it.
-            await Impatience.$current.withValue(Impatience(limit: .seconds(5))) {
+            await FailFastScope.$current.withValue(FailFastScope(limit: .seconds(5))) {
                 await gatherer.gather(self, alerts.settings, now: now)
             }
         }

@@ -23,7 +23,7 @@ final class FindingsKeeper: Sendable {
         // What is asked here throws nothing.
         let found = try? await found.recent(age: Self.age, atMost: Self.oldest) {
             // The result is shared, so it does not belong to the page that happens to ask first.
-            await Impatience.$current.withValue(nil) { FindingRules.findings(await self.situation(monitor)) }
+            await FailFastScope.$current.withValue(nil) { FindingRules.findings(await self.situation(monitor)) }
         }
         return found ?? []
     }

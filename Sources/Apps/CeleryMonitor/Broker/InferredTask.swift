@@ -6,7 +6,7 @@ import ChardMonitorModel
 import OrderedCollections
 
 /// A task without events, reconstructed from a worker, the broker, its chord or the result backend.
-struct UntoldTask: Sendable {
+struct InferredTask: Sendable {
     var record: TaskRecord
     /// The source, for display.
     var origin: String

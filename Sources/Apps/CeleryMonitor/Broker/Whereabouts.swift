@@ -85,7 +85,7 @@ extension TaskTraces {
         }
         self.stored = meta?.status.rawValue
         isRevoked = await revoked ?? nil
-        if record == nil, let untold = await UntoldTask(id, held: held, meta: meta, monitor, now: now) {
+        if record == nil, let untold = await InferredTask(id, held: held, meta: meta, monitor, now: now) {
             (record, origin, isBody) = (untold.record, untold.origin, untold.isBody)
         }
         let known = Set(monitor.inspector.known.keys).union(monitor.fleet.workers.filter(\.isAlive).map(\.name))

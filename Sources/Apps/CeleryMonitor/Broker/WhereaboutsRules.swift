@@ -154,7 +154,7 @@ enum WhereaboutsRules {
     /// `15:19:00 UTC, in 59 min`, without a zone by the reader's own clock; nil: it is no time.
     private static func moment(_ eta: String, _ now: Double) -> String? {
         Timestamp(iso: eta).map {
-            "\(Format.time($0.secondsSince1970, now: now).text)\(ReaderZone.current.isUTC ? " UTC" : ""), "
+            "\(Format.time($0.secondsSince1970, now: now).text)\(ViewerTimeZone.current.isUTC ? " UTC" : ""), "
                 + Format.ago(now - $0.secondsSince1970)
         }
     }

@@ -9,8 +9,8 @@ struct DependencyUnavailable: Error, Hashable, CustomStringConvertible {
 }
 
 /// Work that must not wait for a failing server: one render of a page, or one evaluation of the alert rules.
-final class Impatience: Sendable {
-    @TaskLocal static var current: Impatience?
+final class FailFastScope: Sendable {
+    @TaskLocal static var current: FailFastScope?
 
     /// When to stop waiting for replies that no server check covers, such as those of workers.
     let deadline: ContinuousClock.Instant
@@ -34,7 +34,7 @@ final class Impatience: Sendable {
 }
 
 extension Monitor {
-    /// Calls a dependency. Within an `Impatience`, it throws `DependencyUnavailable` rather than wait for a failing
+    /// Calls a dependency. Within a `FailFastScope`, it throws `DependencyUnavailable` rather than wait for a failing
     /// one.
     func ask<Answer: Sendable>(
         _ id: Dependency.ID,
@@ -49,7 +49,7 @@ extension DependencyWatch {
         _ id: Dependency.ID,
         _ body: @escaping @Sendable () async throws -> Answer
     ) async throws -> Answer {
-        guard let scope = Impatience.current else { return try await body() }
+        guard let scope = FailFastScope.current else { return try await body() }
         let server = server(id)
         let failure = DependencyUnavailable(
             id: id,

@@ -7,19 +7,19 @@ struct NoResponse: Error, CustomStringConvertible {
     var description: String { "no response within \(Format.duration(limit.totalSeconds))" }
 }
 
-/// Runs `body` until it ends or `objection` throws.
+/// Runs `body` until it ends or `abort` throws.
 ///
 /// Unlike a task group, it does not wait for the loser, because a call to a frozen server may ignore cancellation.
 func race<Value: Sendable>(
     _ body: @escaping @Sendable () async throws -> Value,
-    against objection: @escaping @Sendable () async throws -> Void
+    against abort: @escaping @Sendable () async throws -> Void
 ) async throws -> Value {
     let (results, continuation) = AsyncThrowingStream.makeStream(of: Value.self)
     let work = Task {
         do { continuation.yield(try await body()) } catch { continuation.finish(throwing: error) }
     }
     let watch = Task {
-        do { try await objection() } catch { continuation.finish(throwing: error) }
+        do { try await abort() } catch { continuation.finish(throwing: error) }
     }
     defer {
         work.cancel()

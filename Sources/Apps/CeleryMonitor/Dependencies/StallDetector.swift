@@ -2,7 +2,7 @@ import ChardHistory
 import ChardMonitorModel
 
 /// Measures how long tasks have been waiting while none finished. Pure: the time comes with each sample.
-struct Standstill: Sendable {
+struct StallDetector: Sendable {
     struct Sample: Sendable {
         /// Tasks that a connected worker should start. Other rules cover paused queues and those without a consumer.
         var waiting: Int

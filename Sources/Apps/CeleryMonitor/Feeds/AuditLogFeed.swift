@@ -4,7 +4,7 @@ import ChardMonitorModel
 import Logging
 
 /// Copies command-line actions and the gateway's denials into the audit log.
-struct DeedFeed: Sendable {
+struct AuditLogFeed: Sendable {
     let monitor: Monitor
 
     func run() async {

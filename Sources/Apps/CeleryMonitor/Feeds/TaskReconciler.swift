@@ -15,7 +15,7 @@ struct TaskReconciler: Sendable {
     let monitor: Monitor
 
     func run() async throws {
-        var places: [String: History.SweepPlace] = [:]
+        var places: [String: History.SweepCursor] = [:]
         while true {
             try await monitor.celery.clock.sleep(for: .seconds(3))
             guard monitor.history.isWriter, monitor.fleet.isListening else { continue }

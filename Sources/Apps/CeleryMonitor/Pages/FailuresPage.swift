@@ -44,7 +44,7 @@ struct FailuresPage: Page {
             },
             rows: groups.map { FailureRow($0, span: span.rawValue, now: now) },
             summary:
-                "\(count >= History.mostFailures ? "the newest " : "")\(Format.number(count, "failure")) in the "
+                "\(count >= History.maxFailures ? "the newest " : "")\(Format.number(count, "failure")) in the "
                 + "\(span.words)",
             isEmpty: groups.isEmpty,
             canOperate: canOperate,

@@ -55,7 +55,7 @@ struct OverviewPage: Page {
     private let canOperate: Bool
 
     /// Failures that are grouped, the newest, and groups that are shown.
-    private static let (mostFailures, mostGroups) = (2000, 8)
+    private static let (maxFailures, mostGroups) = (2000, 8)
 
     init(_ request: PageRequest) throws(PageError) {
         range = TimeRange(request)
@@ -73,7 +73,7 @@ struct OverviewPage: Page {
         let buckets = try await monitor.history.series(from: from, to: to, step: window.step)
         let depths = try await monitor.history.depths(from: from, to: to, step: window.step, queue: nil)
             .filter { !QueueNaming.isInternal($0.queue) }
-        let failures = try await monitor.history.newestFailures(of: range, most: Self.mostFailures, now: now)
+        let failures = try await monitor.history.newestFailures(of: range, most: Self.maxFailures, now: now)
         let workers = monitor.fleet.workers
         let slow = try await monitor.history.slowWorkers(lately: now)
         let (busy, isDeaf) = (monitor.busySoloWorkers, monitor.cannotHearWorkers)
@@ -115,7 +115,7 @@ struct OverviewPage: Page {
 
     private static func failureNote(_ groups: [FailureGroup], _ range: TimeRange) -> String {
         let count = groups.reduce(0) { $0 + $1.count }
-        return "\(count >= mostFailures ? "the newest " : "")\(Format.count(count)) in the \(range.words)"
+        return "\(count >= maxFailures ? "the newest " : "")\(Format.count(count)) in the \(range.words)"
     }
 
     private func figures(

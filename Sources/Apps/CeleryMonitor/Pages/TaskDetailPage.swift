@@ -175,8 +175,8 @@ struct TaskDetailPage: Page {
             guard let process = await monitor.summaries(of: [key])[key] else {
                 return RunFact("Process", Format.shortID(key), path: "/processes/\(Format.path(key))\(selected)")
             }
-            let name = "\(process.name) \(ProcessWords.shortID(process))"
-            return RunFact("Process", name, path: ProcessWords.path(process) + selected)
+            let name = "\(process.name) \(ProcessFormat.shortID(process))"
+            return RunFact("Process", name, path: ProcessFormat.path(process) + selected)
         }
         guard hasRelatives || task.groupID != nil else { return nil }
         let path = "/workflows/\(Format.path(task.workflowID))\(selected)"

@@ -114,7 +114,7 @@ struct TasksPage: Page {
         return Model(
             chips: chips(found),
             search: SearchForm(query.formFields),
-            zone: ReaderZone.current.name,
+            zone: ViewerTimeZone.current.name,
             hidden: hidden,
             spans: TimeRange.allCases.map {
                 Choice(choiceKey: $0.rawValue, choiceText: $0.words, isChosen: query.fields["since"] == $0.rawValue)

@@ -113,7 +113,7 @@ struct WorkflowsPage: Page {
         let isProcess = row.processID != nil
         return Row(
             id: row.id,
-            shortID: processes[row.id].map(ProcessWords.shortID) ?? Format.shortID(row.id),
+            shortID: processes[row.id].map(ProcessFormat.shortID) ?? Format.shortID(row.id),
             argumentsHTML: isProcess ? "" : KeyValues.line(args: row.root.args, kwargs: row.root.kwargs),
             path: summary.processPath ?? "/workflows/\(Format.path(row.id))",
             rootName: summary.name,

@@ -23,7 +23,7 @@ struct ApprovalCard: Sendable {
         let (process, approvers) = (waiting.process, monitor.settings.access.approvers)
         approvalKey = "\(process.id) \(waiting.step)"
         (processID, shortID, processPath) = (
-            process.displayID, ProcessWords.shortID(process), ProcessWords.path(process)
+            process.displayID, ProcessFormat.shortID(process), ProcessFormat.path(process)
         )
         (processName, stepName, role) = (process.name, waiting.step, waiting.role ?? "any operator")
         people = approvers.roles.isEmpty ? nil : waiting.role.map(approvers.text)

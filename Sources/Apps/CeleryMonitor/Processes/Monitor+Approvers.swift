@@ -5,7 +5,7 @@ import Hummingbird
 extension Monitor {
     /// Whether a user may approve for a role. nil: the step names no role.
     func mayDecide(_ identity: Identity, for role: String?) -> Bool {
-        !settings.isReadOnly && settings.access.approvers.objection(to: identity, for: role) == nil
+        !settings.isReadOnly && settings.access.approvers.denial(of: identity, for: role) == nil
     }
 
     /// - Throws: `HTTPError` 403 if the step is an approval that belongs to others.
@@ -13,7 +13,7 @@ extension Monitor {
         let (_, definition) = try await definition(of: process)
         // The process itself rejects an unknown step.
         let role: String? = if case .approval(let role) = definition[step]?.work { role } else { nil }
-        guard let objection = settings.access.approvers.objection(to: identity, for: role) else { return }
-        throw HTTPError(.forbidden, message: objection)
+        guard let denial = settings.access.approvers.denial(of: identity, for: role) else { return }
+        throw HTTPError(.forbidden, message: denial)
     }
 }

@@ -5,7 +5,7 @@ import ChardMonitorModel
 import ProcessEngine
 
 /// An operator's command to one process, and possibly to one of its steps.
-protocol ProcessDeed: Action {
+protocol ProcessCommandAction: Action {
     var process: String { get }
     var step: String? { get }
     /// Whether it can replace an approval, and therefore requires the approver's role.
@@ -15,7 +15,7 @@ protocol ProcessDeed: Action {
     func answer(_ status: ProcessState.Status) -> String
 }
 
-extension ProcessDeed {
+extension ProcessCommandAction {
     static var decides: Bool { false }
 
     var subject: String { ([process] + (step.map { [$0] } ?? [])).joined(separator: " ") }
@@ -32,7 +32,7 @@ extension ProcessDeed {
 }
 
 /// Approves or rejects a step.
-struct DecideProcess: ProcessDeed {
+struct DecideProcess: ProcessCommandAction {
     static let name = "process-decide"
     static let decides = true
 
@@ -65,7 +65,7 @@ struct DecideProcess: ProcessDeed {
 }
 
 /// Cancels a process and compensates its finished steps.
-struct CancelProcess: ProcessDeed {
+struct CancelProcess: ProcessCommandAction {
     static let name = "process-cancel"
 
     let process: String
@@ -86,7 +86,7 @@ struct CancelProcess: ProcessDeed {
 }
 
 /// Retries the failed steps, or a compensation now.
-struct RetryProcess: ProcessDeed {
+struct RetryProcess: ProcessCommandAction {
     static let name = "process-retry"
     static let runsTasks = true
 
@@ -112,7 +112,7 @@ struct RetryProcess: ProcessDeed {
 }
 
 /// Continues without a step or its compensation.
-struct SkipProcessStep: ProcessDeed {
+struct SkipProcessStep: ProcessCommandAction {
     static let name = "process-skip"
     static let decides = true
 
@@ -127,7 +127,7 @@ struct SkipProcessStep: ProcessDeed {
 }
 
 /// Compensates the extra success of a step that succeeded twice.
-struct UndoProcessStep: ProcessDeed {
+struct UndoProcessStep: ProcessCommandAction {
     static let name = "process-undo"
 
     let process: String
@@ -141,7 +141,7 @@ struct UndoProcessStep: ProcessDeed {
 }
 
 /// Sends a signal.
-struct SignalProcess: ProcessDeed {
+struct SignalProcess: ProcessCommandAction {
     static let name = "process-signal"
 
     let process: String

@@ -73,11 +73,11 @@ struct ProcessDrawing: Sendable {
         let took = Self.took(job, now)
         let words =
             step.kind == "approval" && job.status == .running
-            ? ProcessWords.needsApproval.stateText
-            : ProcessWords.state(job.status).stateText + (took.map { " · \(Format.duration($0))" } ?? "")
+            ? ProcessFormat.needsApproval.stateText
+            : ProcessFormat.state(job.status).stateText + (took.map { " · \(Format.duration($0))" } ?? "")
         let label = Sparkline.escape("\(step.name), \(ProcessText.text(step)): \(words)")
         return """
-            <a href="?step=\(Format.query(step.name))#selected" aria-label="\(label)" class="node \(ProcessWords.style(job.status))">\
+            <a href="?step=\(Format.query(step.name))#selected" aria-label="\(label)" class="node \(ProcessFormat.style(job.status))">\
             <title>\(label)</title>\
             <rect class="node-box" x="\(text(x))" y="\(text(y))" width="\(text(Self.width))" height="\(text(Self.height))" rx="7"/>\
             <rect class="bar" x="\(text(x + 1))" y="\(text(y + 5))" width="5" height="34" rx="1"/>\

@@ -3,7 +3,7 @@ import ChardMonitorModel
 import ProcessEngine
 
 /// Styles and URLs that the process pages share.
-enum ProcessWords {
+enum ProcessFormat {
     static let needsApproval = RunState("needs approval", "waiting", .unfinished)
 
     static func state(_ process: ProcessSummary) -> RunState {

@@ -68,7 +68,7 @@ struct ProcessPage: Page {
         let signals = details.definition.steps.filter { $0.kind == "signal" }.compactMap(\.target)
         let isOver = status.isOver || state.reopenedFrom != nil
         var run = try await run(details, reports, monitor)
-        run.crumbs += parent.map { [RunLink($0.name, ProcessWords.path($0))] } ?? []
+        run.crumbs += parent.map { [RunLink($0.name, ProcessFormat.path($0))] } ?? []
         run.related = try await related(details.summary, parent, children, monitor)
         return Model(
             run: run,
@@ -109,7 +109,7 @@ struct ProcessPage: Page {
             runID: summary.displayID,
             runName: summary.name,
             runState: summary.status == .running && !details.approvals.isEmpty
-                ? ProcessWords.needsApproval : ProcessWords.state(summary.status),
+                ? ProcessFormat.needsApproval : ProcessFormat.state(summary.status),
             apiState: summary.status.rawValue,
             runFacts: Self.facts(details, now),
             timeline: try await RunTimeline(steps, noun: "Step", view: view).withArguments(from: monitor.history),
@@ -135,7 +135,7 @@ struct ProcessPage: Page {
             let attempt = report.runs.first { $0.id == key }
             let found = if let id = row.target?.id { try await monitor.history.task(id) } else { TaskRecord?.none }
             let task = found?.standsForProcess == true ? nil : found
-            let error = attempt == nil ? ProcessWords.error(of: report) : attempt?.error
+            let error = attempt == nil ? ProcessFormat.error(of: report) : attempt?.error
             let result = monitor.redaction.value(attempt?.result ?? report.state.result)
             return RunSelection(
                 row,
@@ -164,8 +164,11 @@ struct ProcessPage: Page {
         func relative(_ relation: String, _ other: ProcessSummary, query: String = "") -> RunRelative {
             RunRelative(
                 relation: relation,
-                relativeLink: RunLink("\(other.name) \(ProcessWords.shortID(other))", ProcessWords.path(other) + query),
-                relativeState: ProcessWords.state(other.status)
+                relativeLink: RunLink(
+                    "\(other.name) \(ProcessFormat.shortID(other))",
+                    ProcessFormat.path(other) + query
+                ),
+                relativeState: ProcessFormat.state(other.status)
             )
         }
         var related = parent.map { [relative("parent", $0, query: "?step=\(process.id)")] } ?? []

@@ -128,12 +128,12 @@ struct ProcessesPage: Page {
         let started = process.started.secondsSince1970
         return Row(
             id: process.displayID,
-            shortID: ProcessWords.shortID(process),
-            path: ProcessWords.path(process),
+            shortID: ProcessFormat.shortID(process),
+            path: ProcessFormat.path(process),
             processName: process.name,
             version: process.version,
-            statusText: ProcessWords.state(process).stateText,
-            statusClass: ProcessWords.state(process).stateClass,
+            statusText: ProcessFormat.state(process).stateText,
+            statusClass: ProcessFormat.state(process).stateClass,
             reason: Format.short(redaction.text(process.reason ?? ""), 200),
             project: process.project ?? "",
             started: Format.time(started, now: now),

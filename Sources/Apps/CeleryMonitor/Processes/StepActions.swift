@@ -26,7 +26,7 @@ struct StepActions: Sendable {
         guard canChoose || canSkip || canRetryStep else { return nil }
         stepName = step.name
         stepQuery = RunView().query { $0.step = step.name }
-        let error = ProcessWords.error(of: step).map { Format.short(redaction.text($0), 300) }
+        let error = ProcessFormat.error(of: step).map { Format.short(redaction.text($0), 300) }
         problem = canChoose ? "succeeded twice" : error ?? "is being compensated"
     }
 }

@@ -91,7 +91,7 @@ final class GroupDiscovery: Sendable {
             let tasks = try await history.neighbours(of: last, isLater: isLater, limit: Self.maxMisses)
             guard let next = tasks.last else { break }
             for task in tasks {
-                let own = if let told = task.groupID { told } else { try await membership(task, read).group }
+                let own = if let reported = task.groupID { reported } else { try await membership(task, read).group }
                 misses = own == group ? 0 : misses + 1
                 if misses == 0 { members.append(task) }
                 if misses == Self.maxMisses { return members }

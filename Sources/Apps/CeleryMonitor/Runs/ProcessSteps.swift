@@ -39,7 +39,7 @@ struct ProcessSteps {
             key: report.name,
             name: report.name,
             detail: ([ProcessText.text(report.definition)] + roles + report.remarks).joined(separator: " · "),
-            state: ProcessWords.state(job.status),
+            state: ProcessFormat.state(job.status),
             spans: runs.flatMap(\.spans),
             childNoun: "attempts",
             isParallel: report.definition.each != nil
@@ -104,7 +104,7 @@ struct ProcessSteps {
         if let task, !task.isEnded { return state(task) }
         guard task == nil, !run.isCompensation else { return RunState("running", "running", .unfinished) }
         return switch step.work {
-        case .approval: ProcessWords.needsApproval
+        case .approval: ProcessFormat.needsApproval
         case .pause, .until: RunState("waiting", "scheduled", .unfinished)
         case .signal, .first: RunState("waiting", "waiting", .unfinished)
         // Without an event it can be queued or running.

@@ -56,7 +56,7 @@ struct RunTimeline: Sendable {
     private static let maxChildren = 6
     private static let sampled = 3
     /// Smaller runs need no filters.
-    private static let leastFiltered = 15
+    private static let minFiltered = 15
 
     /// - Parameter isSelectable: Whether the page shows the details of a selected step.
     init(_ steps: [RunStep], noun: String, view: RunView = RunView(), isSelectable: Bool = true) {
@@ -65,7 +65,7 @@ struct RunTimeline: Sendable {
         let parent = steps.first { $0.key == view.parent }
         parentName = parent?.name
         let leaves = parent?.children ?? steps.flatMap { $0.children.isEmpty ? [$0] : $0.children }
-        if isSelectable, leaves.count >= Self.leastFiltered || view.filter != nil {
+        if isSelectable, leaves.count >= Self.minFiltered || view.filter != nil {
             choices = Self.choices(leaves, view)
         }
         let listed = view.filter.map { Self.filtered(leaves, by: $0) } ?? parent?.children ?? steps

@@ -6,9 +6,9 @@ import ProcessEngine
 /// The tasks of a chain, group or chord as the rows of a timeline.
 enum WorkflowSteps {
     /// So many tasks with the same name and the same group or parent share one row.
-    private static let leastGrouped = 7
+    private static let minGrouped = 7
 
-    private struct Likeness: Hashable {
+    private struct GroupKey: Hashable {
         var name: String?
         var origin: String
     }
@@ -20,7 +20,7 @@ enum WorkflowSteps {
         now: Double,
         state: (TaskRecord) -> RunState
     ) -> [RunStep] {
-        var alike: OrderedDictionary<Likeness, [RunStep]> = [:]
+        var alike: OrderedDictionary<GroupKey, [RunStep]> = [:]
         let bodies = Set(outline.tasks.compactMap(\.chordID))
         for task in outline.tasks {
             let isBody = bodies.contains(task.id)
@@ -36,11 +36,11 @@ enum WorkflowSteps {
             )
             if let process = processes[task.id] { step.show(process, now: now) }
             let origin = isBody ? task.id : task.groupID ?? task.parentID ?? task.id
-            alike[Likeness(name: task.name, origin: origin), default: []].append(step)
+            alike[GroupKey(name: task.name, origin: origin), default: []].append(step)
         }
         let places = Dictionary(outline.tasks.enumerated().map { ($1.id, $0) }) { first, _ in first }
         let rows = alike.values.flatMap { steps in
-            steps.count < leastGrouped ? steps.map { (places[$0.key], $0) } : [(places[steps[0].key], group(steps))]
+            steps.count < minGrouped ? steps.map { (places[$0.key], $0) } : [(places[steps[0].key], group(steps))]
         }
         return rows.sorted { $0.0 ?? 0 < $1.0 ?? 0 }.map(\.1)
     }
@@ -67,7 +67,7 @@ enum WorkflowSteps {
 extension RunStep {
     /// The task that starts a process has no result of its own, so its row shows the process.
     fileprivate mutating func show(_ process: ProcessSummary, now: Double) {
-        (name, detail, state) = (process.name, "durable process", ProcessWords.state(process))
+        (name, detail, state) = (process.name, "durable process", ProcessFormat.state(process))
         let kind: RunSpan.Kind =
             !process.status.isOver ? .running : process.status == .completed ? .succeeded : .failed
         spans = [RunSpan(kind, process.started.secondsSince1970, process.ended?.secondsSince1970 ?? now)]

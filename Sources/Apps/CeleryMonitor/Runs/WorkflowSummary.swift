@@ -23,12 +23,12 @@ struct WorkflowSummary: Sendable {
         if let id = row.processID {
             let process = processes[id]
             (name, kind) = (process?.name ?? first, "process")
-            state = process.map { ProcessWords.state($0) } ?? RunState("unknown", "off", .unfinished)
-            processPath = process.map(ProcessWords.path)
+            state = process.map { ProcessFormat.state($0) } ?? RunState("unknown", "off", .unfinished)
+            processPath = process.map(ProcessFormat.path)
         } else if state.phase != .failed,
             let open = row.processIDs.compactMap({ processes[$0] }).first(where: { !$0.status.isOver })
         {
-            state = ProcessWords.state(open)
+            state = ProcessFormat.state(open)
         }
     }
 }

@@ -3,7 +3,7 @@ import ChardAMQP
 import ChardAlerts
 
 /// The broker selector. It is empty if there is only one broker.
-struct BrokerChoice: Sendable {
+struct BrokerSelector: Sendable {
     struct Entry: Sendable {
         var brokerName: String
         var brokerPath: String

@@ -7,7 +7,7 @@ import NIOCore
 /// remembers the previous one, so only the changes cost bytes.
 struct ContentCoding: RouterMiddleware {
     /// Smaller responses are not worth compressing.
-    private static let least = 1000
+    private static let minBytes = 1000
     private static let types: Set = [
         "text/html", "text/css", "text/javascript", "text/plain", "text/event-stream", "application/json",
         "image/svg+xml",
@@ -23,7 +23,7 @@ struct ContentCoding: RouterMiddleware {
         let type = response.headers[.contentType]?.split(separator: ";").first.map(String.init) ?? ""
         guard Self.types.contains(type), response.headers[.contentEncoding] == nil else { return response }
         response.headers[.vary] = response.headers[.vary].map { "\($0), Accept-Encoding" } ?? "Accept-Encoding"
-        guard response.body.contentLength ?? .max >= Self.least, let coding = Self.coding(for: request) else {
+        guard response.body.contentLength ?? .max >= Self.minBytes, let coding = Self.coding(for: request) else {
             return response
         }
         response.headers[.contentEncoding] = coding.rawValue
@@ -33,7 +33,9 @@ struct ContentCoding: RouterMiddleware {
         // The metrics of a thousand workers are many megabytes of repetitive text.
         let isQuick = type == "text/plain"
         response.body = ResponseBody { writer in
-            try await body.write(PackingWriter(inner: writer, packer: try StreamPacker(coding, isQuick: isQuick)))
+            try await body.write(
+                CompressingWriter(inner: writer, compressor: try StreamPacker(coding, isQuick: isQuick))
+            )
         }
         return response
     }
@@ -55,16 +57,16 @@ struct ContentCoding: RouterMiddleware {
 }
 
 /// Compresses a response body.
-private struct PackingWriter: ResponseBodyWriter {
+private struct CompressingWriter: ResponseBodyWriter {
     var inner: any ResponseBodyWriter
-    let packer: StreamPacker
+    let compressor: StreamPacker
 
     mutating func write(_ buffer: ByteBuffer) async throws {
-        try await inner.write(ByteBuffer(bytes: try packer.pack(Array(buffer.readableBytesView))))
+        try await inner.write(ByteBuffer(bytes: try compressor.pack(Array(buffer.readableBytesView))))
     }
 
     consuming func finish(_ trailingHeaders: HTTPFields?) async throws {
-        try await inner.write(ByteBuffer(bytes: try packer.pack([], isLast: true)))
+        try await inner.write(ByteBuffer(bytes: try compressor.pack([], isLast: true)))
         try await inner.finish(trailingHeaders)
     }
 }

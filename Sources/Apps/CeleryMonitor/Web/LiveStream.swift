@@ -23,14 +23,14 @@ struct LiveStream: Sendable {
     private static let pause = Duration.seconds(1)
 
     /// The page is already on the screen, so an update may wait for slow workers.
-    private func patience() -> Impatience { Impatience(limit: max(.seconds(5), pages.monitor.settings.pageTimeout)) }
+    private func patience() -> FailFastScope { FailFastScope(limit: max(.seconds(5), pages.monitor.settings.pageTimeout)) }
 
     func response<P: Page>(_ type: P.Type, _ request: Request, _ context: WebContext) async throws -> Response {
         var asked = try pages.asked(request, context)
         asked.path = String(asked.path.dropFirst(kind.rawValue.count))
         let surroundings = pages.surroundings(asked, context, request)
         let page = try P(asked)
-        let zone = ReaderZone(request)
+        let zone = ViewerTimeZone(request)
         return try streams.response(request, context) { events in
             var sent: String?
             let topics = page.topics.union([.dependencies])

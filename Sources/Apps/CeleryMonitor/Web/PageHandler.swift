@@ -14,13 +14,13 @@ struct PageHandler: Sendable {
     var monitor: Monitor
     let templates: Templates
     let sessions: Sessions
-    let brokers: BrokerChoice
+    let brokers: BrokerSelector
 
     func whole<P: Page>(_ type: P.Type, _ request: Request, _ context: WebContext) async throws -> Response {
         let asked = try self.asked(request, context)
         let page = try P(asked)
-        let patience = Impatience(limit: monitor.settings.pageTimeout)
-        let shown = try await content(page, surroundings(asked, context, request), in: ReaderZone(request), patience)
+        let patience = FailFastScope(limit: monitor.settings.pageTimeout)
+        let shown = try await content(page, surroundings(asked, context, request), in: ViewerTimeZone(request), patience)
         let live = "\(monitor.settings.urlPrefix)\(LiveStream.Kind.changes.rawValue)\(here(request))"
         var response = html(frame(P.section, shown.title, shown.main, asked, context, request, live: live), request)
         response.status = shown.status
@@ -31,13 +31,13 @@ struct PageHandler: Sendable {
     func content<P: Page>(
         _ page: P,
         _ surroundings: Templates.Surroundings,
-        in zone: ReaderZone,
-        _ scope: Impatience
+        in zone: ViewerTimeZone,
+        _ scope: FailFastScope
     ) async throws -> (title: String, main: String, status: HTTPResponse.Status) {
-        try await ReaderZone.$current.withValue(zone) {
+        try await ViewerTimeZone.$current.withValue(zone) {
             let model: P.Model
             do {
-                model = try await Impatience.$current.withValue(scope) { try await page.model(monitor) }
+                model = try await FailFastScope.$current.withValue(scope) { try await page.model(monitor) }
             } catch {
                 // A slow worker does not turn an unknown ID into an outage.
                 if case PageError.notFound = error, scope.missing.allSatisfy({ $0.id == .workers }) { throw error }
@@ -151,7 +151,7 @@ struct PageHandler: Sendable {
             canLogOut: context.session != nil,
             isReadOnly: context.identity != nil && asked.isReadOnly,
             csrf: sessions.csrf(context),
-            zone: ReaderZone(request).name,
+            zone: ViewerTimeZone(request).name,
             notice: notice?.text,
             noticeIsError: notice?.isError ?? false,
             version: ChardVersion.current

@@ -22,6 +22,6 @@ struct PageRequest: Sendable {
     }
 }
 
-extension ReaderZone {
-    init(_ request: Request) { self = request.cookies["chard_zone"].flatMap { ReaderZone($0.value) } ?? .utc }
+extension ViewerTimeZone {
+    init(_ request: Request) { self = request.cookies["chard_zone"].flatMap { ViewerTimeZone($0.value) } ?? .utc }
 }

@@ -34,14 +34,14 @@ struct Shortcuts: Sendable {
         if let task, !task.standsForProcess { return "/tasks/\(Format.path(text))" }
         let processes = await processes(text)
         if let process = processes.first, process.displayID == text || Self.isWholeID(text.lowercased()) {
-            return ProcessWords.path(process)
+            return ProcessFormat.path(process)
         }
         if task == nil, try await monitor.history.hasWorkflow(text) { return "/workflows/\(Format.path(text))" }
         if task != nil || Self.isWholeID(text) { return "/tasks/\(Format.path(text))" }
         let found =
             text.count < 4 ? [] : try await monitor.history.tasks(TaskFilter(id: text), after: nil, limit: 2).tasks
         if processes.count == 1, found.allSatisfy({ $0.id == processes[0].id }) {
-            return ProcessWords.path(processes[0])
+            return ProcessFormat.path(processes[0])
         }
         switch found.count {
         case 0: return "/tasks?q=\(Format.query(text))"
@@ -53,8 +53,8 @@ struct Shortcuts: Sendable {
     /// The process with this ID, or those whose key begins with it. None while the database is unavailable.
     private func processes(_ text: String) async -> [ProcessSummary] {
         guard monitor.processes != nil else { return [] }
-        let found: [ProcessSummary]? = try? await Impatience.$current.withValue(
-            Impatience(limit: monitor.settings.pageTimeout)
+        let found: [ProcessSummary]? = try? await FailFastScope.$current.withValue(
+            FailFastScope(limit: monitor.settings.pageTimeout)
         ) {
             try await monitor.asking { engine in
                 if let process = try await engine.summary(of: text) { return [process] }

@@ -82,7 +82,7 @@ struct Templates: Sendable {
         var title: String
         var environment: String?
         var prefix: String
-        var brokers: [BrokerChoice.Entry]
+        var brokers: [BrokerSelector.Entry]
         var entries: [Entry]
         /// Rendered already.
         var main: String

@@ -11,7 +11,7 @@ struct WebServer: Sendable {
     private let streams: EventStreams
     private let files: StaticFiles
 
-    init(monitor: Monitor, assets: WebAssets, templates: Templates, brokers: BrokerChoice) throws {
+    init(monitor: Monitor, assets: WebAssets, templates: Templates, brokers: BrokerSelector) throws {
         self.monitor = monitor
         sessions = Sessions(monitor.settings.access, urlPrefix: monitor.settings.urlPrefix)
         gatekeeper = Gatekeeper(monitor: monitor, sessions: sessions)

@@ -46,7 +46,7 @@ struct MonitorCommand: AsyncParsableCommand {
         defer { celery.close() }
         let configuration = celery.configuration
         var chosen = monitorSettings(configuration)
-        try chosen.obeyFlower(ProcessInfo.processInfo.environment, logger: celery.logger)
+        try chosen.applyFlowerVariables(ProcessInfo.processInfo.environment, logger: celery.logger)
         let brokers = try chosen.brokers.map { ($0, try monitored($0, logger: celery.logger)) }
         defer { for (_, celery) in brokers { celery.close() } }
         let companion = try ClusterMember.member(of: celery, targets: [])

@@ -3,7 +3,7 @@ import ChardCrypto
 import Synchronization
 
 /// Delivers the due webhooks of one client, so that a slow receiver delays no other client.
-final class WebhookCourier: Sendable {
+final class WebhookDispatcher: Sendable {
     private let client: GatewayClient
     private let queue: WebhookQueue
     private let sender: WebhookSender

@@ -50,7 +50,7 @@ final class Webhooks: GatewayPart {
                 guard let policy = client.webhooks else { continue }
                 let queue = queue(of: client)
                 let watch = WebhookWatch(client: client, queue: queue, gateway: gateway, troubles: troubles)
-                let courier = WebhookCourier(
+                let dispatcher = WebhookDispatcher(
                     client: client,
                     policy: policy,
                     queue: queue,
@@ -58,7 +58,7 @@ final class Webhooks: GatewayPart {
                     counts: counts
                 )
                 group.addTask { await watch.run() }
-                group.addTask { await courier.run() }
+                group.addTask { await dispatcher.run() }
             }
         }
     }

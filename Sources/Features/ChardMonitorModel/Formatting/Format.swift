@@ -8,7 +8,7 @@ package enum Format {
     /// - Parameter now: Seconds since 1970; moments of its day are told without the date.
     package static func time(_ seconds: Double, now: Double = Format.now) -> FormattedTime {
         let bounded = bounded(seconds)
-        let zone = ReaderZone.current
+        let zone = ViewerTimeZone.current
         let utc = Parts(bounded)
         let parts = zone.isUTC ? utc : Parts(Self.bounded(bounded + Double(zone.offset(at: bounded))))
         let present = Self.bounded(now)
@@ -29,7 +29,7 @@ package enum Format {
     /// For `<input type="datetime-local">`, by the reader's clock.
     package static func field(_ seconds: Double) -> String {
         let seconds = bounded(seconds)
-        let parts = Parts(bounded(seconds + Double(ReaderZone.current.offset(at: seconds))))
+        let parts = Parts(bounded(seconds + Double(ViewerTimeZone.current.offset(at: seconds))))
         return "\(parts.date)T\(parts.clock)"
     }
 

@@ -2,8 +2,8 @@ import Foundation
 
 /// The time zone of a page, which the browser sends in a cookie (monitor/theme.js). The default, and that of all APIs,
 /// is UTC.
-package struct ReaderZone: Sendable, Hashable {
-    package static let utc = ReaderZone(zone: .gmt, name: "UTC")
+package struct ViewerTimeZone: Sendable, Hashable {
+    package static let utc = ViewerTimeZone(zone: .gmt, name: "UTC")
     /// The zone of the page that is being rendered.
     @TaskLocal package static var current = utc
 
@@ -30,7 +30,7 @@ package struct ReaderZone: Sendable, Hashable {
                 }
             }
         guard isName, let zone = TimeZone(identifier: name) else { return nil }
-        self = ["UTC", "Etc/UTC", "GMT"].contains(name) ? .utc : ReaderZone(zone: zone, name: name)
+        self = ["UTC", "Etc/UTC", "GMT"].contains(name) ? .utc : ViewerTimeZone(zone: zone, name: name)
     }
 
     package var isUTC: Bool { self == .utc }

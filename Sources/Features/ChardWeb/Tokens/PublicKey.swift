@@ -4,7 +4,7 @@ import Foundation
 /// A public key that signs tokens (JWK, RFC 7517).
 struct PublicKey: Sendable, Hashable {
     /// RFC 7518 §3.3.
-    private static let leastRSABits = 2048
+    private static let minRSABits = 2048
     private static let curves = ["P-256": ("ES256", 32), "P-384": ("ES384", 48), "P-521": ("ES512", 66)]
 
     private enum Material: Sendable, Hashable {
@@ -32,7 +32,7 @@ struct PublicKey: Sendable, Hashable {
             let bits = n.count * 8 - first.leadingZeroBitCount
             let json = #"{"kty":"RSA","n":"\#(Base64URL.encode(Data(n)))","e":"\#(Base64URL.encode(e))"}"#
             algorithms = ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512"]
-            material = bits < Self.leastRSABits ? .weakRSA(bits: bits) : .jwk(json, signatureSize: n.count)
+            material = bits < Self.minRSABits ? .weakRSA(bits: bits) : .jwk(json, signatureSize: n.count)
         case "EC":
             guard let curve = text("crv"), let (algorithm, size) = Self.curves[curve] else { return nil }
             // Some issuers omit a coordinate's leading zeros.
@@ -59,7 +59,7 @@ struct PublicKey: Sendable, Hashable {
     /// Why the key is not trusted, if it is too weak.
     var weakness: String? {
         guard case .weakRSA(let bits) = material else { return nil }
-        return "the issuer's RSA key has \(bits) bits; at least \(Self.leastRSABits) are required"
+        return "the issuer's RSA key has \(bits) bits; at least \(Self.minRSABits) are required"
     }
 
     func hasSigned(_ token: SignedToken) -> Bool {

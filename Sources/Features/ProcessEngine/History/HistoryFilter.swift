@@ -14,7 +14,7 @@ package struct HistoryFilter: Sendable {
     /// Selects the next thousand processes by start time, each with whether it matches.
     ///
     /// - Parameter place: The end of the previous page.
-    func statement(after place: HistoryPlace) -> PostgresStatement {
+    func statement(after place: HistoryLocation) -> PostgresStatement {
         var values: [PostgresValue] = [.text(place.started), .text(place.id), .int(Int(age / .milliseconds(1)))]
         var conditions = [
             "p.ended < clock_timestamp() - $3::bigint * interval '1 ms'",
@@ -43,7 +43,7 @@ package struct HistoryFilter: Sendable {
 }
 
 /// A cursor for a scan of all processes, oldest first.
-struct HistoryPlace: Sendable {
+struct HistoryLocation: Sendable {
     var started = "-infinity"
     var id = ProcessID.least
 }

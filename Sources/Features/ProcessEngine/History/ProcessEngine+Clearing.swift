@@ -22,14 +22,14 @@ extension ProcessEngine {
         isExclusive: Bool = false
     ) async throws -> Int {
         try await prepare(makes: false)
-        var (place, count) = (HistoryPlace(), 0)
+        var (place, count) = (HistoryLocation(), 0)
         while true {
             try Task.checkCancellation()
             var began = ContinuousClock.now
             let statement = filter.statement(after: place)
             let rows = try await pool.query(statement.sql, statement.parameters)
             guard let last = rows.last else { return count }
-            place = HistoryPlace(started: try last.text(1), id: try last.text(0))
+            place = HistoryLocation(started: try last.text(1), id: try last.text(0))
             let found = try rows.filter { try $0.bool(2) }.map { try $0.text(0) }
             for start in stride(from: 0, to: found.count, by: Self.most) {
                 let families = try await families(of: Array(found[start..<min(found.count, start + Self.most)]))

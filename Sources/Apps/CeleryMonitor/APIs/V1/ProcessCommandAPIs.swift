@@ -132,7 +132,7 @@ extension ProcessCommandAPI {
             guard case .approval(let role) = definition[step]?.work else {
                 throw unknown("approval step", step, definition.steps.filter { $0.kind == "approval" }.map(\.name))
             }
-            if let objection = approvers.objection(to: identity, for: role) { throw APIError(.forbidden, objection) }
+            if let denial = approvers.denial(of: identity, for: role) { throw APIError(.forbidden, denial) }
         default: break
         }
     }

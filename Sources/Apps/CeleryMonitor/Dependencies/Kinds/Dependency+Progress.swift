@@ -19,19 +19,19 @@ private final class ProgressWatch: Sendable {
     private let monitor: Monitor
     /// Seconds.
     private let limit: Double
-    private let standstill = Mutex(Standstill())
-    private let runs = Remembered<[Standstill.Run]>()
+    private let stall = Mutex(StallDetector())
+    private let runs = Remembered<[StallDetector.Run]>()
 
     init(monitor: Monitor, limit: Double) { (self.monitor, self.limit) = (monitor, limit) }
 
     func check() async throws -> DependencyCondition {
         let (picture, workers, now) = (monitor.broker.picture, monitor.fleet.workers, monitor.now)
         guard picture.time > 0, picture.problem == nil || picture.isPartial, monitor.fleet.isListening else {
-            standstill.withLock { $0 = Standstill() }
+            stall.withLock { $0 = StallDetector() }
             return .unknown("The monitor has no current data from the broker.")
         }
-        let sample = Standstill.Sample(picture.queues, workers)
-        let duration = standstill.withLock { $0.update(sample, now: now) }
+        let sample = StallDetector.Sample(picture.queues, workers)
+        let duration = stall.withLock { $0.update(sample, now: now) }
         guard duration >= limit, sample.waiting > 0 else {
             return .ok(sample.waiting == 0 && sample.running == 0 ? "idle" : "OK")
         }
@@ -51,7 +51,7 @@ private final class ProgressWatch: Sendable {
         )
     }
 
-    private func running() async throws -> [Standstill.Run] {
+    private func running() async throws -> [StallDetector.Run] {
         let now = monitor.now
         let busy = Set(monitor.fleet.workers.filter { $0.isAlive && ($0.active ?? 0) > 0 }.map(\.name))
         let tasks = try await monitor.history.tasks(TaskFilter(states: ["STARTED"]), after: nil, limit: 500).tasks
@@ -61,7 +61,7 @@ private final class ProgressWatch: Sendable {
         let usual = Dictionary(totals.map { ($0.name, $0.bucket) }) { $1 }
         return tasks.map { task in
             let name = task.name ?? task.id
-            return Standstill.Run(name: name, elapsed: now - task.timestamp, history: usual[name])
+            return StallDetector.Run(name: name, elapsed: now - task.timestamp, history: usual[name])
         }
     }
 }

@@ -17,7 +17,7 @@ struct Changes: Sendable {
     var olderText: String
 
     private static let shown = 4
-    private static let mostNames = 3
+    private static let maxNames = 3
 
     /// Nil if nothing has changed.
     ///
@@ -78,8 +78,8 @@ struct Changes: Sendable {
     /// `a, b, c and 2 more`. A worker may appear more than once.
     private static func names(_ group: [Annotation]) -> String {
         let names = Set(group.map(\.subject)).sorted()
-        let shown = names.prefix(mostNames).joined(separator: ", ")
-        let others = names.count - mostNames
+        let shown = names.prefix(maxNames).joined(separator: ", ")
+        let others = names.count - maxNames
         return others > 0 ? "\(shown) and \(Format.count(others)) more" : shown
     }
 

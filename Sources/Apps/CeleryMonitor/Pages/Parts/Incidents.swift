@@ -2,9 +2,9 @@ import ChardAlerts
 import ChardMonitorModel
 
 /// What needs attention, one line for each cause: the most severe first, then root causes, then the newest. Pure.
-struct Troubles: Sendable {
+struct Incidents: Sendable {
     /// A problem from a finding, an alert or both.
-    struct Trouble: Sendable, Hashable {
+    struct Incident: Sendable, Hashable {
         var severity: Finding.Severity
         var text: String
         var advice: String
@@ -20,12 +20,12 @@ struct Troubles: Sendable {
         var queues: Set<String> = []
         var fix: Finding.Fix?
         /// The incidents that it explains.
-        var effects: [Trouble] = []
+        var effects: [Incident] = []
     }
 
-    private(set) var open: [Trouble] = []
+    private(set) var open: [Incident] = []
     /// The silenced alerts.
-    private(set) var silent: [(trouble: Trouble, silence: AlertSilence)] = []
+    private(set) var silent: [(incident: Incident, silence: AlertSilence)] = []
 
     /// Rules that report a consequence of another rule for the same subject.
     private static let consequences = [OldestMessageRule.name: NoConsumerRule.name]
@@ -34,57 +34,57 @@ struct Troubles: Sendable {
     ///   - alerts: The firing alerts that are not acknowledged.
     init(findings: [Finding], alerts: [FiringAlert], silences: [AlertSilence], now: Double) {
         // The checks behind these rules are more current than their alerts.
-        var untold = alerts.filter { ![DependencyRule.name, NoProgressRule.name].contains($0.rule) }
+        var unmatched = alerts.filter { ![DependencyRule.name, NoProgressRule.name].contains($0.rule) }
         var keys: Set<AlertKey> = []
-        var all = findings.filter { $0.alert.map { keys.insert($0).inserted } ?? true }.map { finding -> Trouble in
-            var trouble = Trouble(finding)
+        var all = findings.filter { $0.alert.map { keys.insert($0).inserted } ?? true }.map { finding -> Incident in
+            var incident = Incident(finding)
             for alert in alerts where Self.isSame(finding, alert) {
-                trouble.severity = max(trouble.severity, alert.severity)
-                trouble.since = finding.since ?? alert.since
-                trouble.onset = min(trouble.onset ?? alert.since, alert.since)
-                trouble.alert = alert.key
-                untold.removeAll { $0 == alert }
+                incident.severity = max(incident.severity, alert.severity)
+                incident.since = finding.since ?? alert.since
+                incident.onset = min(incident.onset ?? alert.since, alert.since)
+                incident.alert = alert.key
+                unmatched.removeAll { $0 == alert }
             }
-            return trouble
+            return incident
         }
-        all = untold.map { Trouble($0) } + all
+        all = unmatched.map { Incident($0) } + all
         let known = Set(all.compactMap(\.alert))
-        for trouble in all {
-            if let alert = trouble.alert {
+        for incident in all {
+            if let alert = incident.alert {
                 let cause = Self.consequences[alert.rule].map { AlertKey(rule: $0, subject: alert.subject) }
                 if let cause, known.contains(cause) { continue }
                 if let silence = silences.first(where: { $0.covers(alert, at: now) }) {
-                    silent.append((trouble, silence))
+                    silent.append((incident, silence))
                     continue
                 }
             }
-            open.append(trouble)
+            open.append(incident)
         }
         open = Self.sorted(Self.grouped(Self.folded(Self.sorted(open))))
     }
 
     /// Moves each symptom below the first cause that explains it.
-    private static func folded(_ sorted: [Trouble]) -> [Trouble] {
-        var all: [Trouble] = []
-        for trouble in sorted {
+    private static func folded(_ sorted: [Incident]) -> [Incident] {
+        var all: [Incident] = []
+        for incident in sorted {
             let cause = all.firstIndex { cause in
-                guard let alert = trouble.alert, cause.explains.contains(alert.rule) else { return false }
-                return !trouble.predates(cause) && (cause.queues.isEmpty || cause.queues.contains(alert.subject))
+                guard let alert = incident.alert, cause.explains.contains(alert.rule) else { return false }
+                return !incident.predates(cause) && (cause.queues.isEmpty || cause.queues.contains(alert.subject))
             }
             // Heartbeats pass through the broker, so during its outage their absence says nothing about workers.
             if let cause, all[cause].severity == .critical, all[cause].explains.contains(Finding.noWorkers),
-                [WorkerLostRule.name, Finding.noWorkers].contains(trouble.alert?.rule)
+                [WorkerLostRule.name, Finding.noWorkers].contains(incident.alert?.rule)
             {
                 continue
             }
-            if let cause { all[cause].effects.append(trouble) } else { all.append(trouble) }
+            if let cause { all[cause].effects.append(incident) } else { all.append(incident) }
         }
         for index in all.indices { all[index].effects = grouped(all[index].effects) }
         return all
     }
 
-    static func sorted(_ troubles: [Trouble]) -> [Trouble] {
-        troubles.enumerated().sorted { one, other in
+    static func sorted(_ incidents: [Incident]) -> [Incident] {
+        incidents.enumerated().sorted { one, other in
             let (a, b) = (one.element, other.element)
             if a.severity != b.severity { return a.severity > b.severity }
             if a.rank != b.rank { return a.rank < b.rank }
@@ -104,19 +104,19 @@ struct Troubles: Sendable {
     }
 
     /// Merges one rule's lines for several subjects, at the position of the first.
-    private static func grouped(_ all: [Trouble]) -> [Trouble] {
+    private static func grouped(_ all: [Incident]) -> [Incident] {
         let groups = Dictionary(grouping: all.filter { $0.alert?.subject.isEmpty == false && $0.rank > 0 }) {
             $0.alert?.rule
         }
-        return all.compactMap { trouble in
-            guard let rule = trouble.alert?.rule, let group = groups[rule], group.count > 1,
-                group.contains(trouble)
-            else { return trouble }
-            guard group.first == trouble else { return nil }
+        return all.compactMap { incident in
+            guard let rule = incident.alert?.rule, let group = groups[rule], group.count > 1,
+                group.contains(incident)
+            else { return incident }
+            guard group.first == incident else { return nil }
             let names = FindingRules.list(group.compactMap(\.alert?.subject))
             let messages = group.reduce(0) { $0 + $1.messages }
-            var one = trouble
-            one.severity = group.map(\.severity).max() ?? trouble.severity
+            var one = incident
+            one.severity = group.map(\.severity).max() ?? incident.severity
             one.since = group.compactMap(\.since).min()
             one.messages = messages
             one.link = page(of: rule)
@@ -129,7 +129,7 @@ struct Troubles: Sendable {
                 one.text = "\(names) have grown\(messages == 0 ? "" : " by \(waiting)") in the last ten minutes."
             case WorkerLostRule.name: one.text = "\(names) have stopped sending heartbeats."
             default:
-                let text = trouble.text.hasSuffix(".") ? String(trouble.text.dropLast()) : trouble.text
+                let text = incident.text.hasSuffix(".") ? String(incident.text.dropLast()) : incident.text
                 one.text = "\(text), and \(group.count - 1) more like it."
             }
             return one
@@ -149,7 +149,7 @@ struct Troubles: Sendable {
     }
 }
 
-extension Troubles.Trouble {
+extension Incidents.Incident {
     /// Whether it began too early to be an effect. Checks need up to half a minute to confirm a cause.
     fileprivate func predates(_ cause: Self) -> Bool {
         // A stall is reported only after it has lasted for a while.
@@ -185,7 +185,7 @@ extension Troubles.Trouble {
             severity: alert.severity,
             text: isNamed ? alert.text : "\(alert.subject): \(alert.text)",
             advice: alert.advice,
-            link: Troubles.page(of: alert.rule),
+            link: Incidents.page(of: alert.rule),
             since: alert.since,
             onset: alert.since,
             alert: alert.key

@@ -29,13 +29,13 @@ struct LimitRow: Sendable {
         for text in answers.joined().compactMap(\.stringValue) {
             let parts = text.split(separator: " [", maxSplits: 1)
             guard let name = parts.first else { continue }
-            var told: [Substring: String] = [:]
+            var reported: [Substring: String] = [:]
             for item in (parts.count > 1 ? parts[1].dropLast() : "").split(separator: " ") {
                 let pair = item.split(separator: "=", maxSplits: 1)
-                if pair.count == 2 { told[pair[0]] = String(pair[1].prefix(30)) }
+                if pair.count == 2 { reported[pair[0]] = String(pair[1].prefix(30)) }
             }
             byTask[String(name), default: []].append(
-                Limits(rate: told["rate_limit"], soft: told["soft_time_limit"], hard: told["time_limit"])
+                Limits(rate: reported["rate_limit"], soft: reported["soft_time_limit"], hard: reported["time_limit"])
             )
         }
         return byTask.sorted { $0.key < $1.key }.map { name, all in

@@ -82,7 +82,7 @@ struct TaskSearch: Sendable {
             fields[key] = String(text.prefix(Self.longest))
         }
         // A form names the reader's zone; an address that is kept and shared means the same everywhere.
-        if let zone = value("zone").last.flatMap({ ReaderZone($0) }), !zone.isUTC {
+        if let zone = value("zone").last.flatMap({ ViewerTimeZone($0) }), !zone.isUTC {
             for key in ["from", "to"] {
                 guard let text = fields[key], Double(text) == nil, let moment = zone.moment(text) else { continue }
                 fields[key] = String(Format.time(moment).iso.prefix(19)) + "Z"
@@ -122,7 +122,7 @@ struct TaskSearch: Sendable {
     var formFields: [String: String] {
         var fields = fields
         for key in ["from", "to"] {
-            if let moment = fields[key].flatMap({ ReaderZone.utc.moment($0) }) { fields[key] = Format.field(moment) }
+            if let moment = fields[key].flatMap({ ViewerTimeZone.utc.moment($0) }) { fields[key] = Format.field(moment) }
         }
         return fields
     }
@@ -159,7 +159,7 @@ struct TaskSearch: Sendable {
     }
 
     private static func moment(_ text: String, _ name: String) throws(PageError) -> Double {
-        if let moment = ReaderZone.utc.moment(text) { return moment }
+        if let moment = ViewerTimeZone.utc.moment(text) { return moment }
         throw .badRequest("\(name) must be a time such as 2026-11-21T20:00, not \(text).")
     }
 

@@ -11,7 +11,7 @@ struct Verdict: Sendable {
         var link: String?
         var since: FormattedTime?
 
-        init(_ trouble: Troubles.Trouble, now: Double) {
+        init(_ trouble: Incidents.Incident, now: Double) {
             severity = Verdict.name(trouble.severity)
             // Other texts may begin with a name, whose case matters.
             let isWord = ["the ", "cannot ", "broker ", "service ", "memory "].contains { trouble.text.hasPrefix($0) }
@@ -29,7 +29,7 @@ struct Verdict: Sendable {
     }
 
     /// All that needs attention.
-    let troubles: [Troubles.Trouble]
+    let troubles: [Incidents.Incident]
     /// `good`, `unknown`, `warning` or `critical`.
     var verdictClass: String
     var verdictTitle: String
@@ -54,12 +54,12 @@ struct Verdict: Sendable {
     private static let most = 4
 
     /// - Parameter elsewhere: The problems of further brokers.
-    init(_ monitor: Monitor, findings: [Finding], elsewhere: [Troubles.Trouble] = [], now: Double) {
+    init(_ monitor: Monitor, findings: [Finding], elsewhere: [Incidents.Incident] = [], now: Double) {
         let workers = monitor.fleet.workers
         let alive = workers.count(where: \.isAlive) + monitor.busySoloWorkers.count
         let absence = monitor.fleet.deafness.map(Self.unheard) ?? (alive == 0 ? Self.noWorkers(workers) : nil)
         self.init(
-            Troubles(
+            Incidents(
                 findings: findings + (absence.map { [$0] } ?? []),
                 alerts: monitor.alerts.ongoing.filter { !$0.isAcknowledged },
                 silences: monitor.alerts.silences,
@@ -73,13 +73,13 @@ struct Verdict: Sendable {
     }
 
     init(
-        _ troubles: Troubles,
-        elsewhere: [Troubles.Trouble] = [],
+        _ troubles: Incidents,
+        elsewhere: [Incidents.Incident] = [],
         dependencies: [DependencyStatus],
         workers: Int,
         now: Double
     ) {
-        let open = Troubles.sorted(troubles.open + elsewhere)
+        let open = Incidents.sorted(troubles.open + elsewhere)
         self.troubles = open
         let worst = open.first.flatMap { $0.severity > Finding.Severity.note ? $0 : nil }
         let lines = open.map { Line($0, now: now) }
@@ -154,10 +154,10 @@ struct Verdict: Sendable {
 extension Monitor {
     /// With the problems of further brokers.
     func verdict(now: Double) async -> Verdict {
-        var elsewhere: [Troubles.Trouble] = []
+        var elsewhere: [Incidents.Incident] = []
         for branch in branches {
             let path = branch.settings.urlPrefix.dropFirst(settings.urlPrefix.count)
-            func moved(_ trouble: Troubles.Trouble) -> Troubles.Trouble {
+            func moved(_ trouble: Incidents.Incident) -> Incidents.Incident {
                 var trouble = trouble
                 trouble.text = "\(branch.brokerName): \(trouble.text)"
                 trouble.link = path + (trouble.link ?? "/")
