@@ -5,7 +5,7 @@ import PackageDescription
 let libraries: [(repository: String, version: Version, modules: String)] = [
     ("apple/swift-argument-parser", "1.8.2", "ArgumentParser"),
     ("apple/swift-collections", "1.6.0", "DequeModule OrderedCollections"),
-    ("apple/swift-distributed-tracing", "1.7.3", "Tracing"),
+    ("apple/swift-distributed-tracing", "1.7.3", "Instrumentation Tracing"),
     ("apple/swift-http-types", "1.8.0", "HTTPTypes"),
     ("apple/swift-log", "1.16.2", "Logging"),
     ("apple/swift-nio", "2.101.2", "NIOCore NIOEmbedded NIOHTTP1 NIOPosix"),
