@@ -239,7 +239,8 @@ func lastPart(_ path: String) -> String { String(path.split(separator: "/").last
 // MARK: - Build settings
 
 let sharingTheCallersExecutor = [
-    "CeleryWorker", "ChardAdmin", "ChardBeat", "ChardClient", "ChardConfig", "ChardEngine", "ChardMemory", "ChardTesting",
+    "CeleryWorker", "ChardAdmin", "ChardBeat", "ChardBroker", "ChardClient", "ChardConfig", "ChardEngine", "ChardMemory",
+    "ChardRabbitMQ", "ChardTesting",
 ]
 
 for target in package.targets where target.type != .system {

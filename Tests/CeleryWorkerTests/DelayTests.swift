@@ -13,7 +13,7 @@ struct DelayTests {
         ] as [(Double, Int?)]
     )
     func aDelayTakesTheLargestPowerOfTwoThatFits(seconds: Double, level: Int?) {
-        #expect(Celery.level(of: .seconds(seconds)) == level)
+        #expect(DelayQueue.level(of: .seconds(seconds)) == level)
     }
 
     @Test func highPrioritiesWaitApartWhereQuorumQueuesHavePriorities() {

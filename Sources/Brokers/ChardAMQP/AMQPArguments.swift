@@ -1,14 +1,5 @@
 import CChardRabbitMQ
 
-/// An argument of a declaration or a consumer, of the types that every client reads alike.
-package enum AMQPArgument: Sendable, Hashable {
-    case string(String)
-    case integer(Int32)
-    case long(Int64)
-    case bool(Bool)
-    case table([String: AMQPArgument])
-}
-
 /// Builds librabbitmq tables whose memory lives as long as this object.
 final class AMQPTableBuilder {
     private var pool = amqp_pool_t()
@@ -16,7 +7,7 @@ final class AMQPTableBuilder {
     init() { init_amqp_pool(&pool, 4096) }
     deinit { empty_amqp_pool(&pool) }
 
-    func table(_ arguments: [String: AMQPArgument]) -> amqp_table_t {
+    func table(_ arguments: [String: QueueArgument]) -> amqp_table_t {
         guard !arguments.isEmpty else { return amqp_empty_table }
         let size = arguments.count * MemoryLayout<amqp_table_entry_t>.stride
         guard let memory = amqp_pool_alloc(&pool, size) else { return amqp_empty_table }
@@ -27,7 +18,7 @@ final class AMQPTableBuilder {
         return amqp_table_t(num_entries: Int32(arguments.count), entries: entries)
     }
 
-    private func value(_ argument: AMQPArgument) -> amqp_field_value_t {
+    private func value(_ argument: QueueArgument) -> amqp_field_value_t {
         var field = amqp_field_value_t()
         switch argument {
         case .string(let text):

@@ -15,7 +15,7 @@ extension AMQPConnection {
         consumerTag: String,
         noAck: Bool = false,
         exclusive: Bool = false,
-        arguments: [String: AMQPArgument] = [:],
+        arguments: [String: QueueArgument] = [:],
         channel: UInt16
     ) throws(AMQPError) {
         let tables = AMQPTableBuilder()

@@ -9,7 +9,7 @@ extension AMQPConnection {
     package func get(
         _ queue: String,
         channel: UInt16
-    ) throws(AMQPError) -> (batch: AMQPDeliveryBatch, remaining: Int)? {
+    ) throws(AMQPError) -> (batch: DeliveryBatch, remaining: Int)? {
         let attempt = "getting a message from queue \(queue)"
         let reply = queue.withAMQPBytes { amqp_basic_get(state, channel, $0, 0) }
         try check(channel, attempt)
@@ -29,7 +29,7 @@ extension AMQPConnection {
     ///
     /// - Parameter published: How many the channel has published before, since its confirms were selected.
     package func publish(
-        _ messages: [AMQPMessage],
+        _ messages: [BrokerMessage],
         after published: UInt64,
         timeout: Duration,
         channel: UInt16

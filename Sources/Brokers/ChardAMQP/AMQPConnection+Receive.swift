@@ -13,7 +13,7 @@ extension AMQPConnection {
     /// Heartbeats are sent and missed only inside librabbitmq's calls: call this at least every quarter of the
     /// interval.
     /// - Returns: The deliveries that are whole now, in order, and what else the broker said.
-    package func receive() throws(AMQPError) -> (batch: AMQPDeliveryBatch?, events: [AMQPEvent]) {
+    package func receive() throws(AMQPError) -> (batch: DeliveryBatch?, events: [AMQPEvent]) {
         repeat {
             var frame = amqp_frame_t()
             var nothing = timeval(tv_sec: 0, tv_usec: 0)

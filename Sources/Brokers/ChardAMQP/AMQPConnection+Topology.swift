@@ -15,7 +15,7 @@ extension AMQPConnection {
         passive: Bool = false,
         durable: Bool = true,
         autoDelete: Bool = false,
-        arguments: [String: AMQPArgument] = [:],
+        arguments: [String: QueueArgument] = [:],
         channel: UInt16
     ) throws(AMQPError) {
         let tables = AMQPTableBuilder()
@@ -44,7 +44,7 @@ extension AMQPConnection {
         durable: Bool = true,
         exclusive: Bool = false,
         autoDelete: Bool = false,
-        arguments: [String: AMQPArgument] = [:],
+        arguments: [String: QueueArgument] = [:],
         channel: UInt16
     ) throws(AMQPError) -> AMQPQueueStatus {
         let tables = AMQPTableBuilder()
@@ -75,7 +75,7 @@ extension AMQPConnection {
         _ queue: String,
         exchange: String,
         routingKey: String,
-        arguments: [String: AMQPArgument] = [:],
+        arguments: [String: QueueArgument] = [:],
         channel: UInt16
     ) throws(AMQPError) {
         let tables = AMQPTableBuilder()

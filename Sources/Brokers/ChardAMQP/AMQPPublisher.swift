@@ -43,18 +43,18 @@ package final class AMQPPublisher: Sendable {
     ///   blocked.
     /// - Throws: `AMQPError` with code `unroutable`, `nacked`, `blocked`, `timedOut`, `channelClosed` (e.g. no such
     ///   exchange), `accessRefused` or `invalid`.
-    package func publish(_ message: AMQPMessage, timeout: Duration = .seconds(10)) async throws(AMQPError) {
+    package func publish(_ message: BrokerMessage, timeout: Duration = .seconds(10)) async throws(AMQPError) {
         try await publish([message], timeout: timeout)
     }
 
     /// Publishes several messages in one go and waits for all their confirms; throws the first error.
-    package func publish(_ messages: [AMQPMessage], timeout: Duration = .seconds(10)) async throws(AMQPError) {
+    package func publish(_ messages: [BrokerMessage], timeout: Duration = .seconds(10)) async throws(AMQPError) {
         if let failure = await failures(of: messages, timeout: timeout).first { throw failure.error }
     }
 
     /// The same, but tells which of them were not taken and why, the first to fail first; none when all are confirmed.
     package func failures(
-        of messages: [AMQPMessage],
+        of messages: [BrokerMessage],
         timeout: Duration = .seconds(10)
     ) async -> [(index: Int, error: AMQPError)] {
         guard !messages.isEmpty else { return [] }
@@ -62,8 +62,8 @@ package final class AMQPPublisher: Sendable {
     }
 
     /// The same without waiting: what is begun first goes out first, whoever waits for it.
-    package func begin(_ messages: [AMQPMessage], timeout: Duration = .seconds(10)) -> AMQPConfirms {
-        let confirms = AMQPConfirms(count: messages.count)
+    package func begin(_ messages: [BrokerMessage], timeout: Duration = .seconds(10)) -> PublishConfirms {
+        let confirms = PublishConfirms(count: messages.count)
         let deadline = MonotonicTime.now.advanced(by: timeout)
         submit(
             messages.enumerated().map { index, message in

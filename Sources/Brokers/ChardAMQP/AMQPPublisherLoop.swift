@@ -6,7 +6,7 @@ import Synchronization
 /// The publisher's side on its reactor: sends, matches confirms and returns, and sends again after a reconnect.
 final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
     struct Publish: Sendable {
-        var message: AMQPMessage
+        var message: BrokerMessage
         var deadline: MonotonicTime
         /// Whether it was sent over a connection before this one.
         var isRepeated = false
@@ -170,7 +170,7 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
         }
     }
 
-    private func mayGo(_ message: AMQPMessage) -> Bool {
+    private func mayGo(_ message: BrokerMessage) -> Bool {
         let isAlone = inFlight.last?.isSettled ?? true
         return isAlone || !isTrying && taken.includes(message)
     }
@@ -294,7 +294,7 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
         returnedTag = 0
     }
 
-    func session(_ connection: AMQPConnection, received batch: AMQPDeliveryBatch) {}
+    func session(_ connection: AMQPConnection, received batch: DeliveryBatch) {}
 
     func session(_ connection: AMQPConnection, received event: AMQPEvent) throws(AMQPError) {
         switch event {

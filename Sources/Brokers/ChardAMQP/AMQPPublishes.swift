@@ -16,7 +16,7 @@ struct AMQPPublishes {
     private(set) var deadline = MonotonicTime.distantFuture
 
     /// Takes a message in, unless it is too large for that; its properties must be well formed.
-    mutating func append(_ message: AMQPMessage, channel: UInt16, frameMax: Int, until deadline: MonotonicTime) -> Bool
+    mutating func append(_ message: BrokerMessage, channel: UInt16, frameMax: Int, until deadline: MonotonicTime) -> Bool
     {
         let headerSize = 12 + max(2, message.properties.count)
         guard message.exchange.utf8.count < 256, message.routingKey.utf8.count < 256,
@@ -82,7 +82,7 @@ extension AMQPConnection {
     ///
     /// - Parameter deadline: When it must have been written.
     /// - Returns: False when it must go by `publish`.
-    func note(_ message: AMQPMessage, channel: UInt16, until deadline: MonotonicTime) -> Bool {
+    func note(_ message: BrokerMessage, channel: UInt16, until deadline: MonotonicTime) -> Bool {
         // The broker would end the connection for malformed properties, and all others on it would be sent again.
         guard isWellFormed(message.properties) else { return false }
         return publishes.append(message, channel: channel, frameMax: frameMax, until: deadline)

@@ -27,7 +27,7 @@ struct AMQPReceiver {
     }
 
     private var arena: [UInt8] = []
-    private var deliveries: [AMQPDelivery] = []
+    private var deliveries: [BrokerDelivery] = []
     private var events: [AMQPEvent] = []
     private var current: Message?
     private var aside: [UInt16: Aside] = [:]
@@ -91,7 +91,7 @@ struct AMQPReceiver {
     }
 
     /// Hands out all that is whole; what is not stays.
-    mutating func take() -> (batch: AMQPDeliveryBatch?, events: [AMQPEvent]) {
+    mutating func take() -> (batch: DeliveryBatch?, events: [AMQPEvent]) {
         defer { events = [] }
         // A large message that takes many reads goes on growing where it is.
         guard !deliveries.isEmpty else { return (nil, events) }
@@ -101,11 +101,11 @@ struct AMQPReceiver {
             arena = Array(minimumCapacity: min(arena.count + arena.count / 4, 1 << 18))
             deliveries = Array(minimumCapacity: min(deliveries.count + 8, 512))
         }
-        return (AMQPDeliveryBatch(bytes: arena, deliveries: deliveries), events)
+        return (DeliveryBatch(bytes: arena, deliveries: deliveries), events)
     }
 
     /// Hands out the deliveries; what else the broker said stays.
-    mutating func takeDeliveries() -> AMQPDeliveryBatch? {
+    mutating func takeDeliveries() -> DeliveryBatch? {
         let said = events
         defer { events = said }
         return take().batch
@@ -160,7 +160,7 @@ struct AMQPReceiver {
         switch message.kind {
         case .delivery(let redelivered, let tag):
             deliveries.append(
-                AMQPDelivery(
+                BrokerDelivery(
                     channel: message.channel,
                     redelivered: redelivered,
                     deliveryTag: tag,

@@ -7,7 +7,7 @@ package import Logging
 package protocol AMQPSessionDelegate: AnyObject {
     /// The connection is new: open channels, declare, consume. An error closes it, and the next broker is tried.
     func sessionDidConnect(_ connection: AMQPConnection) throws(AMQPError)
-    func session(_ connection: AMQPConnection, received batch: AMQPDeliveryBatch) throws(AMQPError)
+    func session(_ connection: AMQPConnection, received batch: DeliveryBatch) throws(AMQPError)
     func session(_ connection: AMQPConnection, received event: AMQPEvent) throws(AMQPError)
     /// The connection is gone, and with it all channels and unacknowledged deliveries.
     func sessionDidLose(_ error: AMQPError)

@@ -13,12 +13,12 @@ struct TakenMessages {
     private var hasDefaultExchange = false
     private var exchanges: Set<String> = []
 
-    func includes(_ message: AMQPMessage) -> Bool {
+    func includes(_ message: BrokerMessage) -> Bool {
         message.body.count <= largest
             && (message.exchange.isEmpty ? hasDefaultExchange : exchanges.contains(message.exchange))
     }
 
-    mutating func insert(_ message: AMQPMessage) {
+    mutating func insert(_ message: BrokerMessage) {
         largest = max(largest, message.body.count)
         guard !message.exchange.isEmpty else {
             hasDefaultExchange = true

@@ -1,5 +1,5 @@
 /// A message to publish.
-package struct AMQPMessage: Sendable {
+package struct BrokerMessage: Sendable {
     /// Empty for the default exchange, where the routing key is the name of a queue.
     package var exchange: String
     package var routingKey: String

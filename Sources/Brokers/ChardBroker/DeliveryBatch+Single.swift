@@ -1,4 +1,20 @@
-extension AMQPDeliveryBatch {
+extension DeliveryBatch {
+    /// A batch of one delivery, for a broker that has no bytes from a socket.
+    package static func single(_ message: BrokerMessage, redelivered: Bool, channel: UInt16, tag: UInt64) -> DeliveryBatch {
+        let route = Array(message.exchange.utf8) + message.routingKey.utf8
+        let (key, body) = (message.exchange.utf8.count, route.count + message.properties.count)
+        return single(
+            bytes: route + message.properties + message.body,
+            redelivered: redelivered,
+            exchange: 0..<key,
+            routingKey: key..<route.count,
+            properties: route.count..<body,
+            body: body..<body + message.body.count,
+            channel: channel,
+            tag: tag
+        )
+    }
+
     /// A batch of one delivery that was taken from another batch.
     package static func single(
         bytes: [UInt8],
@@ -9,8 +25,8 @@ extension AMQPDeliveryBatch {
         body: Range<Int>,
         channel: UInt16 = 0,
         tag: UInt64 = 0
-    ) -> AMQPDeliveryBatch {
-        let delivery = AMQPDelivery(
+    ) -> DeliveryBatch {
+        let delivery = BrokerDelivery(
             channel: channel,
             redelivered: redelivered,
             deliveryTag: tag,
@@ -19,6 +35,6 @@ extension AMQPDeliveryBatch {
             properties: properties,
             body: body
         )
-        return AMQPDeliveryBatch(bytes: bytes, deliveries: [delivery])
+        return DeliveryBatch(bytes: bytes, deliveries: [delivery])
     }
 }

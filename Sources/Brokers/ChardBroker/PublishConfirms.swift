@@ -1,8 +1,8 @@
 import Synchronization
 
 /// Messages that are on their way to the broker.
-package final class AMQPConfirms: Sendable {
-    package typealias Failures = [(index: Int, error: AMQPError)]
+package final class PublishConfirms: Sendable {
+    package typealias Failures = [(index: Int, error: BrokerError)]
 
     private struct State {
         var missing: Int
@@ -12,9 +12,9 @@ package final class AMQPConfirms: Sendable {
 
     private let state: Mutex<State>
 
-    init(count: Int) { state = Mutex(State(missing: count)) }
+    package init(count: Int) { state = Mutex(State(missing: count)) }
 
-    func note(_ error: AMQPError?, of index: Int) {
+    package func note(_ error: BrokerError?, of index: Int) {
         let ended = state.withLock { state -> (CheckedContinuation<Failures, Never>, Failures)? in
             state.missing -= 1
             if let error { state.failures.append((index, error)) }

@@ -1,3 +1,5 @@
+public import ChardHTTP
+
 extension RabbitMQManagement {
     /// The broker as a whole.
     public struct Overview: Sendable, Hashable, Decodable {

@@ -1,3 +1,5 @@
+public import ChardHTTP
+
 extension RabbitMQManagement {
     public struct Queue: Sendable, Hashable, Decodable {
         public var name: String

@@ -1,3 +1,4 @@
+public import ChardHTTP
 import ChardIO
 import Foundation
 

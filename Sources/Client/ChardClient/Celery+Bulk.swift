@@ -1,5 +1,4 @@
 public import CeleryProtocol
-import ChardAMQP
 
 /// One of many tasks that are sent together.
 public struct TaskCall: Sendable {
@@ -42,7 +41,7 @@ extension Celery {
         var draft = draft(call.name, args: call.args, kwargs: call.kwargs, call.options)
         draft.traceHeaders = textHeaders
         let queue = try queue(for: draft, task: call.name, call.options)
-        let message = AMQPMessage(
+        let message = BrokerMessage(
             try publication(of: draft, routingKey: queue, now: Timestamp(microsecondsSince1970: now))
         )
         return EncodedTask(draft: draft, queue: queue, message: configuration.catalogue.addressed(message))
@@ -66,5 +65,5 @@ extension Celery {
 package struct EncodedTask: Sendable {
     fileprivate let draft: TaskMessage.Draft
     package let queue: String
-    package let message: AMQPMessage
+    package let message: BrokerMessage
 }

@@ -1,5 +1,4 @@
 public import CeleryProtocol
-import ChardAMQP
 import ChardCrypto
 import ChardIO
 import ChardRedis
@@ -30,10 +29,9 @@ public final class Celery: Sendable {
     /// Nil unless messages are signed or encrypted.
     package let envelopes: Envelopes?
     package let middleware = MiddlewareList()
-    private let publisherBox = Mutex<AMQPPublisher?>(nil)
+    package let broker: any Broker
+    private let publisherBox = Mutex<(any BrokerClient)?>(nil)
     private let mailboxBox = Mutex<ControlMailbox?>(nil)
-    /// Queues whose ``DelayGate`` is there, and until when that is believed.
-    let gates = Mutex<[String: (until: MonotonicTime, version: RabbitMQVersion?)]>([:])
     let origin: String
     let hasDeclaredEvents = Atomic<Bool>(false)
     package let replyTo = TaskID.make()
@@ -49,6 +47,7 @@ public final class Celery: Sendable {
 
     package init(configuration: WorkerConfiguration, logger: Logger?, stores: Stores?) {
         self.stores = stores
+        broker = stores?.broker ?? configuration.makeBroker()
         envelopes = Envelopes(configuration)
         self.configuration = configuration
         logLevel = LogLevelSwitch(configuration.worker.logLevel)
@@ -187,21 +186,23 @@ public final class Celery: Sendable {
 
     private func sendAll(_ drafts: [TaskMessage.Draft], to queues: [String], timeout: Duration?) async throws {
         try await SendSpans.during { spans in
-            func message(_ index: Int) throws -> AMQPMessage {
+            func message(_ index: Int) throws -> BrokerMessage {
                 let now = Timestamp(microsecondsSince1970: now)
                 // Nothing is added to it then, so that it need not be copied.
                 guard let spans else {
-                    return AMQPMessage(try publication(of: drafts[index], routingKey: queues[index], now: now))
+                    return BrokerMessage(try publication(of: drafts[index], routingKey: queues[index], now: now))
                 }
                 var draft = drafts[index]
                 spans.begin(&draft, routingKey: queues[index])
-                return AMQPMessage(try publication(of: draft, routingKey: queues[index], now: now))
+                return BrokerMessage(try publication(of: draft, routingKey: queues[index], now: now))
             }
             // When one is wrong none is to be sent.
             let together = drafts.allSatisfy(\.isSound) ? Publishing.part : max(1, drafts.count)
-            try await taskPublisher.publish(parts: (drafts.count + together - 1) / together, timeout: timeout) { part in
-                try (part * together..<min((part + 1) * together, drafts.count)).map(message)
+            var publishing = Publishing(by: self, timeout: timeout)
+            for start in stride(from: 0, to: drafts.count, by: together) {
+                try await publishing.add(try (start..<min(start + together, drafts.count)).map(message))
             }
+            try await publishing.finish()
         }
         await announce(drafts, queues: queues)
     }
@@ -224,20 +225,18 @@ public final class Celery: Sendable {
     // MARK: Publishing
 
     /// Publishes through the default exchange; a queue that is not there is declared as Celery would, once.
-    package func publish(_ messages: [AMQPMessage], timeout: Duration? = nil) async throws(AMQPError) {
-        try await taskPublisher.publish(messages, timeout: timeout)
+    package func publish(_ messages: [BrokerMessage], timeout: Duration? = nil) async throws(BrokerError) {
+        var publishing = Publishing(by: self, timeout: timeout)
+        try await publishing.add(messages)
+        try await publishing.finish()
     }
 
     /// Makes a queue as its settings say, unless it is there.
-    package func declare(_ name: String) async throws(AMQPError) {
+    package func declare(_ name: String) async throws(BrokerError) {
         let queue = configuration.catalogue.queue(named: name)
         let isDead = name.hasSuffix(".dead")
-        try await publisher.perform { (connection, channel) throws(AMQPError) in
-            if isDead {
-                try connection.ensureQueue(name, channel: channel)
-            } else {
-                try connection.declare(queue, channel: channel)
-            }
+        try await publisher.perform { (queues) throws(BrokerError) in
+            if isDead { try queues.declare(name, like: nil) } else { try queues.declare(queue) }
         }
     }
 
@@ -247,9 +246,7 @@ public final class Celery: Sendable {
     package func checkBroker() async throws -> Duration {
         let clock = ContinuousClock()
         return try await clock.measure {
-            try await publisher.perform(timeout: .seconds(5)) { (connection, channel) throws(AMQPError) in
-                try connection.declareExchange("amq.direct", passive: true, channel: channel)
-            }
+            try await publisher.perform(timeout: .seconds(5)) { (queues) throws(BrokerError) in try queues.ping() }
         }
     }
 
@@ -266,42 +263,19 @@ public final class Celery: Sendable {
     var mailbox: ControlMailbox {
         mailboxBox.withLock { box in
             if let box { return box }
-            let new = ControlMailbox(configuration, logger: logger)
+            let new = ControlMailbox(broker, configuration, logger: logger)
             box = new
             return new
         }
     }
 
-    package var publisher: AMQPPublisher {
+    package var publisher: any BrokerClient {
         publisherBox.withLock { box in
             if let box { return box }
-            let options = configuration.amqpOptions(name: "chard publisher")
-            let new = AMQPPublisher(urls: configuration.broker.urls, options: options, logger: logger) {
-                TaskMessage.markedAsRepeat($0)
-            }
+            let new = broker.client(name: "chard publisher", logger: logger)
             box = new
             return new
         }
-    }
-}
-
-extension TaskMessage {
-    /// The properties of a message that was sent before and may have arrived: its worker looks whether the task has run.
-    package static func markedAsRepeat(_ bytes: [UInt8]) -> [UInt8] {
-        guard var properties = try? BasicProperties(decoding: bytes) else { return bytes }
-        properties.headers = (properties.headers ?? [:]).merging([againHeader: true]) { $1 }
-        return (try? properties.encoded()) ?? bytes
-    }
-}
-
-extension AMQPMessage {
-    package init(_ publication: TaskPublication) {
-        self.init(
-            exchange: publication.exchange,
-            routingKey: publication.routingKey,
-            properties: publication.properties,
-            body: publication.body
-        )
     }
 }
 

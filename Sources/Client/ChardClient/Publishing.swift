@@ -1,5 +1,3 @@
-import ChardAMQP
-
 /// Messages on their way to the broker, a part after the other: each part has a time of its own to be confirmed, and however
 /// many there are, only so many wait here.
 ///
@@ -11,9 +9,9 @@ struct Publishing {
 
     private let celery: Celery
     private let timeout: Duration
-    private var underWay: [(messages: [AMQPMessage], confirms: AMQPConfirms)] = []
+    private var underWay: [(messages: [BrokerMessage], confirms: PublishConfirms)] = []
     /// Those that no queue took.
-    private var returned: [AMQPMessage] = []
+    private var returned: [BrokerMessage] = []
 
     init(by celery: Celery, timeout: Duration?) {
         self.celery = celery
@@ -23,24 +21,24 @@ struct Publishing {
     /// Sends more of them, once few enough are under way.
     ///
     /// - Throws: What the broker says to any before; no more is to be added then.
-    mutating func add(_ messages: [AMQPMessage]) async throws(AMQPError) {
+    mutating func add(_ messages: [BrokerMessage]) async throws(BrokerError) {
         guard messages.count > Self.part else { return try await addPart(messages) }
         for start in stride(from: 0, to: messages.count, by: Self.part) {
             try await addPart(Array(messages[start..<min(start + Self.part, messages.count)]))
         }
     }
 
-    private mutating func addPart(_ messages: [AMQPMessage]) async throws(AMQPError) {
+    private mutating func addPart(_ messages: [BrokerMessage]) async throws(BrokerError) {
         while underWay.count >= Self.partsUnderWay { try await settleFirst() }
         // What was returned goes out before what comes behind it.
         if !returned.isEmpty { try await finish() }
         let catalogue = celery.configuration.catalogue
         let messages = catalogue.broadcasts.isEmpty ? messages : messages.map(catalogue.addressed)
-        underWay.append((messages, celery.publisher.begin(messages, timeout: timeout)))
+        underWay.append((messages, await celery.publisher.begin(messages, timeout: timeout)))
     }
 
     /// Waits until the broker has them all.
-    mutating func finish() async throws(AMQPError) {
+    mutating func finish() async throws(BrokerError) {
         while !underWay.isEmpty { try await settleFirst() }
         guard !returned.isEmpty else { return }
         for queue in Set(returned.filter(\.exchange.isEmpty).map(\.routingKey))
@@ -49,10 +47,10 @@ struct Publishing {
         returned = []
     }
 
-    private mutating func settleFirst() async throws(AMQPError) {
+    private mutating func settleFirst() async throws(BrokerError) {
         let (messages, confirms) = underWay.removeFirst()
         let failures = await confirms.failures
-        if let failure = failures.first(where: { $0.error.code != .unroutable }) {
+        if let failure = failures.first(where: { $0.error.kind != .unroutable }) {
             // Who is told of an error may take it that nothing is sent any more.
             for (_, confirms) in underWay { _ = await confirms.failures }
             underWay = []

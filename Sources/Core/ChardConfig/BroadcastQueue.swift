@@ -1,5 +1,3 @@
-import ChardAMQP
-
 /// Tasks for every worker: a fanout exchange gives each of its queues a copy, so each worker needs a queue of its own, as with
 /// kombu's `Broadcast`.
 extension QueueSettings {
@@ -30,17 +28,7 @@ extension QueueSettings {
 
     /// kombu lets the broker delete the queue with its last consumer. This one also survives a lost connection, with what came
     /// meanwhile, and is gone soon after its worker all the same.
-    package var broadcastArguments: [String: AMQPArgument] {
+    package var broadcastArguments: [String: QueueArgument] {
         ["x-queue-type": .string("classic"), "x-expires": .integer(120_000)]
-    }
-}
-
-extension QueueCatalogue {
-    /// Where a message for the default exchange goes instead when its queue is a fanout exchange.
-    package func addressed(_ message: AMQPMessage) -> AMQPMessage {
-        guard message.exchange.isEmpty, broadcasts.contains(message.routingKey) else { return message }
-        var message = message
-        message.exchange = message.routingKey
-        return message
     }
 }

@@ -1,4 +1,3 @@
-public import ChardAMQP
 public import ChardIO
 import Foundation
 

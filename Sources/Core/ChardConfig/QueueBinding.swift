@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 
 /// An exchange that a queue is bound to, for topologies that a queue's own exchange cannot express.
 package struct QueueBinding: Sendable, Hashable {
@@ -8,8 +7,8 @@ package struct QueueBinding: Sendable, Hashable {
     package var routingKey = ""
     package var isDurable = true
     package var isAutoDeleted = false
-    package var arguments: [String: AMQPArgument] = [:]
-    package var exchangeArguments: [String: AMQPArgument] = [:]
+    package var arguments: [String: QueueArgument] = [:]
+    package var exchangeArguments: [String: QueueArgument] = [:]
 
     package init(
         exchange: String,
@@ -17,8 +16,8 @@ package struct QueueBinding: Sendable, Hashable {
         routingKey: String = "",
         isDurable: Bool = true,
         isAutoDeleted: Bool = false,
-        arguments: [String: AMQPArgument] = [:],
-        exchangeArguments: [String: AMQPArgument] = [:]
+        arguments: [String: QueueArgument] = [:],
+        exchangeArguments: [String: QueueArgument] = [:]
     ) {
         self.exchange = exchange
         self.type = type

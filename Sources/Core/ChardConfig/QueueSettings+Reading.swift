@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import OrderedCollections
 
 /// What queues inherit, and which of it somebody chose.
@@ -132,11 +131,11 @@ extension ClosedRange<Duration> {
 }
 
 extension SettingsReader {
-    func amqpArguments(_ key: ConfigKey) -> [String: AMQPArgument]? {
+    func amqpArguments(_ key: ConfigKey) -> [String: QueueArgument]? {
         guard let map = map(key) else { return nil }
-        var arguments: [String: AMQPArgument] = [:]
+        var arguments: [String: QueueArgument] = [:]
         for (name, value) in map {
-            guard let argument = AMQPArgument(value) else {
+            guard let argument = QueueArgument(value) else {
                 problem("\(name) must be a string, an integer or a boolean", key)
                 continue
             }
@@ -146,7 +145,7 @@ extension SettingsReader {
     }
 }
 
-extension AMQPArgument {
+extension QueueArgument {
     package init?(_ value: CeleryValue) {
         switch value {
         case .bool(let flag): self = .bool(flag)

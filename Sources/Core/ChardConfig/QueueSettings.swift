@@ -1,5 +1,3 @@
-import ChardAMQP
-
 /// One queue of queues.yaml, with everything it inherits filled in.
 public struct QueueSettings: Sendable, Hashable {
     /// The kind of queue that is declared; clients must declare the same.
@@ -51,7 +49,7 @@ public struct QueueSettings: Sendable, Hashable {
     /// `x-max-priority` of a classic queue.
     public var maxPriority: Int?
     /// Further arguments with which it is declared.
-    package var arguments: [String: AMQPArgument] = [:]
+    package var arguments: [String: QueueArgument] = [:]
     package var isDurable = true
     package var isAutoDeleted = false
     /// Nil: the queue is bound to an exchange of its own name.

@@ -1,4 +1,3 @@
-import ChardAMQP
 import ChardIO
 import Logging
 import Synchronization

@@ -1,4 +1,6 @@
 import ChardHTTP
+import ChardRabbitMQ
+import ChardRabbitMQManagement
 
 /// What `chard check` finds: each a pure judgement of facts that somebody else gathered.
 package struct SettingsCheck: Sendable, Hashable {

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardAdmin
 import ChardMonitorModel
 
 /// All that rules look at, gathered at one moment.

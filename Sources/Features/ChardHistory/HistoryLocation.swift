@@ -1,4 +1,4 @@
-import ChardAMQP
+import ChardConfig
 import ChardIO
 import ChardMonitorModel
 import ChardWeb

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardAdmin
 import ChardMonitorModel
 
 /// A task's state as the pages name it. The history and the API keep Celery's states.

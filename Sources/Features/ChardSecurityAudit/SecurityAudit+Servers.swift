@@ -1,7 +1,8 @@
 import CeleryWorker
-import ChardAMQP
+import ChardAdmin
 import ChardHTTP
 import ChardIO
+import ChardRabbitMQManagement
 import ChardRedis
 
 /// Asks RabbitMQ, Redis and Consul what the configured credentials can do.

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardAdmin
 import ChardPostgres
 
 /// `chard check --security`: lists what is unencrypted, unauthenticated or over-privileged. It changes nothing, and

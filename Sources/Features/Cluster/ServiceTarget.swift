@@ -1,5 +1,4 @@
 import CeleryWorker
-import ChardAMQP
 import ChardIO
 import ChardRedis
 

@@ -62,7 +62,7 @@ public struct ManagementURL: Sendable, Hashable, CustomStringConvertible {
     }
 
     /// Without user and password, for requests that carry those in a header.
-    var root: String {
+    package var root: String {
         let path = basePath.isEmpty ? "" : "/" + URLParts.encode(basePath, keeping: "/")
         return "\(tls ? "https" : "http")://\(URLParts.bracketed(host)):\(port)\(path)/api"
     }

@@ -1,5 +1,4 @@
 import ArgumentParser
-import ChardAMQP
 import ChardChildProcesses
 import ChardIO
 import Foundation
@@ -34,13 +33,7 @@ extension Celery {
 
     /// Drops all messages that wait in a queue; returns how many there were.
     package func purge(_ queue: String) async throws -> Int {
-        try await publisher.perform { (connection, channel) throws(AMQPError) in
-            do throws(AMQPError) {
-                return try connection.purgeQueue(queue, channel: channel)
-            } catch  where error.code == .channelClosed(404) {
-                return 0
-            }
-        }
+        try await publisher.purge(queue) ?? 0
     }
 }
 

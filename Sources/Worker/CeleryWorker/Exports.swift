@@ -1,4 +1,3 @@
 // `import CeleryWorker` is all that a worker's program needs.
-@_exported public import ChardAdmin
 @_exported public import ChardBeat
 @_exported public import ChardEngine

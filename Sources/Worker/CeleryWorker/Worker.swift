@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import ChardChildProcesses
 import ChardIO
 import ChardRedis
@@ -168,9 +167,8 @@ public final class Worker: Service {
     private func startReactor() -> Reactor {
         let core = core
         let configuration = core.configuration
-        let options = configuration.amqpOptions(name: nodename)
-        return Reactor(name: "chard-worker", waker: core.broker.waker) { [logger] waker in
-            let session = AMQPSession(urls: configuration.broker.urls, options: options, logger: logger)
+        return Reactor(name: "chard-worker", waker: core.broker.waker) { [logger, nodename] waker in
+            let session = core.celery.broker.session(name: nodename, logger: logger, waker: waker)
             var redis: (any RedisLink)?
             if let url = configuration.resultBackend.url {
                 let scripts = [RedisResultCommands.storeScript]

@@ -1,4 +1,3 @@
-import ChardAMQP
 import ChardIO
 import ChardRedis
 import Logging
@@ -30,12 +29,12 @@ extension WorkerCore {
     /// Servers keep established connections open after a password change. Python children log in by themselves, so their
     /// tasks can fail while the worker's own connections still work.
     private func isNewLoginRefused() async -> Bool {
-        let calls = AMQPPublisher.probe(configuration)
+        let calls = celery.broker.silentClient(name: "chard probe")
         defer { calls.stop() }
         let redis = configuration.resultBackend.url.map { RedisClient(url: $0) }
         defer { redis?.close() }
         do {
-            try await calls.perform { _, _ in }
+            try await calls.perform { _ in }
             _ = try await redis?.send(RedisCommand("PING"), timeout: .seconds(5))
             return false
         } catch {

@@ -8,7 +8,6 @@ import Synchronization
 /// (``ControlCommand``).
 final class WorkerCore: WorkerPart {
     let pipeline: Pipeline
-    let topology: WorkerTopology
     let partitions: PartitionMember?
     /// Handles a signal that was sent to the app's main process.
     let onPythonSignal = Mutex<(@Sendable (Int32) -> Void)?>(nil)
@@ -33,7 +32,6 @@ final class WorkerCore: WorkerPart {
             observers: Pipeline.Observers(clock: control.clock, waker: control.waker, roster: control.roster)
         )
         partitions = PartitionMember(pipeline.site, pipeline.pool, pipeline.broker)
-        topology = WorkerTopology(pipeline.site, pipeline.broker, pipeline.troubles, partitions: partitions?.settings)
     }
 
     var site: WorkerSite { pipeline.site }
@@ -59,10 +57,14 @@ final class WorkerCore: WorkerPart {
 extension WorkerCore {
     /// Whom the thread with the connection calls.
     var connectionParts: ConsumerLoop.Parts {
-        ConsumerLoop.Parts(
+        var setup = ConsumerSetup()
+        setup.partitions = partitions?.settings.queues ?? []
+        setup.isStopping = { [broker] in broker.isDraining.load(ordering: .relaxed) }
+        setup.report = { [troubles] attempt, error in troubles.note(attempt, error, isBypassed: true) }
+        return ConsumerLoop.Parts(
             site: site,
             broker: broker,
-            topology: topology,
+            setup: setup,
             pool: pool,
             worn: WornMessages(site: site, outbox: outbox),
             outbox: outbox,

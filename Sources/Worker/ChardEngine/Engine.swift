@@ -1,5 +1,4 @@
 package import CeleryProtocol
-import ChardAMQP
 import ChardChildProcesses
 import ChardIO
 import Synchronization
@@ -80,12 +79,12 @@ package final class Engine: Sendable {
         }
     }
 
-    package func deliver(_ message: AMQPMessage, redelivered: Bool, tag: UInt64, lane: Int) {
+    package func deliver(_ message: BrokerMessage, redelivered: Bool, tag: UInt64, lane: Int) {
         core.pool.runners.push(entry(message, redelivered, tag, lane), lane: lane)
     }
 
     /// Handles a message in a child of the current Swift task, so that its body sees the caller's task-local values.
-    package func handle(_ message: AMQPMessage, redelivered: Bool, tag: UInt64, lane: Int) -> Task<Void, Never> {
+    package func handle(_ message: BrokerMessage, redelivered: Bool, tag: UInt64, lane: Int) -> Task<Void, Never> {
         let (entry, task) = (entry(message, redelivered, tag, lane), RunnerTask(isSuspended: true))
         core.pool.runners.resumed(lane: lane)
         let handle = Task { [core] in await core.intake.handle(entry, lane: lane, in: task, before: { nil }) }
@@ -94,26 +93,16 @@ package final class Engine: Sendable {
     }
 
     private func entry(
-        _ message: AMQPMessage,
+        _ message: BrokerMessage,
         _ redelivered: Bool,
         _ tag: UInt64,
         _ index: Int
     ) -> PriorityDispatch.Entry {
-        let (key, lane) = (Array(message.routingKey.utf8), core.pool.lanes[index])
+        let lane = core.pool.lanes[index]
         if message.routingKey == ParkedMessage.turns(of: lane.queue.name) {
             lane.takesTurns.store(true, ordering: .relaxed)
         }
-        let body = key.count + message.properties.count
-        let batch = AMQPDeliveryBatch.single(
-            bytes: key + message.properties + message.body,
-            redelivered: redelivered,
-            exchange: 0..<0,
-            routingKey: 0..<key.count,
-            properties: key.count..<body,
-            body: body..<body + message.body.count,
-            channel: lane.channel,
-            tag: tag
-        )
+        let batch = DeliveryBatch.single(message, redelivered: redelivered, channel: lane.channel, tag: tag)
         let epoch = lane.epoch.load(ordering: .relaxed)
         var entry = PriorityDispatch.Entry(batch: batch, index: 0, epoch: epoch, receivedAt: core.clock.now)
         entry.isTurn = lane.isTurn(batch, 0)

@@ -1,11 +1,10 @@
-import ChardAMQP
 import ChardClient
 import ChardIO
 
-/// Queues, and messages that wait for their delay. The routing key names the queue.
-package struct MemoryBroker: Sendable {
+/// The memory broker's messages: those in queues, and those that wait for their delay.
+package struct MemoryQueues: Sendable {
     package struct Entry: Sendable {
-        package let message: AMQPMessage
+        package let message: BrokerMessage
         /// Nil unless the broker has a decoder.
         package let task: TaskMessage?
         /// How long it was to wait, by its delay or its ETA.
@@ -15,17 +14,15 @@ package struct MemoryBroker: Sendable {
         /// Its place in its queue, which it keeps when it is requeued.
         package fileprivate(set) var number: Int
         package fileprivate(set) var isRedelivered = false
-
-        package var queue: String { message.routingKey }
+        package let queue: String
     }
 
-    package typealias Decoder = @Sendable (AMQPMessage) throws(AMQPError) -> TaskMessage
+    package typealias Decoder = @Sendable (BrokerMessage) throws(BrokerError) -> TaskMessage
 
     /// The messages that are ready in all queues, oldest first.
     package private(set) var ready: [Entry] = []
     package private(set) var delayed: [Entry] = []
-    /// How many holding queues each queue has.
-    var rooms: [String: Int] = [:]
+    package var routing = MemoryRouting()
     private var published = 0
     private var decode: Decoder?
 
@@ -33,19 +30,18 @@ package struct MemoryBroker: Sendable {
 
     package init(decode: @escaping Decoder) { self.decode = decode }
 
-    mutating func publish(_ message: AMQPMessage, delay: Duration = .zero, now: Int64) throws(AMQPError) {
-        let task = try decode?(message)
+    mutating func publish(_ message: BrokerMessage, delay: Duration = .zero, now: Int64) throws(BrokerError) {
+        let targets = try routing.targets(of: message)
+        // Only tasks are mandatory.
+        let task = message.mandatory ? try decode?(message) : nil
         let untilETA = task?.eta.map { max(0, $0.microsecondsSince1970 - now) } ?? 0
         let wait = delay > .zero ? delay.nanoseconds / 1000 : untilETA
-        published += 1
-        let entry = Entry(
-            message: message,
-            task: task,
-            delay: delay > .zero ? delay : .microseconds(wait),
-            due: now + wait,
-            number: published
-        )
-        if delay > .zero { delayed.append(entry) } else { ready.append(entry) }
+        for queue in targets {
+            published += 1
+            let shown = delay > .zero ? delay : .microseconds(wait)
+            let entry = Entry(message: message, task: task, delay: shown, due: now + wait, number: published, queue: queue)
+            if delay > .zero { delayed.append(entry) } else { ready.append(entry) }
+        }
     }
 
     package var nextDue: Int64? { delayed.map(\.due).min() }
@@ -73,6 +69,12 @@ package struct MemoryBroker: Sendable {
         var entry = entry
         entry.isRedelivered = true
         ready.insert(entry, at: ready.firstIndex { $0.number > entry.number } ?? ready.endIndex)
+    }
+
+    mutating func delete(_ queue: String) {
+        _ = purge(queue)
+        routing.queues[queue] = nil
+        routing.bindings = routing.bindings.filter { $0.queue != queue }
     }
 
     /// Returns the deleted messages.

@@ -4,11 +4,11 @@ import Synchronization
 /// The state of a broker and a Redis, in memory.
 package final class MemoryServers: Sendable {
     package let clock: any EngineClock
-    private let brokerState: Mutex<MemoryBroker>
+    private let brokerState: Mutex<MemoryQueues>
     private let resultState = Mutex(MemoryResults.State())
     private let holdState = Mutex(MemoryHolds.State())
 
-    package init(clock: any EngineClock, broker: MemoryBroker = MemoryBroker()) {
+    package init(clock: any EngineClock, broker: MemoryQueues = MemoryQueues()) {
         self.clock = clock
         brokerState = Mutex(broker)
     }
@@ -17,7 +17,7 @@ package final class MemoryServers: Sendable {
     package var now: Int { Int(clock.wallTime / 1000) }
 
     package func broker<Value: Sendable, Failure>(
-        _ body: (inout MemoryBroker) throws(Failure) -> Value
+        _ body: (inout MemoryQueues) throws(Failure) -> Value
     ) throws(Failure) -> Value {
         try brokerState.withLock { (state) throws(Failure) in try body(&state) }
     }
@@ -56,10 +56,8 @@ package final class MemoryLink: Sendable {
     }
 
     package func stores(withHolds: Bool = true, withLeases: Bool = false) -> Stores {
-        let publisher = MemoryPublisher(link: self)
-        return Stores(
-            publisher: publisher,
-            holdingQueues: publisher,
+        Stores(
+            broker: MemoryBroker(link: self),
             results: MemoryResults(link: self, hasLeases: withLeases),
             holds: withHolds ? MemoryHolds(link: self) : nil,
             clock: servers.clock
@@ -76,11 +74,16 @@ package final class MemoryLink: Sendable {
     }
 
     func broker<Value: Sendable, Failure>(
-        _ request: (inout MemoryBroker, _ now: Int64) throws(Failure) -> Value
+        _ request: (inout MemoryQueues, _ now: Int64) throws(Failure) -> Value
     ) async throws(Failure) -> Value {
+        try await self.request { (servers) throws(Failure) in
+            try servers.broker { (broker) throws(Failure) in try request(&broker, servers.clock.wallTime) }
+        }
+    }
+
+    func request<Value, Failure>(_ request: (MemoryServers) throws(Failure) -> Value) async throws(Failure) -> Value {
         await faults.latency()
-        let servers = servers
-        let reply = try servers.broker { (broker) throws(Failure) in try request(&broker, servers.clock.wallTime) }
+        let reply = try request(servers)
         await faults.latency()
         return reply
     }

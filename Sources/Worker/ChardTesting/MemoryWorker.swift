@@ -1,5 +1,4 @@
 import CeleryWorker
-import ChardAMQP
 import ChardCompression
 import ChardMemory
 
@@ -13,7 +12,7 @@ final class MemoryWorker: Sendable {
         let accept = try AcceptContent(configuration.worker.acceptContent)
         let limits = DecodingLimits(maxBodyBytes: configuration.worker.maxBodySize)
         let envelopes = Envelopes(configuration)
-        let broker = MemoryBroker { (message) throws(AMQPError) in try Self.decode(message, envelopes, accept, limits) }
+        let broker = MemoryQueues { (message) throws(BrokerError) in try Self.decode(message, envelopes, accept, limits) }
         servers = MemoryServers(clock: clock, broker: broker)
         var stores = MemoryLink(to: servers).stores(withHolds: flowControl)
         stores.state = MemoryState(clock: clock, sessionTTL: configuration.state.sessionTTL)
@@ -21,11 +20,11 @@ final class MemoryWorker: Sendable {
     }
 
     private static func decode(
-        _ message: AMQPMessage,
+        _ message: BrokerMessage,
         _ envelopes: Envelopes?,
         _ accept: AcceptContent,
         _ limits: DecodingLimits
-    ) throws(AMQPError) -> TaskMessage {
+    ) throws(BrokerError) -> TaskMessage {
         let raw = RawMessage(properties: message.properties, body: message.body)
         do {
             let opened = try envelopes?.open(raw, limits: limits) ?? raw
@@ -40,23 +39,23 @@ final class MemoryWorker: Sendable {
                 try Compression.decompress(Compression.Format(named: format.headerValue), bytes, maxBytes: maxBytes)
             }
         } catch {
-            throw AMQPError(.invalid, attempt: "sending to \(message.routingKey)", reason: error.reason)
+            throw BrokerError(kind: .invalid, attempt: "sending to \(message.routingKey)", reason: error.reason)
         }
     }
 
     /// The messages that a worker would get sooner or later, in the order in which they were sent.
-    var waiting: [MemoryBroker.Entry] {
+    var waiting: [MemoryQueues.Entry] {
         servers.broker { $0.ready + $0.delayed }
             .filter { $0.task?.header("x-chard-reason") == nil && !$0.queue.hasPrefix(ParkedMessage.roomPrefix) }
             .sorted { $0.number < $1.number }
     }
 
-    func waiting(_ id: String) -> MemoryBroker.Entry? { waiting.first { $0.task?.id == id } }
+    func waiting(_ id: String) -> MemoryQueues.Entry? { waiting.first { $0.task?.id == id } }
 
     /// The message of a task, or else the oldest one of the same workflows that a task is registered for.
     ///
     /// - Parameter roots: The first tasks of these workflows.
-    func next(leadingTo id: String, roots: Set<String>) -> MemoryBroker.Entry? {
+    func next(leadingTo id: String, roots: Set<String>) -> MemoryQueues.Entry? {
         waiting(id)
             ?? waiting.first { entry in
                 entry.task.map { celery.knows($0.task) && $0.rootID.map(roots.contains) == true } ?? false
@@ -66,7 +65,7 @@ final class MemoryWorker: Sendable {
     /// Lets the time pass that the message has to wait, and delivers it.
     ///
     /// - Throws: `CeleryError` if two tasks have one name, `ExceptionRecord` if this one is not registered.
-    func deliver(_ entry: MemoryBroker.Entry) throws -> TaskTrial {
+    func deliver(_ entry: MemoryQueues.Entry) throws -> TaskTrial {
         servers.broker { $0.remove(entry) }
         if let name = entry.task?.task, !celery.knows(name) { throw ExceptionRecord.notRegistered(name) }
         clock.advance(to: max(entry.due, entry.task?.eta?.microsecondsSince1970 ?? 0))

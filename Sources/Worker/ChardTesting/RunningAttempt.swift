@@ -10,7 +10,7 @@ public final class RunningAttempt: Sendable {
     /// How many progress reports earlier attempts have made.
     private let former: Int
 
-    init(_ entry: MemoryBroker.Entry, _ worker: MemoryWorker) throws {
+    init(_ entry: MemoryQueues.Entry, _ worker: MemoryWorker) throws {
         let id = entry.task?.id ?? ""
         (self.id, self.worker) = (id, worker)
         former = worker.servers.results { $0.progress[id]?.count ?? 0 }

@@ -9,7 +9,7 @@ public struct SentTask: Sendable {
     /// How long it was to wait: a countdown, or the pause before a retry.
     public let delay: Duration
 
-    init?(_ waiting: MemoryBroker.Entry) {
+    init?(_ waiting: MemoryQueues.Entry) {
         guard let task = waiting.task else { return nil }
         message = task
         queue = waiting.queue

@@ -14,7 +14,7 @@ final class TaskTrial: Sendable {
     private let wishes = Mutex(Wishes())
     private let ending: Task<Outcome?, Never>
 
-    init(_ entry: MemoryBroker.Entry, _ celery: Celery, queue: QueueSettings, _ servers: MemoryServers) throws {
+    init(_ entry: MemoryQueues.Entry, _ celery: Celery, queue: QueueSettings, _ servers: MemoryServers) throws {
         let (outcomes, ended) = AsyncStream.makeStream(of: Outcome.self)
         let (started, begun) = AsyncStream.makeStream(of: Void.self)
         var options = Engine.Options()
@@ -61,7 +61,7 @@ final class TaskTrial: Sendable {
         while !engine.isIdle, (try? await Task.sleep(for: .microseconds(200))) != nil {}
     }
 
-    private static func apply(_ output: Engine.Output, of entry: MemoryBroker.Entry, _ servers: MemoryServers) {
+    private static func apply(_ output: Engine.Output, of entry: MemoryQueues.Entry, _ servers: MemoryServers) {
         servers.results { state in
             for document in output.documents { state.store(document) }
         }

@@ -24,7 +24,7 @@ import Testing
 
     static func message(_ properties: [UInt8], _ body: [UInt8], queue: String = "orders.dead") -> DeadMessage {
         let bytes = properties + body
-        let batch = AMQPDeliveryBatch.single(
+        let batch = DeliveryBatch.single(
             bytes: bytes,
             redelivered: false,
             exchange: 0..<0,

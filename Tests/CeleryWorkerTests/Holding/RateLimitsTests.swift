@@ -59,7 +59,7 @@ struct RateLimitsTests {
             (9.0, 3),
         ]
     )
-    func fineDetours(seconds: Double, level: Int) { #expect(Celery.fineLevel(of: .seconds(seconds)) == level) }
+    func fineDetours(seconds: Double, level: Int) { #expect(DelayQueue.fineLevel(of: .seconds(seconds)) == level) }
 }
 
 /// The ledger that all workers share, on a real Redis.

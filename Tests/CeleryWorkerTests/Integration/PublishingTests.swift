@@ -60,7 +60,7 @@ struct PublishingTests {
         configuration.broker.urls = [try BrokerURL("amqp://127.0.0.1:1")]
         let celery = Celery(configuration: configuration)
         defer { celery.close() }
-        let message = AMQPMessage(exchange: "", routingKey: queues[0], properties: [], body: [])
+        let message = BrokerMessage(exchange: "", routingKey: queues[0], properties: [], body: [])
         var (publishing, parts) = (Publishing(by: celery, timeout: .milliseconds(300)), 0)
         await #expect(throws: AMQPError.self) {
             while parts < 100 {

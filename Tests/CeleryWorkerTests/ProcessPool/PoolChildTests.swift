@@ -44,7 +44,7 @@ struct PoolChildTests {
         let draft = TaskMessage.Draft(id: "id-1", task: task, args: args, kwargs: [:], origin: "test")
         let publication = try draft.publication(routingKey: "q", now: Timestamp(microsecondsSince1970: 0))
         let bytes = publication.properties + publication.body
-        let batch = AMQPDeliveryBatch.single(
+        let batch = DeliveryBatch.single(
             bytes: bytes,
             redelivered: false,
             exchange: 0..<0,

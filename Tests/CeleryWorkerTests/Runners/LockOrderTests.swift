@@ -34,7 +34,7 @@ struct LockOrderTests {
             done.add(lanes[index].queue.name)
             return nil
         }
-        let batch = AMQPDeliveryBatch(bytes: [], deliveries: [])
+        let batch = DeliveryBatch(bytes: [], deliveries: [])
         pool.push(PriorityDispatch.Entry(batch: batch, index: 0, epoch: 1), lane: 0)
         Thread.detachNewThread { _ = pool.step() }
         #expect(try await done.wait(for: 2) == ["first", "second"])

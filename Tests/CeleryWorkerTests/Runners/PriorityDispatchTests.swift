@@ -6,7 +6,7 @@ import Testing
 
 /// Which queue's delivery starts next.
 struct PriorityDispatchTests {
-    private let batch = AMQPDeliveryBatch(bytes: [], deliveries: [])
+    private let batch = DeliveryBatch(bytes: [], deliveries: [])
 
     private func dispatch(_ lanes: (priority: Int, slots: Int)..., waiting: [Int]) -> PriorityDispatch {
         var dispatch = PriorityDispatch(lanes: lanes.map { ($0.priority, $0.slots) })

@@ -21,7 +21,7 @@ struct RunnerPoolTests {
         let started = Tally<Step>()
         let ended = Tally<Step>()
         let maxAtOnce = Mutex<[Int: Int]>([:])
-        private let batch = AMQPDeliveryBatch(bytes: [], deliveries: [])
+        private let batch = DeliveryBatch(bytes: [], deliveries: [])
 
         init(
             _ lanes: [(priority: Int, slots: Int)] = [(5, 100)],

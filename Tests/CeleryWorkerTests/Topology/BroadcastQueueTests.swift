@@ -34,7 +34,7 @@ struct BroadcastQueueTests {
     @Test func sendersGoByTheExchange() {
         let catalogue = QueueCatalogue(queues: [settings, QueueSettings(name: "orders")])
         func exchange(_ queue: String) -> String {
-            catalogue.addressed(AMQPMessage(exchange: "", routingKey: queue, properties: [], body: [])).exchange
+            catalogue.addressed(BrokerMessage(exchange: "", routingKey: queue, properties: [], body: [])).exchange
         }
         #expect(exchange("reload") == "reload" && exchange("orders").isEmpty)
     }

@@ -106,7 +106,7 @@ struct AMQPTLSTests {
         try connection.openChannel(1)
         _ = try connection.declareQueue(queue, durable: false, exclusive: true, channel: 1)
         try connection.consume(queue, consumerTag: "test", channel: 1)
-        let message = AMQPMessage.to(queue, String(repeating: "x", count: 1500))
+        let message = BrokerMessage.to(queue, String(repeating: "x", count: 1500))
         try await BrokerUnderTest.publisher { try await $0.publish(Array(repeating: message, count: 20), timeout: .seconds(60)) }
         var arrived = [UInt8](repeating: 0, count: 30_000)
         for _ in 0..<6000 where recv(connection.descriptor, &arrived, 30_000, Int32(MSG_PEEK | MSG_DONTWAIT)) < 30_000 {

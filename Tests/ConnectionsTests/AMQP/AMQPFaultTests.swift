@@ -62,7 +62,7 @@ struct AMQPFaultTests {
         try await BrokerUnderTest.publisher(connectionName: queue, logger: lines.logger) { publisher in
             try await publisher.declareOwnQueue(queue)
             #expect(try await hang() == 1)
-            let large = AMQPMessage.to(queue, String(repeating: "x", count: 40 << 20))
+            let large = BrokerMessage.to(queue, String(repeating: "x", count: 40 << 20))
             let error = await #expect(throws: AMQPError.self) {
                 try await publisher.publish(large, timeout: .seconds(1))
             }

@@ -26,7 +26,7 @@ struct AMQPPublisherTests {
             #expect(error?.code == .unroutable)
             #expect(error?.description.contains(missing) == true)
             try await routed
-            var dropped = AMQPMessage.to(missing)
+            var dropped = BrokerMessage.to(missing)
             dropped.mandatory = false
             try await publisher.publish(dropped)
             #expect(try await publisher.messageCount(queue) == 2)
@@ -48,17 +48,17 @@ struct AMQPPublisherTests {
     /// Headers choose who comes back, and RabbitMQ 4 sorts them. It must not search them all for each.
     @Test func thoseWithHeadersAreKnownWhenTheyComeBack() async throws {
         func short(_ text: String) -> [UInt8] { [UInt8(text.utf8.count)] + text.utf8 }
-        func message(_ number: Int) -> AMQPMessage {
+        func message(_ number: Int) -> BrokerMessage {
             let kind: [UInt8] = [UInt8(ascii: "S"), 0, 0, 0, 1, UInt8(ascii: number % 2 == 0 ? "a" : "b")]
             let headers = short("retries") + [UInt8(ascii: "V")] + short("kind") + kind
             let properties = [0x24, 0, 0, 0, 0, UInt8(headers.count)] + headers + short("id \(number)")
-            return AMQPMessage(exchange: queue, routingKey: queue, properties: properties, body: [])
+            return BrokerMessage(exchange: queue, routingKey: queue, properties: properties, body: [])
         }
         try await BrokerUnderTest.publisher { publisher in
             try await publisher.declareOwnQueue(queue)
             try await publisher.perform { [queue] (connection, channel) throws(AMQPError) in
                 try connection.declareExchange(queue, type: "headers", autoDelete: true, channel: channel)
-                let wanted: [String: AMQPArgument] = ["x-match": .string("all"), "kind": .string("a")]
+                let wanted: [String: QueueArgument] = ["x-match": .string("all"), "kind": .string("a")]
                 try connection.bindQueue(queue, exchange: queue, routingKey: "", arguments: wanted, channel: channel)
             }
             let failures = await publisher.failures(of: (0..<8000).map(message))
@@ -72,7 +72,7 @@ struct AMQPPublisherTests {
             let missing = BrokerUnderTest.name("exchange")
             let outcomes = await withTaskGroup(of: AMQPError.Code?.self) { group in
                 for index in 0..<101 {
-                    var message = AMQPMessage.to(queue)
+                    var message = BrokerMessage.to(queue)
                     if index == 50 { message.exchange = missing }
                     group.addTask { [message] in
                         do throws(AMQPError) {
@@ -98,7 +98,7 @@ struct AMQPPublisherTests {
             _ = try await publisher.perform { [queue] (connection, channel) throws(AMQPError) in
                 try connection.declareQueue(queue, channel: channel)
             }
-            var messages = (0..<1901).map { _ in AMQPMessage.to(queue, String(repeating: "x", count: 8000)) }
+            var messages = (0..<1901).map { _ in BrokerMessage.to(queue, String(repeating: "x", count: 8000)) }
             // Only the delivery mode: persistent.
             for index in messages.indices { messages[index].properties = [0x10, 0, 2] }
             // An internal exchange: nobody may publish to it.
@@ -116,7 +116,7 @@ struct AMQPPublisherTests {
     @Test func anExchangeThatIsDeletedLaterIsMissedToo() async throws {
         try await BrokerUnderTest.publisher { publisher in
             let name = BrokerUnderTest.name("exchange")
-            var message = AMQPMessage.to(queue)
+            var message = BrokerMessage.to(queue)
             message.exchange = name
             message.mandatory = false
             for _ in 1...2 {
@@ -139,7 +139,7 @@ struct AMQPPublisherTests {
     @Test func whatCannotBeSentFailsAtOnce() async throws {
         try await BrokerUnderTest.publisher { publisher in
             try await publisher.declareOwnQueue(queue)
-            var malformed = AMQPMessage.to(queue)
+            var malformed = BrokerMessage.to(queue)
             malformed.properties = [0xFF, 0xFE]
             for message in [.to(String(repeating: "x", count: 256)), malformed] {
                 let error = await #expect(throws: AMQPError.self) { try await publisher.publish(message) }

@@ -9,7 +9,7 @@ struct AMQPPublishesTests {
 
     @Test func frames() {
         var publishes = AMQPPublishes()
-        let message = AMQPMessage(exchange: "ab", routingKey: "q", properties: [0x10, 0, 2], body: [9, 8, 7])
+        let message = BrokerMessage(exchange: "ab", routingKey: "q", properties: [0x10, 0, 2], body: [9, 8, 7])
         let isIn = publishes.append(message, channel: 0x0102, frameMax: 4096, until: later)
         #expect(isIn)
         #expect(
@@ -26,13 +26,13 @@ struct AMQPPublishesTests {
 
     @Test func aBodyOfSeveralFramesAndOneOfNone() {
         var publishes = AMQPPublishes()
-        let two = AMQPMessage(exchange: "", routingKey: "", mandatory: false, properties: [], body: Array(0..<30))
+        let two = BrokerMessage(exchange: "", routingKey: "", mandatory: false, properties: [], body: Array(0..<30))
         let isIn = publishes.append(two, channel: 1, frameMax: 32, until: later)
         #expect(isIn)
         let first = [3, 0, 1, 0, 0, 0, 24] + Array(UInt8(0)..<24) + [0xCE]
         #expect(publishes.bytes.suffix(46) == first + [3, 0, 1, 0, 0, 0, 6, 24, 25, 26, 27, 28, 29, 0xCE])
         publishes.removeAll()
-        let none = AMQPMessage(exchange: "", routingKey: "", properties: [], body: [])
+        let none = BrokerMessage(exchange: "", routingKey: "", properties: [], body: [])
         let isInToo = publishes.append(none, channel: 1, frameMax: 4096, until: later)
         #expect(isInToo)
         #expect(publishes.bytes.suffix(14) == [60, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xCE])
@@ -40,17 +40,17 @@ struct AMQPPublishesTests {
 
     @Test func whatMustGoByTheLibrary() {
         var publishes = AMQPPublishes()
-        func takes(_ message: AMQPMessage) -> Bool {
+        func takes(_ message: BrokerMessage) -> Bool {
             publishes.append(message, channel: 1, frameMax: 4096, until: later)
         }
         let long = String(repeating: "x", count: 256)
-        #expect(!takes(AMQPMessage(exchange: long, routingKey: "", properties: [], body: [])))
-        #expect(!takes(AMQPMessage(exchange: "", routingKey: long, properties: [], body: [])))
+        #expect(!takes(BrokerMessage(exchange: long, routingKey: "", properties: [], body: [])))
+        #expect(!takes(BrokerMessage(exchange: "", routingKey: long, properties: [], body: [])))
         #expect(
-            !takes(AMQPMessage(exchange: "", routingKey: "", properties: Array(repeating: 0, count: 4077), body: []))
+            !takes(BrokerMessage(exchange: "", routingKey: "", properties: Array(repeating: 0, count: 4077), body: []))
         )
         #expect(
-            !takes(AMQPMessage(exchange: "", routingKey: "", properties: [], body: Array(repeating: 0, count: 65_537)))
+            !takes(BrokerMessage(exchange: "", routingKey: "", properties: [], body: Array(repeating: 0, count: 65_537)))
         )
         #expect(publishes.bytes.isEmpty && publishes.deadline == .distantFuture)
     }

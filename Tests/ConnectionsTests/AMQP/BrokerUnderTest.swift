@@ -76,7 +76,7 @@ enum BrokerUnderTest {
 
 extension AMQPPublisher {
     /// Declares a queue that goes with the publisher's connection.
-    func declareOwnQueue(_ name: String, _ arguments: [String: AMQPArgument] = [:]) async throws {
+    func declareOwnQueue(_ name: String, _ arguments: [String: QueueArgument] = [:]) async throws {
         _ = try await perform { (connection, channel) throws(AMQPError) in
             try connection.declareQueue(
                 name,
@@ -95,9 +95,9 @@ extension AMQPPublisher {
     }
 }
 
-extension AMQPMessage {
-    static func to(_ queue: String, _ body: String = "{}") -> AMQPMessage {
-        AMQPMessage(exchange: "", routingKey: queue, properties: [0, 0], body: Array(body.utf8))
+extension BrokerMessage {
+    static func to(_ queue: String, _ body: String = "{}") -> BrokerMessage {
+        BrokerMessage(exchange: "", routingKey: queue, properties: [0, 0], body: Array(body.utf8))
     }
 }
 

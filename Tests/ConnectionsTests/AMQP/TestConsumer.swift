@@ -69,7 +69,7 @@ final class TestConsumer: Sendable {
             tell(.consuming)
         }
 
-        func session(_ connection: AMQPConnection, received batch: AMQPDeliveryBatch) throws(AMQPError) {
+        func session(_ connection: AMQPConnection, received batch: DeliveryBatch) throws(AMQPError) {
             for delivery in batch.deliveries {
                 tell(.body(Array(batch.bytes[delivery.body])))
                 connection.acknowledge(delivery.deliveryTag, multiple: false, channel: 1)

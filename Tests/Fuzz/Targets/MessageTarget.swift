@@ -1,4 +1,5 @@
 import CeleryProtocol
+import OrderedCollections
 
 /// Celery's task, control and event messages. The input is the length of the properties in two bytes, the properties
 /// and the body.

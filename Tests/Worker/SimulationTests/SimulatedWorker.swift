@@ -19,7 +19,7 @@ final class SimulatedWorker {
     private let link: MemoryLink
     private let code: SimulatedCode
     private let keeping: [Task<Void, Never>]
-    private var unacknowledged: [UInt64: (lane: Int, entry: MemoryBroker.Entry)] = [:]
+    private var unacknowledged: [UInt64: (lane: Int, entry: MemoryQueues.Entry)] = [:]
     /// Their results are stored, and the broker has not had them yet.
     private var answers: [Engine.Answer] = []
     private var tag: UInt64 = 0

@@ -1,10 +1,11 @@
 import CeleryWorker
-import ChardAMQP
+import ChardAdmin
 import ChardAlerts
 import ChardHTTP
 import ChardHistory
 import ChardIO
 import ChardMonitorModel
+import ChardRabbitMQManagement
 import Logging
 import Synchronization
 
@@ -19,7 +20,7 @@ final class BrokerWatch: Sendable {
     private let settings: MonitorSettings
     private let history: History
     private let changes: ChangeHub
-    let calls: AMQPPublisher
+    let calls: any BrokerClient
     let paused: PausedQueues
     let pauser: QueuePauser
     let findings = FindingsKeeper()
@@ -41,11 +42,7 @@ final class BrokerWatch: Sendable {
         paused = PausedQueues(celery)
         pauser = QueuePauser(celery, paused, patience: Inspector.patience)
         // A broker that is down is shown on the pages; a log line every few seconds would say it again.
-        calls = AMQPPublisher(
-            urls: configuration.broker.urls,
-            options: configuration.amqpOptions(name: "chard monitor"),
-            logger: Logger(label: "chard.monitor.broker") { _ in SwiftLogNoOpLogHandler() }
-        )
+        calls = celery.broker.silentClient(name: "chard monitor")
     }
 
     /// Whether the settings name a management API.
@@ -94,27 +91,10 @@ final class BrokerWatch: Sendable {
     func isDeadLetterQueue(_ name: String) -> Bool { queue(name)?.isDeadLetters ?? QueueNaming.isDeadLetter(name) }
 
     /// What is in the queue now, over AMQP; nil when there is no such queue.
-    func status(_ name: String) async throws -> QueueStatus? {
-        do throws(AMQPError) {
-            return try await calls.perform(timeout: .seconds(5)) { (connection, channel) throws(AMQPError) in
-                let answer = try connection.declareQueue(name, passive: true, channel: channel)
-                return QueueStatus(messages: answer.messages, consumers: answer.consumers)
-            }
-        } catch  where error.code == .channelClosed(404) {
-            return nil
-        }
-    }
+    func status(_ name: String) async throws -> QueueStatus? { try await calls.status(of: name, timeout: .seconds(5)) }
 
     /// Drops what waits in the queue and says how many messages that were; nil when there is no such queue.
-    func purge(_ name: String) async throws -> Int? {
-        do throws(AMQPError) {
-            return try await calls.perform { (connection, channel) throws(AMQPError) in
-                try connection.purgeQueue(name, channel: channel)
-            }
-        } catch  where error.code == .channelClosed(404) {
-            return nil
-        }
-    }
+    func purge(_ name: String) async throws -> Int? { try await calls.purge(name) }
 
     // MARK: Asking
 
@@ -177,24 +157,22 @@ final class BrokerWatch: Sendable {
         new.problem = problem
         new.advice = advice
         do {
-            let (version, found) = try await calls.perform(timeout: .seconds(5)) {
-                (connection, channel) throws(AMQPError) in
-                var found: [AMQPQueueStatus] = []
+            let (version, found) = try await calls.perform(timeout: .seconds(5)) { (queues) throws(BrokerError) in
+                var found: [(name: String, status: QueueStatus)] = []
                 for name in names {
-                    do throws(AMQPError) {
-                        found.append(try connection.declareQueue(name, passive: true, channel: channel))
+                    do throws(BrokerError) {
+                        found.append((name, try queues.status(of: name)))
                     } catch {
                         // It has gone, or is another connection's own.
-                        guard case .channelClosed = error.code else { throw error }
-                        try connection.openChannel(channel)
+                        guard error.closesChannel else { throw error }
                     }
                 }
-                return (connection.brokerVersion, found)
+                return (queues.brokerVersion, found)
             }
             new.time = history.clock.seconds
             new.isPartial = true
             new.version = version.isEmpty ? nil : version
-            new.queues = found.map { QueuePicture($0, known: known[$0.name]) }
+            new.queues = found.map { QueuePicture($0.name, $0.status, known: known[$0.name]) }
         } catch {
             new = last
             new.isPartial = false

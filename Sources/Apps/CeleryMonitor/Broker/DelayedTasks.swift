@@ -1,5 +1,5 @@
 import CeleryProtocol
-import ChardAMQP
+import ChardBroker
 import ChardCrypto
 import ChardIO
 import ChardMonitorModel
@@ -24,13 +24,13 @@ final class DelayedTasks: Sendable {
     private static let most = 5000
     private static let patience = Duration.seconds(2)
 
-    private let reader: AMQPPublisher
+    private let reader: any BrokerClient
     private let broker: BrokerWatch
     private let redaction: Redaction
     private let answers = Mutex<[String: Answer]>([:])
 
     /// - Parameter reader: A connection without consumers.
-    init(reader: AMQPPublisher, broker: BrokerWatch, redaction: Redaction) {
+    init(reader: any BrokerClient, broker: BrokerWatch, redaction: Redaction) {
         (self.reader, self.broker, self.redaction) = (reader, broker, redaction)
     }
 
@@ -40,8 +40,8 @@ final class DelayedTasks: Sendable {
         if let known = answers.withLock({ $0[id] }), known.until > now { return known.task }
         let queues = broker.picture.queues.filter { QueueNaming.isDelay($0.name) && $0.ready > 0 }.map(\.name)
         guard !queues.isEmpty else { return nil }
-        let letter = try? await reader.perform { (connection, channel) throws(AMQPError) in
-            try Self.look(for: Array(id.utf8), in: queues, connection, channel)
+        let letter = try? await reader.perform { (access) throws(BrokerError) in
+            try Self.look(for: Array(id.utf8), in: queues, access)
         }
         let task = letter.flatMap { $0 }.map { TaskRecord(delayed: $0, id: id, redaction, now: now) }
         let eta = task?.eta.flatMap(Timestamp.init(iso:))?.secondsSince1970
@@ -56,13 +56,12 @@ final class DelayedTasks: Sendable {
     private static func look(
         for id: [UInt8],
         in queues: [String],
-        _ connection: AMQPConnection,
-        _ channel: UInt16
-    ) throws(AMQPError) -> DeadMessage? {
+        _ access: any QueueAccess
+    ) throws(BrokerError) -> DeadMessage? {
         let end = MonotonicTime.now.advanced(by: patience)
         var seen = 0
         for queue in queues {
-            while seen < most, MonotonicTime.now < end, let (batch, _) = try connection.get(queue, channel: channel) {
+            while seen < most, MonotonicTime.now < end, let batch = try access.take(from: queue) {
                 seen += 1
                 guard let delivery = batch.deliveries.first, batch.bytes[delivery.properties].contains(id) else {
                     continue

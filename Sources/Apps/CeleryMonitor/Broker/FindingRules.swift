@@ -3,6 +3,7 @@ import ChardAlerts
 import ChardHTTP
 import ChardHistory
 import ChardMonitorModel
+import ChardRabbitMQManagement
 
 /// The places where the sources disagree, or where something is not as it should be. Pure: the same situation always
 /// gives the same findings.

@@ -3,6 +3,7 @@ import ChardHTTP
 import ChardHistory
 import ChardIO
 import ChardMonitorModel
+import ChardRabbitMQManagement
 
 /// What the monitor knows of the cluster around the workers: nodes, services, replicas.
 extension Exposition {

@@ -1,6 +1,5 @@
 import CeleryProtocol
 import CeleryWorker
-import ChardAMQP
 import ChardHistory
 import ChardIO
 import ChardMonitorModel
@@ -245,7 +244,7 @@ final class EventFeed: Sendable {
             if history.isWriter {
                 do {
                     try await celery.control.broadcast("enable_events")
-                } catch let error as AMQPError where error.code == .channelClosed(403) {
+                } catch let error as BrokerError where error.kind == .denied {
                     // The pages tell it; whoever may not ask need not try so often.
                     logger.debug("cannot ask workers to send events: \(error)")
                     try? await celery.clock.sleep(for: Self.refusedInterval)

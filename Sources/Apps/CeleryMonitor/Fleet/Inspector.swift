@@ -1,6 +1,5 @@
 import CeleryProtocol
 import CeleryWorker
-import ChardAMQP
 import ChardIO
 import ChardMonitorModel
 import Logging
@@ -64,7 +63,7 @@ final class Inspector: Sendable {
 
     /// Notes whether the broker's user may use remote control.
     private func note(_ error: (any Error)?) {
-        let refusal = (error as? AMQPError).flatMap { $0.code == .channelClosed(403) ? ("\($0)", Self.now) : nil }
+        let refusal = (error as? BrokerError).flatMap { $0.kind == .denied ? ("\($0)", Self.now) : nil }
         guard error == nil || refusal != nil else { return }
         state.withLock { $0.refusal = refusal }
     }

@@ -1,6 +1,7 @@
 import CeleryWorker
 import ChardHTTP
 import ChardMonitorModel
+import ChardRabbitMQManagement
 
 /// The broker: its nodes, what they have left of memory and disk, alarms, partitions.
 struct BrokerPage: Page {

@@ -1,5 +1,4 @@
 import CeleryWorker
-import ChardAMQP
 import ChardAlerts
 
 /// The broker selector. It is empty if there is only one broker.

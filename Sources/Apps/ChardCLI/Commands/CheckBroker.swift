@@ -1,6 +1,8 @@
 import CeleryWorker
-import ChardAMQP
+import ChardAdmin
 import ChardHTTP
+import ChardRabbitMQ
+import ChardRabbitMQManagement
 
 /// Gathers what `chard check` wants to know of the broker.
 enum CheckBroker {

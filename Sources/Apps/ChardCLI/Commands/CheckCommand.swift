@@ -1,5 +1,6 @@
 import ArgumentParser
 import CeleryWorker
+import ChardAdmin
 
 /// `chard check`: finds problems in the settings and on the configured servers, and says how to fix them.
 struct CheckCommand: AsyncParsableCommand {

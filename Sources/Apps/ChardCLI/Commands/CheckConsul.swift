@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardAdmin
 import ChardHTTP
 
 /// The part of `chard check` for Consul.

@@ -1,5 +1,6 @@
 import CeleryMonitor
 import CeleryWorker
+import ChardAdmin
 
 /// Counts the tasks that pauses and concurrency limits hold, for `chard check`.
 enum CheckFlow {
@@ -13,12 +14,12 @@ enum CheckFlow {
                 "reading pauses",
                 { (try await flow.pauses(), try await flow.lines(limit: HeldCounts.mostLines)) }
             ), !pauses.isEmpty || !lines.isEmpty,
-            let (admin, _) = try? await AMQPBrokerAdmin.connect(configuration.broker, name: "chard check")
+            let broker = try? await configuration.connectToBroker(name: "chard check")
         else { return HeldCounts() }
         let held = try? await HeldCounts(pauses: pauses, lines: lines) {
-            try await admin.status(ofQueue: $0)?.messages ?? 0
+            try await broker.status(of: $0)?.messages ?? 0
         }
-        await admin.close()
+        broker.stop()
         return (held ?? HeldCounts()).redacted(as: configuration)
     }
 }

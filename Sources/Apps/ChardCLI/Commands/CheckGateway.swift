@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardAdmin
 import ChardGateway
 
 /// The part of `chard check` for the HTTP gateway.

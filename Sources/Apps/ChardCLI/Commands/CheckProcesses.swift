@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardAdmin
 import ProcessEngine
 
 /// The part of `chard check` for the process database.

@@ -1,5 +1,6 @@
 import CeleryMonitor
 import CeleryWorker
+import ChardAdmin
 import ChardBuiltinTasks
 import ChardGateway
 import ChardIO

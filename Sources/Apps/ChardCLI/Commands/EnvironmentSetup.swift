@@ -1,7 +1,8 @@
 import CeleryWorker
-import ChardAMQP
+import ChardAdmin
 import ChardGateway
 import ChardHTTP
+import ChardRabbitMQManagement
 
 /// The part of `chard check` and `chard topology apply` for the `environment` setting. Empty without the setting.
 enum EnvironmentSetup {

@@ -16,10 +16,10 @@ struct PartitionRow {
         _ configuration: WorkerConfiguration,
         _ partitions: PartitionSettings
     ) async throws -> [PartitionRow] {
-        let (admin, _) = try await AMQPBrokerAdmin.connect(configuration.broker, name: "chard partitions")
+        let broker = try await configuration.connectToBroker(name: "chard partitions")
         var statuses: [QueueStatus?] = []
-        for queue in partitions.queues { statuses.append(try await admin.status(ofQueue: queue.name)) }
-        await admin.close()
+        for queue in partitions.queues { statuses.append(try await broker.status(of: queue.name)) }
+        broker.stop()
         var view = PartitionTable.View()
         if let url = configuration.resultBackend.url {
             let client = RedisClient(

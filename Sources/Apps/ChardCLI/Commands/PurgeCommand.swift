@@ -1,6 +1,5 @@
 import ArgumentParser
 import CeleryWorker
-import ChardAMQP
 import Foundation
 
 /// `chard purge`: drops the messages that wait in queues, as `celery purge` does.
@@ -41,20 +40,20 @@ struct PurgeCommand: AsyncParsableCommand {
         let configuration = try WorkerConfiguration.load(overrides: overrides)
         let names = configuration.allConsumedQueues.map { dead ? $0.deadLetterQueue : $0.name }
         if !force { try Self.confirm(names, configuration) }
-        let (admin, _) = try await AMQPBrokerAdmin.connect(configuration.broker, name: "chard purge")
-        if queues != nil { try await Self.check(names, configuration, admin) }
+        let broker = try await configuration.connectToBroker(name: "chard purge")
+        if queues != nil { try await Self.check(names, configuration, broker) }
         var purged: [(queue: String, count: Int?)] = []
         let celery = Celery(configuration: configuration.quiet)
         defer { celery.close() }
         for name in names {
             let count: Int? = try await celery.audited("queue-purge", name, outcome: { $0.map { "\($0) dropped" } ?? "no such queue" }) {
-                guard let count = try await admin.purge(name) else { return nil }
+                guard let count = try await broker.purge(name) else { return nil }
                 return dead ? count : count + (try await celery.purgeParked(of: name))
             }
             purged.append((name, count))
         }
-        let waiting = try await admin.delayedMessages()
-        await admin.close()
+        let waiting = try await broker.perform { (queues) throws(BrokerError) in try queues.delayedCount() }
+        broker.stop()
         show(purged)
         if waiting > 0 { output.note("\(waiting) delayed task\(waiting == 1 ? "" : "s") in this vhost will be kept") }
     }
@@ -77,9 +76,9 @@ struct PurgeCommand: AsyncParsableCommand {
     private static func check(
         _ names: [String],
         _ configuration: WorkerConfiguration,
-        _ admin: any BrokerAdmin
+        _ broker: any BrokerClient
     ) async throws {
-        for name in names where try await admin.status(ofQueue: name) == nil {
+        for name in names where try await broker.status(of: name) == nil {
             let near = Suggestion.nearest(to: name, among: configuration.catalogue.allQueues.map(\.name).filter { $0 != name })
             let hint = near.map { "; did you mean \"\($0)\"?" } ?? ""
             throw CeleryError.notRunning("the broker has no queue \"\(name)\", so nothing was dropped\(hint)")

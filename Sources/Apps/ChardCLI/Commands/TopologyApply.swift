@@ -1,7 +1,9 @@
 import ArgumentParser
 import CeleryWorker
-import ChardAMQP
+import ChardAdmin
 import ChardHTTP
+import ChardRabbitMQ
+import ChardRabbitMQManagement
 
 /// `chard topology apply`: declares what is missing and sets policies. It deletes nothing.
 struct TopologyApply: AsyncParsableCommand {

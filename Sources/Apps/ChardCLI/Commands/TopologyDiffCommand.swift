@@ -1,7 +1,9 @@
 import ArgumentParser
 import CeleryWorker
-import ChardAMQP
+import ChardAdmin
 import ChardHTTP
+import ChardRabbitMQ
+import ChardRabbitMQManagement
 
 /// `chard topology diff`: what differs on the broker; exit status 1 if anything does that these settings ask for.
 ///

@@ -1,7 +1,9 @@
 import ArgumentParser
 import CeleryWorker
-import ChardAMQP
+import ChardAdmin
 import ChardHTTP
+import ChardRabbitMQ
+import ChardRabbitMQManagement
 
 /// `chard topology show`: the plan, without asking the broker.
 struct TopologyShow: AsyncParsableCommand {
@@ -105,7 +107,7 @@ extension TopologyPlan.Queue {
     }
 }
 
-extension AMQPArgument {
+extension QueueArgument {
     fileprivate var text: String {
         switch self {
         case .string(let value): value

@@ -1,5 +1,4 @@
 import CeleryWorker
-import ChardAMQP
 import ChardIO
 
 /// Remembers which topologies the relay has declared, so that most batches need no round trip.
@@ -10,7 +9,7 @@ final class OutboxDeclarations {
 
     private let celery: Celery
     private var attempted: Set<MessageTopology> = []
-    private var errors: [MessageTopology: (error: AMQPError, until: MonotonicTime)] = [:]
+    private var errors: [MessageTopology: (error: BrokerError, until: MonotonicTime)] = [:]
 
     init(_ celery: Celery) { self.celery = celery }
 
@@ -24,7 +23,7 @@ final class OutboxDeclarations {
 
     /// - Returns: The broker's error, or nil if the topology exists now.
     /// - Throws: If the broker is unreachable.
-    func declare(_ topology: MessageTopology) async throws -> AMQPError? {
+    func declare(_ topology: MessageTopology) async throws -> BrokerError? {
         if let (error, until) = errors[topology], MonotonicTime.now < until { return error }
         do {
             try await topology.declare(with: celery)

@@ -1,5 +1,4 @@
 import CeleryWorker
-import ChardAMQP
 import ChardCrypto
 import ChardIO
 import Logging
@@ -12,7 +11,7 @@ final class OutboxDrain {
         let tasks: [OutboxTask]
         /// Rows that could not become messages.
         let invalid: [OutboxTable.Refusal]
-        let confirms: AMQPConfirms
+        let confirms: PublishConfirms
     }
 
     /// A slow transaction commits rows with lower IDs than those already read, so the scan restarts this often.
@@ -96,13 +95,13 @@ final class OutboxDrain {
             }
         }
         try await declarations.prepare(tasks)
-        return try publish(tasks, invalid: invalid)
+        return try await publish(tasks, invalid: invalid)
     }
 
-    private func publish(_ tasks: [OutboxTask], invalid: [OutboxTable.Refusal] = []) throws -> Batch {
+    private func publish(_ tasks: [OutboxTask], invalid: [OutboxTable.Refusal] = []) async throws -> Batch {
         try lock.check()
         let timeout = celery.configuration.broker.publishTimeout
-        let confirms = celery.publisher.begin(tasks.map(\.message), timeout: timeout)
+        let confirms = await celery.publisher.begin(tasks.map(\.message), timeout: timeout)
         return Batch(tasks: tasks, invalid: invalid, confirms: confirms)
     }
 
@@ -112,7 +111,7 @@ final class OutboxDrain {
         for var task in tasks {
             try Task.checkCancellation()
             task.markAsRepeat()
-            try await settle(try publish([task]), isAlone: true)
+            try await settle(try await publish([task]), isAlone: true)
         }
     }
 
@@ -138,7 +137,7 @@ final class OutboxDrain {
     ///
     /// - Returns: The tasks that can never be published.
     /// - Throws: If the broker is unreachable, so that another relay can try.
-    private func triage(_ failures: [(OutboxTask, AMQPError)], _ isAlone: Bool) async throws -> [OutboxTable.Refusal] {
+    private func triage(_ failures: [(OutboxTask, BrokerError)], _ isAlone: Bool) async throws -> [OutboxTable.Refusal] {
         if failures.contains(where: { $0.1.endsConnection }) { _ = try await celery.checkBroker() }
         var refused: [OutboxTable.Refusal] = []
         var declared: Set<MessageTopology> = []
@@ -193,13 +192,13 @@ final class OutboxDrain {
     }
 }
 
-extension AMQPError {
+extension BrokerError {
     fileprivate var isMissingDestination: Bool {
-        code == .unroutable || code == .channelClosed(404) && reason.contains("no exchange")
+        kind == .unroutable || isMissingExchange
     }
 
     /// For other errors that close the channel, the publisher fails all messages that may have caused it.
     fileprivate var isAboutOneMessage: Bool {
-        isMissingDestination || code == .invalid || reason.contains("message size ")
+        isMissingDestination || kind == .invalid || reason.contains("message size ")
     }
 }

@@ -1,5 +1,4 @@
 import CeleryWorker
-import ChardAMQP
 import ChardIO
 import Logging
 import Synchronization
@@ -18,10 +17,10 @@ final class OutboxHolds: Sendable {
 
     private struct Failure: Error, CustomStringConvertible {
         let lane: String
-        let cause: AMQPError
+        let cause: BrokerError
 
         var description: String {
-            "rows for \(lane) wait in the outbox: \(cause)" + (cause.code == .nacked ? "; the queue may be full" : "")
+            "rows for \(lane) wait in the outbox: \(cause)" + (cause.kind == .rejected ? "; the queue may be full" : "")
         }
     }
 
@@ -33,13 +32,13 @@ final class OutboxHolds: Sendable {
 
     var lanes: Set<String> { holds.withLock { Set($0.keys) } }
 
-    func hold(_ row: OutboxRow, after error: AMQPError) {
+    func hold(_ row: OutboxRow, after error: BrokerError) {
         let failure = Failure(lane: row.lane, cause: error)
         holds.withLock { holds in
             var hold = holds[row.lane] ?? Hold(row: row.id, error: failure)
             hold.error = failure
             // An unconfirmed probe may still arrive, so each one may become a duplicate.
-            if error.code == .timedOut, holds[row.lane] != nil, hold.row == row.id {
+            if error.kind == .timedOut, holds[row.lane] != nil, hold.row == row.id {
                 hold.nextProbe = MonotonicTime.now.advanced(by: .seconds(10))
             }
             holds[row.lane] = hold
@@ -70,6 +69,6 @@ final class OutboxHolds: Sendable {
         let oldest = holds.withLock { $0.values.min { $0.row < $1.row } }
         guard let error = oldest?.error else { return .fine }
         // A memory or disk alarm stops every queue.
-        return error.cause.code == .blocked ? .failing("\(error)") : .impaired("\(error)")
+        return error.cause.kind == .blocked ? .failing("\(error)") : .impaired("\(error)")
     }
 }

@@ -1,5 +1,4 @@
 import CeleryWorker
-import ChardAMQP
 import Logging
 
 /// Publishes one row of each held lane from time to time, and releases the lane when its queue accepts messages again.
@@ -14,8 +13,7 @@ struct OutboxProbe {
 
     func run() async throws {
         // It connects on first use. A queue that never confirms would make the drain's publisher reconnect.
-        let options = celery.configuration.amqpOptions(name: "chard relay probe")
-        let publisher = AMQPPublisher(urls: celery.configuration.broker.urls, options: options, logger: celery.logger)
+        let publisher = celery.broker.client(name: "chard relay probe", logger: celery.logger)
         defer { publisher.stop() }
         while true {
             try await Task.sleep(for: .milliseconds(100))
@@ -26,7 +24,7 @@ struct OutboxProbe {
         }
     }
 
-    private func probe(_ lane: String, row id: Int, with publisher: AMQPPublisher) async throws {
+    private func probe(_ lane: String, row id: Int, with publisher: any BrokerClient) async throws {
         // An operator may have deleted or changed the row.
         guard let row = try await table.row(id), row.lane == lane, var task = try? OutboxTask(row, celery) else {
             return status.holds.release(lane)

@@ -1,5 +1,4 @@
 import CeleryWorker
-import ChardAMQP
 import ChardIO
 
 /// A row of the outbox as a message.
@@ -24,7 +23,7 @@ struct OutboxTask: Sendable {
     let topology: MessageTopology
     /// For the `task-sent` event. Python apps put their own events into the outbox.
     let outgoing: EncodedTask?
-    private(set) var message: AMQPMessage
+    private(set) var message: BrokerMessage
 
     init(_ row: OutboxRow, _ celery: Celery) throws {
         self.row = row

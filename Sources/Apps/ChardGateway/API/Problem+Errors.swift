@@ -1,5 +1,4 @@
 import CeleryWorker
-import ChardAMQP
 import ChardPostgres
 import ChardRedis
 
@@ -13,11 +12,11 @@ extension Problem {
     init?(outage error: any Error) {
         let reason: String
         switch error {
-        case let error as AMQPError:
+        case let error as BrokerError:
             reason =
-                switch error.code {
+                switch error.kind {
                 case .blocked: "the broker has blocked publishers"
-                case .nacked: "the broker rejected the task, possibly because its queue is full"
+                case .rejected: "the broker rejected the task, possibly because its queue is full"
                 case .unroutable: "the task's route leads to no queue, which an operator must fix"
                 default: "the broker is unavailable"
                 }

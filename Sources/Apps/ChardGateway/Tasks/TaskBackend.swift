@@ -1,5 +1,4 @@
 import CeleryWorker
-import ChardAMQP
 import ChardIO
 import ChardRedis
 import Synchronization
@@ -7,7 +6,7 @@ import Synchronization
 /// The broker and the result backend of one environment, and whether they work.
 final class TaskBackend: Sendable {
     private struct Status {
-        var broker: AMQPError?
+        var broker: BrokerError?
         var redis: RedisError?
         var lastConfirm = MonotonicTime(nanoseconds: 0)
         var app: String?
@@ -27,7 +26,7 @@ final class TaskBackend: Sendable {
     /// Nil with `-A`, because the app's settings are known then.
     let survey: WorkerSurvey?
     /// A call blocks its connection's thread while the broker is blocked, so probes have a connection of their own.
-    private let prober: AMQPPublisher
+    private let prober: any BrokerClient
     private let isOwn: Bool
     private let timeout: Duration
     private let status = Mutex(Status())
@@ -46,14 +45,7 @@ final class TaskBackend: Sendable {
         appRoutes = try site.celery.configuration.python.map { try AppSettings.read($0.app.manifest).0.catalogue }
         states = TaskStates(results, app: app, site: site)
         survey = app == nil && site.settings.checksTaskNames ? WorkerSurvey(environment.celery, site: site) : nil
-        let configuration = environment.celery.configuration
-        var quiet = site.logger
-        quiet.logLevel = .critical
-        prober = AMQPPublisher(
-            urls: configuration.broker.urls,
-            options: configuration.amqpOptions(name: "chard gateway health"),
-            logger: quiet
-        )
+        prober = environment.celery.broker.silentClient(name: "chard gateway health")
         registered = site.settings.checksTaskNames ? RegisteredNames(environment.celery, timeout: timeout) : nil
     }
 
@@ -90,10 +82,10 @@ final class TaskBackend: Sendable {
     // MARK: Sending
 
     /// Why the broker takes no messages. While it is set, requests fail at once instead of piling up.
-    var outage: AMQPError? { status.withLock { $0.broker } }
+    var outage: BrokerError? { status.withLock { $0.broker } }
 
-    func publish(_ tasks: [TaskMessages]) async throws(AMQPError) {
-        do throws(AMQPError) {
+    func publish(_ tasks: [TaskMessages]) async throws(BrokerError) {
+        do throws(BrokerError) {
             try await declare(tasks.flatMap(\.topologies))
             try await celery.publish(tasks.flatMap(\.messages), timeout: timeout)
             status.withLock { $0.lastConfirm = .now }
@@ -101,7 +93,7 @@ final class TaskBackend: Sendable {
             status.withLock { status in
                 // The cause may be that someone has deleted one of them.
                 status.declared = []
-                if error.endsConnection || error.code == .blocked { status.broker = error }
+                if error.endsConnection || error.kind == .blocked { status.broker = error }
             }
             throw error
         }
@@ -114,7 +106,7 @@ final class TaskBackend: Sendable {
     }
 
     /// A user who may not declare a queue may still be able to publish to it.
-    private func declare(_ topologies: [MessageTopology]) async throws(AMQPError) {
+    private func declare(_ topologies: [MessageTopology]) async throws(BrokerError) {
         for topology in topologies where !status.withLock({ $0.declared.contains(topology) }) {
             do { try await topology.declare(with: celery) } catch { if error.endsConnection { throw error } }
             status.withLock { status in
@@ -180,15 +172,15 @@ final class TaskBackend: Sendable {
 
     private func probe() async {
         let before = status.withLock { $0 }
-        do throws(AMQPError) {
+        do throws(BrokerError) {
             if before.broker != nil {
                 // Only a publish shows whether the broker still blocks. This one reaches no queue.
-                var probe = AMQPMessage(exchange: "", routingKey: "", properties: [0, 0], body: [])
+                var probe = BrokerMessage(exchange: "", routingKey: "", properties: [0, 0], body: [])
                 probe.mandatory = false
-                try await celery.publisher.publish(probe, timeout: timeout)
+                try await celery.publisher.publish([probe], timeout: timeout)
                 status.withLock { $0.broker = nil }
             } else if before.lastConfirm.advanced(by: .seconds(2)) < .now {
-                try await prober.perform(timeout: timeout) { (_, _) throws(AMQPError) in }
+                try await prober.perform(timeout: timeout) { _ in }
             }
         } catch {
             // A refusal shows that the broker is reading again.

@@ -1,15 +1,14 @@
 import CeleryWorker
-import ChardAMQP
 
 /// The messages of one task.
 struct TaskMessages: Sendable {
     var queue: String
     /// The task's own comes first. The app's `apply_async` may send further tasks with it.
-    var messages: [AMQPMessage]
+    var messages: [BrokerMessage]
     /// What the app would declare before it publishes.
     var topologies: [MessageTopology] = []
     /// The app's `task-sent` events.
-    var events: [AMQPMessage] = []
+    var events: [BrokerMessage] = []
     /// For Chard's own `task-sent` event.
     var encoded: EncodedTask?
 }

@@ -1,5 +1,4 @@
 import CeleryWorker
-import ChardAMQP
 import ChardIO
 import ChardRedis
 
@@ -230,7 +229,7 @@ struct TaskSender {
     ) async throws {
         for (environment, unsent) in OrderedDictionary(grouping: tasks, by: \.entry.environment) {
             let backend = try gateway.tasks.backend(named: environment)
-            do throws(AMQPError) {
+            do throws(BrokerError) {
                 if attempt > 1, let outage = backend.outage { throw outage }
                 try await backend.publish(unsent.compactMap(\.messages))
             } catch {
@@ -296,7 +295,7 @@ struct TaskSender {
     }
 
     private static func problem(for error: any Error) -> any Error {
-        guard let error = error as? AMQPError, error.code == .channelClosed(406), error.reason.contains("message size")
+        guard let error = error as? BrokerError, error.kind == .tooLarge
         else { return error }
         return Problem(.tooLarge, "the task is larger than the broker's limit for a message")
     }

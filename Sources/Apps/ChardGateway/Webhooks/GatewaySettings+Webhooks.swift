@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardAdmin
 
 extension GatewaySettings {
     /// For `chard check`: the allowed destinations that no webhook can reach. It looks up names and connects to nothing.

@@ -32,7 +32,29 @@ package struct DelayQueue: Sendable, Hashable {
 
     package static func suffix(_ level: Int) -> String { level < 0 ? "\(milliseconds(level))ms" : "\(level)" }
 
-    package func arguments(_ version: RabbitMQVersion?) -> [String: AMQPArgument] {
+    /// The largest power of two seconds that fits into the delay; nil when it is short enough to be held.
+    package static func level(of delay: Duration) -> Int? {
+        let seconds = delay.components.seconds
+        guard delay >= .seconds(1), seconds >= 1 else { return nil }
+        return min(levels.upperBound, Int64.bitWidth - 1 - seconds.leadingZeroBitCount)
+    }
+
+    /// The same with fractions of a second, down to 2⁻⁵, which also stands for what is shorter.
+    ///
+    /// A little too long is fine where that saves the hops of what is left: at most a quarter, and a quarter of a second.
+    package static func fineLevel(of delay: Duration) -> Int {
+        let fitting =
+            level(of: delay)
+            ?? (levels.lowerBound...(-1)).reversed().first {
+                .milliseconds(milliseconds($0)) <= delay
+            }
+        guard let fitting else { return levels.lowerBound }
+        guard fitting < levels.upperBound else { return fitting }
+        let surplus = .milliseconds(milliseconds(fitting + 1)) - delay
+        return surplus <= min(delay / 4, .milliseconds(250)) ? fitting + 1 : fitting
+    }
+
+    package func arguments(_ version: RabbitMQVersion?) -> [String: QueueArgument] {
         Self.arguments(expiry: Self.milliseconds(level), version)
     }
 
@@ -40,8 +62,8 @@ package struct DelayQueue: Sendable, Hashable {
     ///
     /// Classic queues dead-letter without confirms, and lose what expires while its target is not up yet, as when a broker
     /// starts. Before 3.10 there was no other way.
-    fileprivate static func arguments(expiry: Int32, _ version: RabbitMQVersion?) -> [String: AMQPArgument] {
-        var arguments: [String: AMQPArgument] = [
+    fileprivate static func arguments(expiry: Int32, _ version: RabbitMQVersion?) -> [String: QueueArgument] {
+        var arguments: [String: QueueArgument] = [
             "x-message-ttl": .integer(expiry), "x-dead-letter-exchange": .string(""),
         ]
         guard version?.hasSafeDeadLettering ?? false else { return arguments }
@@ -68,7 +90,7 @@ package struct DelayGate: Sendable, Hashable {
 
     package var name: String { QueueNames.fitting(Self.prefix, target) }
 
-    package func arguments(_ version: RabbitMQVersion?) -> [String: AMQPArgument] {
+    package func arguments(_ version: RabbitMQVersion?) -> [String: QueueArgument] {
         DelayQueue.arguments(expiry: 0, version).merging(["x-dead-letter-routing-key": .string(target)]) { $1 }
     }
 }

@@ -25,7 +25,7 @@ package enum FormerDelays {
     /// - Parameter channel: Is closed by the caller; what was not acknowledged then goes back.
     package static func move(_ queue: String, _ connection: AMQPConnection, channel: UInt16) throws(AMQPError) -> Int {
         _ = try connection.declareQueue(queue, passive: true, channel: channel)
-        var messages: [AMQPMessage] = []
+        var messages: [BrokerMessage] = []
         var gates: Set<String> = []
         var tag: UInt64 = 0
         var size = 0
@@ -34,7 +34,7 @@ package enum FormerDelays {
         {
             let target = String(decoding: taken.bytes[delivery.routingKey], as: UTF8.self)
             messages.append(
-                AMQPMessage(
+                BrokerMessage(
                     exchange: "",
                     routingKey: DelayGate(target: target).name,
                     properties: properties(taken.bytes[delivery.properties]),

@@ -92,7 +92,7 @@ package final class NativeDelayedDelivery: Sendable {
         String(repeating: "*.", count: highestLevel - level) + end
     }
 
-    static func arguments(_ level: Int) -> [String: AMQPArgument] {
+    static func arguments(_ level: Int) -> [String: QueueArgument] {
         [
             "x-queue-type": .string("quorum"),
             "x-dead-letter-strategy": .string("at-least-once"),

@@ -1,32 +1,30 @@
 import CeleryProtocol
 import ChardAMQP
 import Logging
-import Synchronization
 
 extension WorkerTopology {
     /// Begins to move what waits in the former queues, once for each virtual host.
-    func moveFormerDelays(unlessDone connection: AMQPConnection, channel: UInt16) throws(AMQPError) {
+    func moveFormerDelays(_ worker: ConsumerSetup, unlessDone connection: AMQPConnection, channel: UInt16) throws(AMQPError) {
         do throws(AMQPError) {
             try connection.declareExchange(FormerDelays.mark, passive: true, channel: channel)
         } catch  where error.code == .channelClosed(404) {
-            Task { await moveFormerDelays() }
+            Task { await moveFormerDelays(worker) }
         }
     }
 
-    private func moveFormerDelays() async {
-        let options = configuration.amqpOptions(name: "chard delays")
-        let mover = AMQPPublisher(urls: configuration.broker.urls, options: options, logger: logger)
+    private func moveFormerDelays(_ worker: ConsumerSetup) async {
+        let mover = broker.publisher(name: "chard delays", logger: logger)
         defer { mover.stop() }
         do throws(AMQPError) {
             var count = 0
             for queue in FormerDelays.queues {
                 var moved = 1
-                while moved > 0, !broker.isDraining.load(ordering: .relaxed) {
+                while moved > 0, !worker.isStopping() {
                     moved = try await move(queue, mover)
                     count += moved
                 }
             }
-            guard !broker.isDraining.load(ordering: .relaxed) else { return }
+            guard !worker.isStopping() else { return }
             try await mover.perform { (connection, channel) throws(AMQPError) in
                 _ = try connection.ensureExchange(FormerDelays.mark, channel: channel)
             }

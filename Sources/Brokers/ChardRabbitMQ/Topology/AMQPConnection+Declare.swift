@@ -49,7 +49,7 @@ extension AMQPConnection {
     @discardableResult
     package func ensureQueue(
         _ name: String,
-        arguments: [String: AMQPArgument] = [:],
+        arguments: [String: QueueArgument] = [:],
         channel: UInt16
     ) throws(AMQPError) -> Bool {
         if try hasQueue(name, channel: channel) { return false }
@@ -81,7 +81,7 @@ extension AMQPConnection {
         _ name: String,
         durable: Bool = true,
         autoDelete: Bool = false,
-        arguments: [String: AMQPArgument],
+        arguments: [String: QueueArgument],
         channel: UInt16
     ) throws(AMQPError) {
         do throws(AMQPError) {
@@ -99,7 +99,7 @@ extension AMQPConnection {
         type: String = "direct",
         durable: Bool = true,
         autoDelete: Bool = false,
-        arguments: [String: AMQPArgument] = [:],
+        arguments: [String: QueueArgument] = [:],
         channel: UInt16
     ) throws(AMQPError) -> Bool {
         do throws(AMQPError) {
@@ -132,7 +132,7 @@ extension AMQPError {
 
 extension QueueSettings {
     /// What can only be said by arguments; everything else is a policy.
-    package var declarationArguments: [String: AMQPArgument] {
+    package var declarationArguments: [String: QueueArgument] {
         if broadcast != nil { return broadcastArguments }
         var arguments = self.arguments
         if kind == .quorum { arguments["x-queue-type"] = .string("quorum") }
@@ -143,7 +143,7 @@ extension QueueSettings {
     }
 
     /// The dead letters of a replicated queue are replicated too.
-    package var deadLetterArguments: [String: AMQPArgument] {
+    package var deadLetterArguments: [String: QueueArgument] {
         kind == .quorum ? ["x-queue-type": .string("quorum")] : [:]
     }
 }

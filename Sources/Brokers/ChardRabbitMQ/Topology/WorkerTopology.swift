@@ -1,32 +1,25 @@
 import CeleryProtocol
 import ChardAMQP
 import Logging
-import Synchronization
 
 /// Declares what a worker needs at the broker, on channels of its own, beside those that it consumes from.
-final class WorkerTopology: WorkerPart {
-    let site: WorkerSite
-    let broker: BrokerSide
-    private let troubles: Troubles
-    /// Nil when it consumes none.
-    private let partitions: PartitionSettings?
+final class WorkerTopology: Sendable {
+    let broker: RabbitMQBroker
+    let logger: Logger
     private let nativeDelayedDelivery: NativeDelayedDelivery
 
-    init(_ site: WorkerSite, _ broker: BrokerSide, _ troubles: Troubles, partitions: PartitionSettings?) {
-        self.site = site
+    private var configuration: WorkerConfiguration { broker.configuration }
+
+    init(_ broker: RabbitMQBroker, logger: Logger) {
         self.broker = broker
-        self.troubles = troubles
-        self.partitions = partitions
-        nativeDelayedDelivery = NativeDelayedDelivery(
-            site.configuration.worker.nativeDelayedDelivery,
-            logger: site.logger
-        )
+        self.logger = logger
+        nativeDelayedDelivery = NativeDelayedDelivery(broker.configuration.worker.nativeDelayedDelivery, logger: logger)
     }
 
     /// Makes what all queues need, before any of them is declared.
-    func prepare(on connection: AMQPConnection) throws(AMQPError) {
-        try prepareDelays(on: connection)
-        try declareMissingPartitions(on: connection)
+    func prepare(_ worker: ConsumerSetup, on connection: AMQPConnection) throws(AMQPError) {
+        try prepareDelays(worker, on: connection)
+        try declareMissing(worker.partitions, on: connection)
     }
 
     /// Declares what one queue needs, on a channel of its own.
@@ -47,17 +40,9 @@ final class WorkerTopology: WorkerPart {
         try nativeDelayedDelivery.bind(queue, on: connection, channel: channel)
     }
 
-    /// Makes sure that a queue is there, on a channel of its own.
-    func ensure(_ queue: String, _ arguments: [String: AMQPArgument], on connection: AMQPConnection) throws(AMQPError) {
-        let channel: UInt16 = 2
-        try connection.openChannel(channel)
-        defer { connection.closeChannel(channel) }
-        try connection.ensureQueue(queue, arguments: arguments, channel: channel)
-    }
-
     /// Declares the queues in which messages of quorum queues wait, Celery's and Chard's own, before they are needed.
-    private func prepareDelays(on connection: AMQPConnection) throws(AMQPError) {
-        let channel: UInt16 = 4
+    private func prepareDelays(_ worker: ConsumerSetup, on connection: AMQPConnection) throws(AMQPError) {
+        let channel: UInt16 = 3
         try connection.openChannel(channel)
         defer { connection.closeChannel(channel) }
         try nativeDelayedDelivery.prepare(
@@ -67,10 +52,10 @@ final class WorkerTopology: WorkerPart {
         )
         do throws(AMQPError) {
             try declareDelaysAhead(on: connection, channel: channel)
-            try moveFormerDelays(unlessDone: connection, channel: channel)
+            try moveFormerDelays(worker, unlessDone: connection, channel: channel)
         } catch  where !error.endsConnection {
             // Tasks for later are kept here then, as Celery does.
-            troubles.note("declaring the delay queues", error, isBypassed: true)
+            worker.report("declaring the delay queues", error)
         }
     }
 
@@ -85,12 +70,12 @@ final class WorkerTopology: WorkerPart {
 
     /// Makes the queues of all partitions that are not there, also those that others will own: RabbitMQ drops what a
     /// client publishes to a partition that has no queue.
-    private func declareMissingPartitions(on connection: AMQPConnection) throws(AMQPError) {
-        guard let partitions else { return }
-        let channel: UInt16 = 5
+    private func declareMissing(_ partitions: [QueueSettings], on connection: AMQPConnection) throws(AMQPError) {
+        guard !partitions.isEmpty else { return }
+        let channel: UInt16 = 6
         try connection.openChannel(channel)
         defer { connection.closeChannel(channel) }
-        for queue in partitions.queues {
+        for queue in partitions {
             do throws(AMQPError) {
                 _ = try connection.declareQueue(queue.name, passive: true, channel: channel)
             } catch  where error.code == .channelClosed(404) {

@@ -1,6 +1,5 @@
 import CeleryProtocol
 import ChardCrypto
-import ChardAMQP
 import ChardRedis
 import OrderedCollections
 
@@ -51,7 +50,7 @@ extension Celery {
             }
             @Sendable func publishAll() async throws {
                 try await results?.prepare(groups: groups, chords: chords)
-                try await publish(messages.filter { $0.delay == .zero }.map { AMQPMessage($0.publication) })
+                try await publish(messages.filter { $0.delay == .zero }.map { BrokerMessage($0.publication) })
                 for message in messages where message.delay > .zero {
                     try await publish(message.publication, delay: message.delay)
                 }

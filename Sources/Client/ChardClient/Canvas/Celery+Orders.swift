@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import ChardCrypto
 
 extension Celery {
@@ -24,11 +23,11 @@ extension Celery {
     package func deliver(_ signatures: [Signature], mayRepeat: Bool = false) async -> [Int: Undelivered] {
         let now = Timestamp(microsecondsSince1970: now)
         var undelivered: [Int: Undelivered] = [:]
-        var messages: [(place: Int, message: AMQPMessage)] = []
+        var messages: [(place: Int, message: BrokerMessage)] = []
         for (place, signature) in signatures.enumerated() {
             do {
                 let message = try SignatureMessage(signature, celery: self, now: now, mayRepeat: mayRepeat)
-                messages.append((place, configuration.catalogue.addressed(AMQPMessage(message.publication))))
+                messages.append((place, configuration.catalogue.addressed(BrokerMessage(message.publication))))
             } catch let error as SigningError {
                 undelivered[place] = Undelivered(description: error.description, isFinal: false)
             } catch {
@@ -39,16 +38,16 @@ extension Celery {
         for attempt in 0...1 {
             let timeout = configuration.broker.publishTimeout
             let failures = await publisher.failures(of: messages.map(\.message), timeout: timeout)
-            var returned: [(place: Int, message: AMQPMessage)] = []
+            var returned: [(place: Int, message: BrokerMessage)] = []
             for failure in failures {
                 let (place, message) = messages[failure.index]
-                if attempt == 0, failure.error.code == .unroutable, message.exchange.isEmpty {
+                if attempt == 0, failure.error.kind == .unroutable, message.exchange.isEmpty {
                     returned.append((place, message))
                 } else {
                     undelivered[place] = Undelivered(failure.error)
                 }
             }
-            var refused: [String: AMQPError] = [:]
+            var refused: [String: BrokerError] = [:]
             for queue in Set(returned.map(\.message.routingKey)) {
                 do { try await declare(queue) } catch { refused[queue] = error }
             }
@@ -73,7 +72,7 @@ extension Celery {
 }
 
 extension Celery.Undelivered {
-    fileprivate init(_ error: AMQPError) {
+    fileprivate init(_ error: BrokerError) {
         self.init(description: "\(error)", isFinal: error.isRefusal && ErrorKind(error) == .final)
     }
 }

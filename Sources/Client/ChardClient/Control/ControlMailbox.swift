@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import ChardIO
 import Logging
 import Synchronization
@@ -19,7 +18,7 @@ final class ControlMailbox: Sendable {
         var deadline: MonotonicTime
         /// Called once: when the broker has taken a request without answers, when the time for answers is over, or
         /// with what went wrong.
-        var done: @Sendable (AMQPError?) -> Void
+        var done: @Sendable (BrokerError?) -> Void
 
         struct Answers: Sendable {
             var timeout: Duration
@@ -42,16 +41,15 @@ final class ControlMailbox: Sendable {
         }
     }
 
-    static let stopped = AMQPError(.invalid, attempt: "sending a control command", reason: "the client was closed")
+    static let stopped = BrokerError(kind: .invalid, attempt: "sending a control command", reason: "the client was closed")
 
     private let inbox = Inbox()
     private let reactor: Reactor
 
-    init(_ configuration: WorkerConfiguration, logger: Logger) {
+    init(_ broker: any Broker, _ configuration: WorkerConfiguration, logger: Logger) {
         let inbox = inbox
-        reactor = Reactor(name: "chard-mailbox") { _ in
-            let options = configuration.amqpOptions(name: "chard remote control")
-            let session = AMQPSession(urls: configuration.broker.urls, options: options, logger: logger)
+        reactor = Reactor(name: "chard-mailbox") { waker in
+            let session = broker.session(name: "chard remote control", logger: logger, waker: waker)
             let accept = (try? AcceptContent(configuration.worker.acceptContent)) ?? .json
             return [
                 ControlMailboxLoop(

@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import ChardIO
 import Logging
 import Synchronization
@@ -13,13 +12,7 @@ final class ControlMailboxLoop: ReactorSource {
         var count = 0
     }
 
-    private static let replyChannel: UInt16 = 1
-    /// kombu declares its queues with these (`celery/app/defaults.py`, `control_queue_expires`, `control_queue_ttl`).
-    private static let queueArguments: [String: AMQPArgument] = [
-        "x-expires": .integer(10_000), "x-message-ttl": .integer(300_000),
-    ]
-
-    private let session: AMQPSession
+    private let session: any BrokerSession
     private let inbox: ControlMailbox.Inbox
     private let exchanges: ControlExchanges
     private let accept: AcceptContent
@@ -31,15 +24,13 @@ final class ControlMailboxLoop: ReactorSource {
     private var waiting: [ControlMailbox.Inquiry] = []
     /// Requests whose answers are gathered, by ticket.
     private var open: [String: Open] = [:]
-    /// Requests without answers that the broker has not confirmed, by delivery tag.
+    /// Requests without answers that the broker has not confirmed, by the ID of their confirm.
     private var unconfirmed: [UInt64: ControlMailbox.Inquiry] = [:]
-    private var requests = AMQPConfirmChannel(numbers: (2, 3))
-    private var published: UInt64 = 0
     private var failures = 0
-    private var lastError: AMQPError?
+    private var lastError: BrokerError?
 
     init(
-        _ session: AMQPSession,
+        _ session: any BrokerSession,
         inbox: ControlMailbox.Inbox,
         exchanges: ControlExchanges,
         accept: AcceptContent,
@@ -76,14 +67,14 @@ final class ControlMailboxLoop: ReactorSource {
         open = [:]
     }
 
-    private func fail(_ inquiries: [ControlMailbox.Inquiry], _ error: AMQPError) {
+    private func fail(_ inquiries: [ControlMailbox.Inquiry], _ error: BrokerError) {
         for inquiry in inquiries { inquiry.done(error) }
     }
 
     // MARK: Sending
 
-    private func send(on connection: AMQPConnection) {
-        do throws(AMQPError) {
+    private func send(on connection: any BrokerConnection) {
+        do throws(BrokerError) {
             while let next = waiting.first {
                 try publish(next, on: connection)
                 waiting.removeFirst()
@@ -93,11 +84,7 @@ final class ControlMailboxLoop: ReactorSource {
         }
     }
 
-    private func publish(_ inquiry: ControlMailbox.Inquiry, on connection: AMQPConnection) throws(AMQPError) {
-        if requests.needsReplacement, unconfirmed.isEmpty {
-            try requests.replace(on: connection)
-            published = 0
-        }
+    private func publish(_ inquiry: ControlMailbox.Inquiry, on connection: any BrokerConnection) throws(BrokerError) {
         var request = inquiry.request
         request.clock = clock.forward()
         var expires = 0.0
@@ -109,16 +96,15 @@ final class ControlMailboxLoop: ReactorSource {
             let deadline = MonotonicTime.now.advanced(by: answers.timeout)
             open[ticket] = Open(inquiry: inquiry, answers: answers, deadline: deadline)
         }
-        let message: AMQPMessage
+        let message: BrokerMessage
         do {
             message = try signing.message(for: request, expires: expires, exchange: exchanges.requests)
         } catch {
             if let ticket = request.ticket { open[ticket] = nil }
             return inquiry.done(error)
         }
-        published += 1
-        if inquiry.answers == nil { unconfirmed[published] = inquiry }
-        try connection.send(message, channel: requests.number)
+        let id = try connection.sendConfirmed(message)
+        if inquiry.answers == nil { unconfirmed[id] = inquiry }
     }
 
     /// Returns when the next one is overdue.
@@ -132,36 +118,25 @@ final class ControlMailboxLoop: ReactorSource {
             waiting.removeAll { $0.deadline <= now }
             unconfirmed = unconfirmed.filter { $0.value.deadline > now }
             let reason = "the broker did not accept the request in time"
-            fail(late, lastError ?? AMQPError(.timedOut, attempt: "sending a control command", reason: reason))
+            fail(late, lastError ?? BrokerError(kind: .timedOut, attempt: "sending a control command", reason: reason))
         }
         let deadlines = open.values.map(\.deadline) + waiting.map(\.deadline) + unconfirmed.values.map(\.deadline)
         return deadlines.min() ?? .distantFuture
     }
 }
 
-extension ControlMailboxLoop: AMQPSessionDelegate {
-    func sessionDidConnect(_ connection: AMQPConnection) throws(AMQPError) {
-        let (channel, queue) = (Self.replyChannel, exchanges.replyQueue(of: oid))
+extension ControlMailboxLoop: BrokerSessionDelegate {
+    func sessionDidConnect(_ connection: any BrokerConnection) throws(BrokerError) {
+        let channel = BrokerChannel.first
         try connection.openChannel(channel)
-        try connection.declareExchange(exchanges.requests, type: "fanout", durable: false, channel: channel)
-        try connection.declareExchange(exchanges.replies, durable: false, channel: channel)
-        _ = try connection.declareQueue(
-            queue,
-            durable: false,
-            exclusive: true,
-            autoDelete: true,
-            arguments: Self.queueArguments,
-            channel: channel
-        )
-        try connection.bindQueue(queue, exchange: exchanges.replies, routingKey: oid, channel: channel)
-        try connection.consume(queue, consumerTag: oid, noAck: true, channel: channel)
-        try requests.open(on: connection)
-        published = 0
+        try connection.declare(exchanges.requestExchange, channel: channel)
+        try connection.declare(exchanges.replyExchange, channel: channel)
+        try connection.subscribe(exchanges.replies(for: oid, tag: oid, messageTTL: .seconds(300)), channel: channel)
         failures = 0
         lastError = nil
     }
 
-    func session(_ connection: AMQPConnection, received batch: AMQPDeliveryBatch) {
+    func session(_ connection: any BrokerConnection, received batch: DeliveryBatch) {
         for delivery in batch.deliveries {
             let message: RawMessage
             do {
@@ -194,34 +169,23 @@ extension ControlMailboxLoop: AMQPSessionDelegate {
         entry.inquiry.done(nil)
     }
 
-    func session(_ connection: AMQPConnection, received event: AMQPEvent) throws(AMQPError) {
+    func session(_ connection: any BrokerConnection, received event: BrokerEvent) throws(BrokerError) {
         switch event {
-        case .confirmed(requests.number, let tag, let multiple): settle(tag, multiple, nil)
-        case .nacked(requests.number, let tag, let multiple):
-            requests.noteNack()
-            settle(
-                tag,
-                multiple,
-                AMQPError(.nacked, attempt: "sending a control command", reason: "the broker rejected it")
-            )
+        case .confirmed(let id, let error):
+            unconfirmed.removeValue(forKey: id)?
+                .done(error.map { BrokerError(kind: $0.kind, attempt: "sending a control command", reason: $0.reason) })
         case .channelClosed(_, let error): throw error
         case .consumerCancelled:
-            throw AMQPError(
-                .connectionLost(0),
+            throw BrokerError(
+                kind: .unavailable,
                 attempt: "sending a control command",
                 reason: "the reply queue was deleted"
             )
-        case .confirmed, .nacked, .blocked, .unblocked, .returned, .pong: break
+        case .blocked, .unblocked, .pong: break
         }
     }
 
-    private func settle(_ tag: UInt64, _ multiple: Bool, _ error: AMQPError?) {
-        for known in unconfirmed.keys where known == tag || multiple && known < tag {
-            unconfirmed.removeValue(forKey: known)?.done(error)
-        }
-    }
-
-    func sessionDidLose(_ error: AMQPError) {
+    func sessionDidLose(_ error: BrokerError) {
         lastError = error
         fail(open.values.map(\.inquiry), error)
         open = [:]
@@ -231,10 +195,10 @@ extension ControlMailboxLoop: AMQPSessionDelegate {
     }
 
     /// Gives up when no broker of the list is there, or at once when one refuses us.
-    func sessionCannotConnect(_ error: AMQPError) {
+    func sessionCannotConnect(_ error: BrokerError) {
         lastError = error
         failures += 1
-        guard failures >= brokers || error.code == .accessRefused else { return }
+        guard failures >= brokers || error.kind == .loginRefused else { return }
         failures = 0
         fail(waiting, error)
         waiting = []

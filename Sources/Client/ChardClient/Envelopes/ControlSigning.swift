@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 
 /// Signs and verifies control commands, their replies and events. Without `signing`, messages pass unchanged.
 package struct ControlSigning: Sendable {
@@ -20,9 +19,9 @@ package struct ControlSigning: Sendable {
         for request: ControlRequest,
         expires: Double,
         exchange: String
-    ) throws(AMQPError) -> AMQPMessage {
+    ) throws(BrokerError) -> BrokerMessage {
         let properties = request.properties(expires: expires)
-        let message = AMQPMessage(
+        let message = BrokerMessage(
             exchange: exchange,
             routingKey: "",
             mandatory: false,
@@ -32,9 +31,9 @@ package struct ControlSigning: Sendable {
         return try signed(message, lifetime: Self.commandLifetime)
     }
 
-    package func signed(reply: AMQPMessage) throws(AMQPError) -> AMQPMessage { try signed(reply, lifetime: nil) }
+    package func signed(reply: BrokerMessage) throws(BrokerError) -> BrokerMessage { try signed(reply, lifetime: nil) }
 
-    package func signed(event: AMQPMessage) throws(AMQPError) -> AMQPMessage {
+    package func signed(event: BrokerMessage) throws(BrokerError) -> BrokerMessage {
         settings?.signsEvents == true ? try signed(event, lifetime: nil) : event
     }
 
@@ -64,7 +63,7 @@ package struct ControlSigning: Sendable {
     }
 
     /// - Parameter lifetime: Nil if the headers are not to be signed.
-    private func signed(_ message: AMQPMessage, lifetime: Duration?) throws(AMQPError) -> AMQPMessage {
+    private func signed(_ message: BrokerMessage, lifetime: Duration?) throws(BrokerError) -> BrokerMessage {
         guard let settings else { return message }
         var message = message
         do {
@@ -73,22 +72,8 @@ package struct ControlSigning: Sendable {
             (message.properties, message.body) = (try parts.properties.encoded(), parts.body)
             if let lifetime { try settings.signHeaders(of: &message, lifetime: lifetime) }
         } catch {
-            throw AMQPError(.invalid, attempt: "publishing to \(message.exchange)", reason: "\(error)")
+            throw BrokerError(kind: .invalid, attempt: "publishing to \(message.exchange)", reason: "\(error)")
         }
         return message
-    }
-}
-
-extension AMQPConnection {
-    /// Publishes without waiting for a confirm.
-    package func send(_ message: AMQPMessage, channel: UInt16) throws(AMQPError) {
-        try publish(
-            exchange: message.exchange,
-            routingKey: message.routingKey,
-            mandatory: message.mandatory,
-            properties: message.properties,
-            body: message.body,
-            channel: channel
-        )
     }
 }

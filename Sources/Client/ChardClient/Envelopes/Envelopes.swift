@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import ChardCompression
 import OrderedCollections
 
@@ -33,11 +32,11 @@ package final class Envelopes: Sendable {
         var plain = draft
         plain.compression = nil
         let publication = try plain.publication(exchange: exchange, routingKey: routingKey, now: now)
-        return TaskPublication(try seal(AMQPMessage(publication), compression: draft.compression?.format.headerValue))
+        return TaskPublication(try seal(BrokerMessage(publication), compression: draft.compression?.format.headerValue))
     }
 
     /// Wraps a message that was encoded elsewhere. A body that is signed already stays as it is.
-    package func seal(_ message: AMQPMessage) throws -> AMQPMessage {
+    package func seal(_ message: BrokerMessage) throws -> BrokerMessage {
         var message = message
         let raw = RawMessage(properties: message.properties, body: message.body)
         guard !raw.looksSigned else {
@@ -49,7 +48,7 @@ package final class Envelopes: Sendable {
         return try seal(message, compression: compression)
     }
 
-    private func seal(_ plain: AMQPMessage, compression: String?) throws -> AMQPMessage {
+    private func seal(_ plain: BrokerMessage, compression: String?) throws -> BrokerMessage {
         var parts = MessageParts(properties: try BasicProperties(decoding: plain.properties), body: plain.body)
         cipher?.encrypt(&parts)
         try signing?.wrap(&parts)
@@ -167,7 +166,7 @@ extension Celery {
 }
 
 extension TaskPublication {
-    package init(_ message: AMQPMessage) {
+    package init(_ message: BrokerMessage) {
         self.init(
             exchange: message.exchange,
             routingKey: message.routingKey,

@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import OrderedCollections
 
 /// A received message: its encoded properties and its body, as ranges of one buffer.
@@ -12,7 +11,7 @@ package struct RawMessage: Sendable {
     private static let encodingFlag: UInt8 = 0x40
     private static let compressionName = Array("\u{0B}compression".utf8)
 
-    package init(_ delivery: AMQPDelivery, in bytes: [UInt8]) {
+    package init(_ delivery: BrokerDelivery, in bytes: [UInt8]) {
         (self.bytes, properties, body) = (bytes, delivery.properties, delivery.body)
     }
 

@@ -1,11 +1,10 @@
 import CeleryProtocol
-import ChardAMQP
 import ChardCrypto
 import OrderedCollections
 
 extension SigningSettings {
     /// Adds or replaces the signature of the headers, if `sign_headers` is on. The caller vouches for the message.
-    package func signHeaders(of message: inout AMQPMessage, lifetime: Duration? = nil) throws {
+    package func signHeaders(of message: inout BrokerMessage, lifetime: Duration? = nil) throws {
         guard signsHeaders, let signer else { return }
         var properties = try BasicProperties(decoding: message.properties)
         let table = try SignedHeaders(
@@ -41,7 +40,7 @@ extension SigningSettings {
     /// verify, or that came to the wrong queue, stays as it is.
     ///
     /// - Parameter route: How the original reached the queue that is the copy's routing key.
-    package func renewHeaders(of copy: inout AMQPMessage, route: (exchange: String, key: String) = ("", "")) throws {
+    package func renewHeaders(of copy: inout BrokerMessage, route: (exchange: String, key: String) = ("", "")) throws {
         guard signsHeaders else { return }
         do throws(UntrustedMessage) {
             try verifiedHeaders(of: RawMessage(properties: copy.properties, body: copy.body))

@@ -1,5 +1,4 @@
 public import CeleryProtocol
-import ChardAMQP
 import ChardIO
 import Logging
 import Synchronization
@@ -33,13 +32,11 @@ extension Celery {
         maxBytes: Int = 16 << 20,
         _ body: (EventInbox.Batch) async -> Void
     ) async {
-        let options = configuration.amqpOptions(name: "chard events")
-        let urls = configuration.broker.urls
         let waker = Waker()
         let inbox = EventInbox(maxEvents: maxEvents, maxBytes: maxBytes, waker: waker)
         let (exchanges, signing) = (configuration.exchanges, ControlSigning(configuration))
-        let reactor = Reactor(name: "chard-events", waker: waker) { [logger] _ in
-            let session = AMQPSession(urls: urls, options: options, logger: logger)
+        let reactor = Reactor(name: "chard-events", waker: waker) { [broker, logger] waker in
+            let session = broker.session(name: "chard events", logger: logger, waker: waker)
             return [
                 EventReceiver(session, exchanges: exchanges, signing: signing, patience: patience, inbox: inbox, logger: logger)
             ]
@@ -54,10 +51,7 @@ extension Celery {
     /// Tells monitors of sent tasks, as far as `send_sent_event` asks for it. What cannot be told is not an error of
     /// sending.
     func announce(_ drafts: [TaskMessage.Draft], queues: [String]) async {
-        if configuration.broker.sendSentEvent { await taskPublisher.announce(drafts, queues: queues) }
-    }
-
-    func publishSentEvents(_ drafts: [TaskMessage.Draft], queues: [String]) async {
+        guard configuration.broker.sendSentEvent else { return }
         do {
             try await declareEvents()
             let signing = ControlSigning(configuration)
@@ -82,12 +76,12 @@ extension Celery {
         as nodename: String,
         clock: Int,
         timeout: Duration
-    ) async throws(AMQPError) {
+    ) async throws(BrokerError) {
         try await declareEvents()
         var body: [UInt8] = []
         let format = EventFormat(nodename: nodename, pid: Int(processID))
         format.write(type, fields: fields, clock: clock, now: WallClock.microseconds, into: &body)
-        let message = AMQPMessage(
+        let message = BrokerMessage(
             exchange: configuration.broker.eventExchange,
             routingKey: EventMessage.routingKey(of: type),
             mandatory: false,
@@ -97,23 +91,21 @@ extension Celery {
         try await publisher.publish([try ControlSigning(configuration).signed(event: message)], timeout: timeout)
     }
 
-    private func declareEvents() async throws(AMQPError) {
+    private func declareEvents() async throws(BrokerError) {
         guard !hasDeclaredEvents.load(ordering: .relaxed) else { return }
-        let exchange = configuration.broker.eventExchange
-        try await publisher.perform { (connection, channel) throws(AMQPError) in
-            try connection.declareExchange(exchange, type: "topic", channel: channel)
-        }
+        let exchange = configuration.exchanges.eventExchange
+        try await publisher.perform { (queues) throws(BrokerError) in try queues.declare(exchange) }
         hasDeclaredEvents.store(true, ordering: .relaxed)
     }
 
-    private func sentEvent(_ draft: TaskMessage.Draft, queue: String) -> AMQPMessage {
+    private func sentEvent(_ draft: TaskMessage.Draft, queue: String) -> BrokerMessage {
         var event = TaskEvent.sent(TaskEvent.Description(draft), queue: queue, exchange: "", routingKey: queue)
         if let keys = configuration.encryption.keys { event = keys.hiding(event) }
         let format = EventFormat(nodename: origin, pid: Int(processID))
         var body: [UInt8] = []
         // Receivers put their own clock in its place (celery/events/receiver.py).
         format.write(event, id: draft.id, clock: 0, now: WallClock.microseconds, into: &body)
-        return AMQPMessage(
+        return BrokerMessage(
             exchange: configuration.broker.eventExchange,
             routingKey: EventMessage.routingKey(of: event.type),
             mandatory: false,

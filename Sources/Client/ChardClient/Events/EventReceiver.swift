@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import ChardIO
 import Logging
 
@@ -7,21 +6,21 @@ import Logging
 /// of its own, for a user who may only listen is refused there, and hears them all the same.
 ///
 /// Lives on a thread of its own.
-final class EventReceiver: ReactorSource, AMQPSessionDelegate {
-    private static let channel: UInt16 = 1
-    private static let requestChannel: UInt16 = 2
+final class EventReceiver: ReactorSource, BrokerSessionDelegate {
+    private static let channel = BrokerChannel.first
+    private static let requestChannel = BrokerChannel.first + 1
 
-    private let session: AMQPSession
+    private let session: any BrokerSession
     private let logger: Logger
     private let inbox: EventInbox
     private let exchanges: ControlExchanges
     private let signing: ControlSigning
-    /// How long events wait in the broker while they are not read, milliseconds.
-    private let patience: Int32
+    /// How long events wait in the broker while they are not read.
+    private let patience: Duration
     private var nextSlowTurn = MonotonicTime(nanoseconds: 0)
 
     init(
-        _ session: AMQPSession,
+        _ session: any BrokerSession,
         exchanges: ControlExchanges,
         signing: ControlSigning,
         patience: Duration,
@@ -31,7 +30,7 @@ final class EventReceiver: ReactorSource, AMQPSessionDelegate {
         self.session = session
         self.exchanges = exchanges
         self.signing = signing
-        self.patience = Int32(clamping: patience.nanoseconds / 1_000_000)
+        self.patience = patience
         self.inbox = inbox
         self.logger = logger
         session.delegate = self
@@ -55,38 +54,30 @@ final class EventReceiver: ReactorSource, AMQPSessionDelegate {
 
     func shutDown() { session.close() }
 
-    func sessionDidConnect(_ connection: AMQPConnection) throws(AMQPError) {
+    func sessionDidConnect(_ connection: any BrokerConnection) throws(BrokerError) {
         let channel = Self.channel
-        let queue = "celeryev.\(TaskID.make())"
+        var exchange = exchanges.eventExchange
+        exchange.acceptsExisting = true
         try connection.openChannel(channel)
-        try connection.ensureExchange(exchanges.events, type: "topic", channel: channel)
-        _ = try connection.declareQueue(
-            queue,
-            durable: false,
-            exclusive: true,
-            autoDelete: true,
-            arguments: ["x-expires": .integer(60_000), "x-message-ttl": .integer(patience)],
-            channel: channel
-        )
-        try connection.bindQueue(queue, exchange: exchanges.events, routingKey: "#", channel: channel)
-        try connection.consume(queue, consumerTag: "events", noAck: true, channel: channel)
-        do throws(AMQPError) {
+        try connection.declare(exchange, channel: channel)
+        try connection.subscribe(exchanges.events(matching: ["#"], tag: "events", messageTTL: patience), channel: channel)
+        do throws(BrokerError) {
             try askForHeartbeats(connection)
-        } catch  where error.code == .channelClosed(403) || error.code == .invalid {
+        } catch  where error.kind == .denied || error.kind == .invalid {
             logger.debug("cannot request heartbeats from workers: \(error)")
         }
         inbox.put(.connected(WallClock.seconds))
     }
 
-    private func askForHeartbeats(_ connection: AMQPConnection) throws(AMQPError) {
+    private func askForHeartbeats(_ connection: any BrokerConnection) throws(BrokerError) {
         let channel = Self.requestChannel
         try connection.openChannel(channel)
-        try connection.declareExchange(exchanges.requests, type: "fanout", durable: false, channel: channel)
+        try connection.declare(exchanges.requestExchange, channel: channel)
         let request = try signing.message(for: ControlRequest("heartbeat"), expires: 0, exchange: exchanges.requests)
         try connection.send(request, channel: channel)
     }
 
-    func session(_ connection: AMQPConnection, received batch: AMQPDeliveryBatch) {
+    func session(_ connection: any BrokerConnection, received batch: DeliveryBatch) {
         var (events, unreadable): ([CeleryMap], Int) = ([], 0)
         for delivery in batch.deliveries {
             do {
@@ -100,19 +91,19 @@ final class EventReceiver: ReactorSource, AMQPSessionDelegate {
         inbox.put(events, bytes: batch.bytes.count, unreadable: unreadable)
     }
 
-    func session(_ connection: AMQPConnection, received event: AMQPEvent) throws(AMQPError) {
+    func session(_ connection: any BrokerConnection, received event: BrokerEvent) throws(BrokerError) {
         switch event {
         case .channelClosed(Self.requestChannel, let error):
             logger.debug("cannot request heartbeats from workers: \(error)")
         // Without its queue nothing comes any more; a new connection brings a new one.
         case .channelClosed(_, let error): throw error
         case .consumerCancelled:
-            throw AMQPError(.connectionLost(0), attempt: "listening to events", reason: "the queue was deleted")
-        case .blocked, .unblocked, .confirmed, .nacked, .returned, .pong: break
+            throw BrokerError(kind: .unavailable, attempt: "listening to events", reason: "the queue was deleted")
+        case .blocked, .unblocked, .confirmed, .pong: break
         }
     }
 
-    func sessionDidLose(_ error: AMQPError) { inbox.put(.lost(WallClock.seconds, reason: "\(error)")) }
+    func sessionDidLose(_ error: BrokerError) { inbox.put(.lost(WallClock.seconds, reason: "\(error)")) }
 
-    func sessionCannotConnect(_ error: AMQPError) { inbox.put(.unheard(reason: "\(error)")) }
+    func sessionCannotConnect(_ error: BrokerError) { inbox.put(.unheard(reason: "\(error)")) }
 }

@@ -98,7 +98,7 @@ extension Celery {
         case .held: return true
         case .heldIfStored: return claim.ignoresResult ? true : try await hasEnded()
         case .heldIfUnfinished: return try await !hasEnded()
-        case .heldIfQueued: return try await hasEnded() ? false : try await taskPublisher.depth(of: claim.queue) > 0
+        case .heldIfQueued: return try await hasEnded() ? false : try await publisher.status(of: claim.queue)?.messages ?? 0 > 0
         }
     }
 

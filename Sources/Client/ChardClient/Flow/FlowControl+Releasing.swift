@@ -58,7 +58,7 @@ extension FlowControl {
     ///
     /// - Returns: The number of deleted messages.
     public func purgeParked(of queue: String) async throws -> Int {
-        let rooms = celery.openHoldingQueues()
+        let rooms = WaitingRooms(celery)
         defer { rooms.close() }
         var (count, turns) = (0, [ParkedMessage.Turn]())
         // The turn queue is last, because a worker may be moving a message there.
@@ -84,7 +84,7 @@ extension FlowControl {
     ///
     /// - Returns: The number of deleted messages.
     public func purgeParked(byPause id: String) async throws -> Int {
-        let rooms = celery.openHoldingQueues()
+        let rooms = WaitingRooms(celery)
         defer { rooms.close() }
         var count = 0
         for line in try await lines(limit: .max) where line.task == nil && line.key == id {

@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import OrderedCollections
 
 /// A message from a holding queue or a turn queue.
@@ -49,14 +48,14 @@ package struct ParkedMessage {
     }
 
     /// The copy that goes back to its queue.
-    package func returned(to queue: String) -> AMQPMessage { copy(to: queue, token: nil, line: nil) }
+    package func returned(to queue: String) -> BrokerMessage { copy(to: queue, token: nil, line: nil) }
 
     /// The copy that goes to the turn queue with a reserved slot.
-    package func called(_ line: FlowLine, of queue: String, token: String) -> AMQPMessage {
+    package func called(_ line: FlowLine, of queue: String, token: String) -> BrokerMessage {
         copy(to: Self.turns(of: queue), token: token, line: line)
     }
 
-    private func copy(to queue: String, token: String?, line: FlowLine?) -> AMQPMessage {
+    private func copy(to queue: String, token: String?, line: FlowLine?) -> BrokerMessage {
         var properties = properties
         properties?.headers?[Self.turnHeader] = token.map { .string($0) }
         properties?.headers?[Self.lineHeader] = line.map { .string($0.text) }
@@ -65,6 +64,6 @@ package struct ParkedMessage {
             properties?.headers = headers
         }
         let encoded = try? properties?.forTheSameQueue.encoded()
-        return AMQPMessage(exchange: "", routingKey: queue, properties: encoded ?? bytes, body: body)
+        return BrokerMessage(exchange: "", routingKey: queue, properties: encoded ?? bytes, body: body)
     }
 }

@@ -1,30 +1,23 @@
 import CeleryProtocol
-import ChardAMQP
 import Synchronization
 
 /// Where messages wait that may not begin yet, for others and not for a time: queues of the broker, `chard.waiting.<queue>.<n>`, one
 /// for each line as long as there are few. Whoever has a slot for the next of a line moves it to `chard.turn.<queue>`, which all
 /// workers of the queue consume beside it, so that it need not stand behind the backlog a second time.
-package final class WaitingRooms: HoldingQueues {
+package final class WaitingRooms: Sendable {
     private static let perStep = 200
 
     private let celery: Celery
-    private let moverBox = Mutex<AMQPPublisher?>(nil)
+    private let moverBox = Mutex<(any BrokerClient)?>(nil)
     /// Rooms that were there.
     private let known = Mutex<Set<String>>([])
 
-    init(_ celery: Celery) { self.celery = celery }
-
-    /// As safe as the queue itself.
-    package static func arguments(_ queue: QueueSettings) -> [String: AMQPArgument] {
-        if queue.kind == .quorum || queue.replication == .mirrored { return ["x-queue-type": .string("quorum")] }
-        return queue.maxPriority.map { ["x-max-priority": .integer(Int32(clamping: $0))] } ?? [:]
-    }
+    package init(_ celery: Celery) { self.celery = celery }
 
     package func close() { moverBox.withLock { $0?.stop() } }
 
     /// Moving waits for the broker's answers, and results and retries must not wait for that.
-    private var mover: AMQPPublisher {
+    private var mover: any BrokerClient {
         moverBox.withLock { box in
             if let box { return box }
             let new = connection()
@@ -33,20 +26,15 @@ package final class WaitingRooms: HoldingQueues {
         }
     }
 
-    private func connection() -> AMQPPublisher {
-        let options = celery.configuration.amqpOptions(name: "chard waiting rooms")
-        return AMQPPublisher(urls: celery.configuration.broker.urls, options: options, logger: celery.logger)
-    }
+    private func connection() -> any BrokerClient { celery.broker.client(name: "chard waiting rooms", logger: celery.logger) }
 
-    package func put(_ all: [(AMQPMessage, QueueSettings)]) async throws -> [(index: Int, error: AMQPError)] {
+    /// Publishes copies of messages to the holding queues that their routing keys name, and returns those that failed.
+    package func put(_ all: [(BrokerMessage, QueueSettings)]) async throws -> PublishConfirms.Failures {
         let messages = all.map(\.0)
         for (message, queue) in all {
             let name = message.routingKey
             guard !known.withLock({ $0.contains(name) }) else { continue }
-            let arguments = Self.arguments(queue)
-            try await celery.publisher.perform { (connection, channel) throws(AMQPError) in
-                _ = try connection.ensureQueue(name, arguments: arguments, channel: channel)
-            }
+            try await celery.publisher.perform { (queues) throws(BrokerError) in try queues.declare(name, like: queue) }
             known.withLock { _ = $0.insert(name) }
         }
         let failures = await celery.publisher.failures(
@@ -58,63 +46,53 @@ package final class WaitingRooms: HoldingQueues {
         return failures
     }
 
+    /// Moves the first message of a line to the turn queue, and returns whether there was one. Messages of other lines
+    /// before it go back to their queue.
     package func call(
         _ line: FlowLine,
         from room: Int,
         of queue: QueueSettings,
         token: String
-    ) async throws(AMQPError) -> Bool {
-        let (source, arguments) = (ParkedMessage.room(room, of: queue.name), Self.arguments(queue))
-        return try await mover.perform { (connection, channel) throws(AMQPError) in
-            try connection.selectConfirms(channel: channel)
-            var published: UInt64 = 0
-            func publish(_ message: AMQPMessage) throws(AMQPError) -> Bool {
-                defer { published += 1 }
-                return try connection.publish([message], after: published, timeout: .seconds(10), channel: channel)
-                    .isEmpty
-            }
-            while let batch = try connection.get(source, channel: channel)?.batch {
+    ) async throws(BrokerError) -> Bool {
+        let source = ParkedMessage.room(room, of: queue.name)
+        return try await mover.perform { (queues) throws(BrokerError) in
+            while let batch = try queues.take(from: source) {
                 let message = ParkedMessage(batch)
                 let isIts = message.belongs(to: line)
                 let copy = isIts ? message.called(line, of: queue.name, token: token) : message.returned(to: queue.name)
-                if try !publish(copy) {
-                    // Another channel: confirms are counted on this one.
-                    try connection.openChannel(channel + 1)
-                    defer { connection.closeChannel(channel + 1) }
-                    try connection.ensureQueue(copy.routingKey, arguments: arguments, channel: channel + 1)
-                    guard try publish(copy) else {
-                        throw AMQPError(
-                            .unroutable,
-                            attempt: "requeuing a parked task",
-                            reason: "queue \(copy.routingKey) is missing"
-                        )
+                if try !queues.publish([copy], timeout: .seconds(10)).isEmpty {
+                    try queues.declare(copy.routingKey, like: queue)
+                    guard try queues.publish([copy], timeout: .seconds(10)).isEmpty else {
+                        let reason = "queue \(copy.routingKey) is missing"
+                        throw BrokerError(kind: .unroutable, attempt: "requeuing a parked task", reason: reason)
                     }
                 }
-                connection.acknowledge(batch.deliveries[0].deliveryTag, multiple: false, channel: channel)
-                try connection.flushAcknowledgements()
+                try queues.acknowledge([batch.deliveries[0].deliveryTag])
                 if isIts { return true }
             }
             return false
         }
     }
 
-    package func empty(_ room: Int, of queue: String) async throws(AMQPError) -> Int {
+    /// Moves some messages back to their queue, in order, and returns how many.
+    package func empty(_ room: Int, of queue: String) async throws(BrokerError) -> Int {
         try await step(ParkedMessage.room(room, of: queue), to: queue) { _ in false }.taken
     }
 
+    /// Deletes the messages of a holding queue or a turn queue.
+    ///
+    /// - Parameter line: Deletes only the messages of this line, and moves the others back to `queue`.
+    /// - Returns: The number of deleted messages, and the slots that were reserved for them.
     package func discard(
         from source: String,
         of queue: String,
         only line: FlowLine?
-    ) async throws(AMQPError) -> (count: Int, turns: [ParkedMessage.Turn]) {
+    ) async throws(BrokerError) -> (count: Int, turns: [ParkedMessage.Turn]) {
         var (count, turns) = (0, [ParkedMessage.Turn]())
-        do throws(AMQPError) {
+        do throws(BrokerError) {
             // Only the messages of a turn queue have slots, and have to be read.
             if line == nil, source != ParkedMessage.turns(of: queue) {
-                count = try await mover.perform { (connection, channel) throws(AMQPError) in
-                    try connection.purgeQueue(source, channel: channel)
-                }
-                return (count, [])
+                return (try await mover.purge(source) ?? 0, [])
             }
             while true {
                 let step = try await step(source, to: queue) { line.map($0.belongs) ?? true }
@@ -122,7 +100,7 @@ package final class WaitingRooms: HoldingQueues {
                 turns += step.turns
                 if step.taken < Self.perStep { break }
             }
-        } catch  where error.code == .channelClosed(404) {}
+        } catch  where error.kind == .notFound {}
         return (count, turns)
     }
 
@@ -131,71 +109,53 @@ package final class WaitingRooms: HoldingQueues {
         _ source: String,
         to queue: String,
         deleting isDeleted: @escaping @Sendable (ParkedMessage) -> Bool
-    ) async throws(AMQPError) -> (taken: Int, deleted: Int, turns: [ParkedMessage.Turn]) {
-        try await mover.perform { (connection, channel) throws(AMQPError) in
-            try connection.selectConfirms(channel: channel)
-            var (kept, turns) = ([AMQPMessage](), [ParkedMessage.Turn]())
-            var (taken, last): (Int, UInt64) = (0, 0)
-            while taken < Self.perStep, let batch = try connection.get(source, channel: channel)?.batch {
+    ) async throws(BrokerError) -> (taken: Int, deleted: Int, turns: [ParkedMessage.Turn]) {
+        try await mover.perform { (queues) throws(BrokerError) in
+            var (kept, turns, tags) = ([BrokerMessage](), [ParkedMessage.Turn](), [UInt64]())
+            while tags.count < Self.perStep, let batch = try queues.take(from: source) {
                 let message = ParkedMessage(batch)
                 if !isDeleted(message) {
                     kept.append(message.returned(to: queue))
                 } else if let turn = message.turn {
                     turns.append(turn)
                 }
-                (taken, last) = (taken + 1, batch.deliveries[0].deliveryTag)
+                tags.append(batch.deliveries[0].deliveryTag)
             }
-            guard taken > 0 else { return (0, 0, []) }
-            if !kept.isEmpty, try !connection.publish(kept, after: 0, timeout: .seconds(15), channel: channel).isEmpty {
-                throw AMQPError(
-                    .unroutable,
-                    attempt: "emptying \(source)",
-                    reason: "queue \(queue) is missing; declare it again"
-                )
+            guard try queues.publish(kept, timeout: .seconds(15)).isEmpty else {
+                let reason = "queue \(queue) is missing; declare it again"
+                throw BrokerError(kind: .unroutable, attempt: "emptying \(source)", reason: reason)
             }
-            connection.acknowledge(last, multiple: true, channel: channel)
-            try connection.flushAcknowledgements()
-            return (taken, taken - kept.count, turns)
+            try queues.acknowledge(tags)
+            return (tags.count, tags.count - kept.count, turns)
         }
     }
 
-    package func isConsumed(_ queue: String) async throws(AMQPError) -> Bool {
-        do throws(AMQPError) {
-            return try await mover.perform { (connection, channel) throws(AMQPError) in
-                try connection.declareQueue(ParkedMessage.turns(of: queue), passive: true, channel: channel).consumers
-                    > 0
-            }
-        } catch  where error.code == .channelClosed(404) {
-            return false
-        }
+    /// Whether any worker consumes the turn queue.
+    package func isConsumed(_ queue: String) async throws(BrokerError) -> Bool {
+        try await mover.status(of: ParkedMessage.turns(of: queue))?.consumers ?? 0 > 0
     }
 
-    /// How many rooms of a queue there are, and in which of them something lies.
-    package func survey(_ queue: String) async throws(AMQPError) -> (count: Int, filled: [Int]) {
+    /// How many holding queues a queue has, and which of them have messages.
+    package func survey(_ queue: String) async throws(BrokerError) -> (count: Int, filled: [Int]) {
         // Few workers ever move anything, and need no connection for it.
-        let asker = connection()
-        defer { asker.stop() }
-        return try await asker.perform { (connection, channel) throws(AMQPError) in
-            var (number, filled) = (0, [Int]())
-            while number < HoldLimits.rooms {
-                do throws(AMQPError) {
-                    let name = ParkedMessage.room(number, of: queue)
-                    if try connection.declareQueue(name, passive: true, channel: channel).messages > 0 {
-                        filled.append(number)
-                    }
-                } catch  where error.code == .channelClosed(404) {
-                    try connection.openChannel(channel)
-                    break
+        let client = connection()
+        defer { client.stop() }
+        return try await client.perform { (queues) throws(BrokerError) in
+            var filled: [Int] = []
+            for number in 0..<HoldLimits.rooms {
+                do throws(BrokerError) {
+                    if try queues.status(of: ParkedMessage.room(number, of: queue)).messages > 0 { filled.append(number) }
+                } catch  where error.kind == .notFound {
+                    return (number, filled)
                 }
-                number += 1
             }
-            return (number, filled)
+            return (HoldLimits.rooms, filled)
         }
     }
 }
 
 extension ParkedMessage {
-    fileprivate init(_ batch: AMQPDeliveryBatch) {
+    fileprivate init(_ batch: DeliveryBatch) {
         let delivery = batch.deliveries[0]
         self.init(
             properties: Array(batch.bytes[delivery.properties]),

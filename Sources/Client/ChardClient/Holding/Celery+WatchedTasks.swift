@@ -1,5 +1,4 @@
 package import CeleryProtocol
-import ChardAMQP
 import ChardRedis
 
 /// A place where a task can be that neither its queue nor a worker shows.
@@ -41,15 +40,8 @@ extension Celery {
     }
 
     /// Ready messages and consumers; nil if the queue does not exist.
-    package func occupancy(of queue: String) async throws -> (messages: Int, consumers: Int)? {
-        do throws(AMQPError) {
-            return try await publisher.perform(timeout: .seconds(5)) { (connection, channel) throws(AMQPError) in
-                let status = try connection.declareQueue(queue, passive: true, channel: channel)
-                return (status.messages, status.consumers)
-            }
-        } catch  where error.code == .channelClosed(404) {
-            return nil
-        }
+    package func occupancy(of queue: String) async throws -> QueueStatus? {
+        try await publisher.status(of: queue, timeout: .seconds(5))
     }
 
     private static func placeKey(_ id: String, _ results: RedisResults) -> String {

@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import ChardCrypto
 import ChardIO
 
@@ -31,14 +30,14 @@ package struct RPCResults: ResultBackend {
         properties.priority = 0
         properties.correlationID = message.correlationID.flatMap { $0.isEmpty ? nil : $0 } ?? message.id
         properties.headers = [:]
-        let reply = AMQPMessage(
+        let reply = BrokerMessage(
             exchange: "",
             routingKey: queue,
             mandatory: false,
             properties: try properties.encoded(),
             body: body
         )
-        try await celery.publisher.publish(reply, timeout: celery.configuration.broker.publishTimeout)
+        try await celery.publisher.publish([reply], timeout: celery.configuration.broker.publishTimeout)
     }
 
     package func ensureChordsAllowed() throws(ExceptionRecord) {

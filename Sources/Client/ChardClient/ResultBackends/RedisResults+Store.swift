@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import ChardRedis
 
 extension RedisResults: ResultStore {

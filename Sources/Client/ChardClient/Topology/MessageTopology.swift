@@ -1,5 +1,4 @@
 package import CeleryProtocol
-import ChardAMQP
 import OrderedCollections
 
 /// The queues and exchanges that a message needs. Those that exist are used as they are.
@@ -9,24 +8,20 @@ package enum MessageTopology: Sendable, Hashable {
     /// The declarations of a Python app, from an `RecordedMessage`.
     case app(exchanges: [CeleryValue], queues: [CeleryValue])
 
-    package func declare(with celery: Celery) async throws(AMQPError) {
+    package func declare(with celery: Celery) async throws(BrokerError) {
         switch self {
         case .configured(let queue):
             try await celery.declare(queue)
         case .app(let exchanges, let queues):
             let (exchanges, queues) = (exchanges.map(Self.exchange), queues.map(Self.queue))
-            try await celery.publisher.perform { (connection, channel) throws(AMQPError) in
-                for exchange in exchanges {
-                    try connection.ensureExchange(
-                        exchange.exchange,
-                        type: exchange.type,
-                        durable: exchange.isDurable,
-                        autoDelete: exchange.isAutoDeleted,
-                        arguments: exchange.exchangeArguments,
-                        channel: channel
-                    )
+            try await celery.publisher.perform { (broker) throws(BrokerError) in
+                for binding in exchanges {
+                    var exchange = Exchange(binding.exchange, type: binding.type, isDurable: binding.isDurable)
+                    (exchange.isAutoDeleted, exchange.arguments) = (binding.isAutoDeleted, binding.exchangeArguments)
+                    exchange.acceptsExisting = true
+                    try broker.declare(exchange)
                 }
-                for queue in queues { try connection.declare(queue, channel: channel) }
+                for queue in queues { try broker.declare(queue) }
             }
         }
     }
@@ -56,9 +51,9 @@ package enum MessageTopology: Sendable, Hashable {
         )
     }
 
-    private static func arguments(_ table: CeleryValue?) -> [String: AMQPArgument] {
-        var arguments: [String: AMQPArgument] = [:]
-        for (name, value) in table?.mapValue ?? [:] { arguments[name] = AMQPArgument(value) }
+    private static func arguments(_ table: CeleryValue?) -> [String: QueueArgument] {
+        var arguments: [String: QueueArgument] = [:]
+        for (name, value) in table?.mapValue ?? [:] { arguments[name] = QueueArgument(value) }
         return arguments
     }
 }

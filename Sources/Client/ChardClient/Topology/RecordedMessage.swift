@@ -1,11 +1,10 @@
 package import CeleryProtocol
-import ChardAMQP
 import ChardIO
 import Foundation
 
 /// A message that a Python app has already routed and serialized. `chard_worker/outbox/rows.py` writes it.
 package struct RecordedMessage: Sendable {
-    package let message: AMQPMessage
+    package let message: BrokerMessage
     package let topology: MessageTopology
 
     /// Signs and encrypts it as the settings say. Nil if the fields are not such a message.
@@ -20,7 +19,7 @@ package struct RecordedMessage: Sendable {
             decoded.expiration = "\(ttl.nanoseconds / 1_000_000)"
             properties = try decoded.encoded()
         }
-        let plain = AMQPMessage(
+        let plain = BrokerMessage(
             exchange: exchange,
             routingKey: key,
             mandatory: fields["mandatory"]?.boolValue ?? true,

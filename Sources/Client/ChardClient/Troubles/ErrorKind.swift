@@ -1,4 +1,3 @@
-import ChardAMQP
 import ChardRedis
 
 /// What is to be done about an error of a server. It is decided here, for all who meet one.
@@ -12,25 +11,25 @@ package enum ErrorKind: Sendable, Hashable {
 
     package init(_ error: any Error) {
         switch error {
-        case let error as AMQPError: self.init(error)
+        case let error as BrokerError: self.init(error)
         case let error as RedisError: self.init(error)
         case let error as any ErrorWithRemedy: self = error.remedy.map { .mending(remedy: $0) } ?? .passing
         default: self = .passing
         }
     }
 
-    private init(_ error: AMQPError) {
+    private init(_ error: BrokerError) {
         self =
-            switch error.code {
-            case .accessRefused: .mending(remedy: "check the user and the password in the broker's URL")
+            switch error.kind {
+            case .loginRefused: .mending(remedy: "check the user and the password in the broker's URL")
             // The error itself says what to do.
             case .blocked: .mending(remedy: "")
             case _ where !error.isRefusal: .passing
-            case .channelClosed(403):
+            case .denied:
                 .mending(remedy: "grant the broker user the missing permission, see `chard check`")
             // Only a message that names an exchange of its sender's choice misses one.
-            case .channelClosed(404) where error.reason.contains("no exchange"): .final
-            case .channelClosed(404), .unroutable:
+            case .notFound where error.isMissingExchange: .final
+            case .notFound, .unroutable:
                 .mending(remedy: "run `chard topology apply` to create missing queues and exchanges")
             default: .final
             }
@@ -53,7 +52,7 @@ package enum ErrorKind: Sendable, Hashable {
     }
 
     /// False for an error in the data, such as a result that cannot be decoded.
-    package static func isOfServer(_ error: any Error) -> Bool { error is AMQPError || error is RedisError }
+    package static func isOfServer(_ error: any Error) -> Bool { error is BrokerError || error is RedisError }
 
     package var isMending: Bool { if case .mending = self { true } else { false } }
 }

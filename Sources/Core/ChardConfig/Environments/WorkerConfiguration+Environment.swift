@@ -1,5 +1,3 @@
-import ChardAMQP
-
 extension WorkerConfiguration {
     /// Reads the same sources again with further overrides, for another environment than the one that they name.
     typealias Rereading =

@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 
 /// The frames between the worker and a Python child (`python/chard_worker/channel.py`).
 ///

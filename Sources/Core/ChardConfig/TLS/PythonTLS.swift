@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import ChardIO
 
 /// The `tls` blocks for a Python app's own connections. `python/chard_worker/tls.py` applies them.

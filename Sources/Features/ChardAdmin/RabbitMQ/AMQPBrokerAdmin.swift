@@ -1,4 +1,5 @@
 import ChardAMQP
+import ChardRabbitMQ
 import Logging
 
 /// The command line's way to the broker: each call runs on a channel of its own.
@@ -15,11 +16,7 @@ package final class AMQPBrokerAdmin: BrokerAdmin {
 
     /// Connects to the first URL that answers. Throws what the last one said.
     package static func connect(_ settings: BrokerSettings, name: String) async throws -> (AMQPBrokerAdmin, BrokerURL) {
-        var options = AMQPOptions()
-        options.heartbeat = settings.heartbeat
-        options.connectTimeout = settings.connectTimeout
-        options.connectionName = name
-        options.tls = settings.tls
+        let options = settings.amqpOptions(name: name)
         // What goes wrong is thrown; a log line beside it would say it twice.
         let silent = Logger(label: "chard.admin") { _ in SwiftLogNoOpLogHandler() }
         let calls = AMQPPublisher(urls: settings.urls, options: options, logger: silent)
@@ -40,7 +37,7 @@ package final class AMQPBrokerAdmin: BrokerAdmin {
         }
     }
 
-    package func declareQueue(_ name: String, arguments: [String: AMQPArgument]) async throws -> Bool {
+    package func declareQueue(_ name: String, arguments: [String: QueueArgument]) async throws -> Bool {
         try await calls.perform { (connection, channel) throws(AMQPError) in
             try connection.ensureQueue(name, arguments: arguments, channel: channel)
         }
@@ -63,18 +60,6 @@ package final class AMQPBrokerAdmin: BrokerAdmin {
             let answer = try connection.declareQueue(name, passive: true, channel: channel)
             return QueueStatus(messages: answer.messages, consumers: answer.consumers)
         }
-    }
-
-    package func purge(_ queue: String) async throws -> Int? {
-        try await unlessMissing { (connection, channel) throws(AMQPError) in
-            try connection.purgeQueue(queue, channel: channel)
-        }
-    }
-
-    package func delayedMessages() async throws -> Int {
-        var count = 0
-        for queue in DelayQueue.all { count += try await status(ofQueue: queue.name)?.messages ?? 0 }
-        return count
     }
 
     package func close() async { calls.stop() }

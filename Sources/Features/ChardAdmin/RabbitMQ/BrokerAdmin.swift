@@ -5,21 +5,5 @@ package protocol BrokerAdmin: TopologyBroker {
     /// What waits in the queue and who consumes it; nil when there is no such queue.
     func status(ofQueue name: String) async throws -> QueueStatus?
     func exchangeExists(_ name: String) async throws -> Bool
-    /// Drops the messages that wait in the queue, and says how many; nil when there is no such queue.
-    func purge(_ queue: String) async throws -> Int?
-    /// How many tasks of the virtual host wait for their time.
-    func delayedMessages() async throws -> Int
     func close() async
-}
-
-/// What a passive declaration tells about a queue.
-package struct QueueStatus: Sendable, Hashable {
-    /// Messages that wait, without those that consumers hold.
-    package var messages: Int
-    package var consumers: Int
-
-    package init(messages: Int, consumers: Int) {
-        self.messages = messages
-        self.consumers = consumers
-    }
 }

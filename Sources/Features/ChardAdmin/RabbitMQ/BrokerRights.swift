@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardAMQP
+import ChardRabbitMQ
 
 /// What a worker's user may not do at the broker and must, found out without changing anything there.
 ///
@@ -18,7 +19,7 @@ struct BrokerRights {
 
     /// Queues that a pattern of names covers need not all be asked for.
     private static let most = 50
-    private static let impossible = AMQPArgument.string("chard check")
+    private static let impossible = QueueArgument.string("chard check")
 
     static func trials(
         _ queues: [QueueSettings],
@@ -88,7 +89,7 @@ struct BrokerRights {
             // The broker rejects the expiration before it routes the message. A delay queue would keep it forever.
             var properties = BasicProperties()
             properties.expiration = "chard check"
-            let message = AMQPMessage(
+            let message = BrokerMessage(
                 exchange: exchange,
                 routingKey: "chard check",
                 properties: (try? properties.encoded()) ?? [0, 0],

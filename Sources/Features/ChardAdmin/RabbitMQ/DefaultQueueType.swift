@@ -1,4 +1,5 @@
 import ChardHTTP
+import ChardRabbitMQManagement
 
 /// The type that RabbitMQ gives to queues that are declared without one. With `quorum`, what plain clients declare is
 /// replicated, and none of them has to change.

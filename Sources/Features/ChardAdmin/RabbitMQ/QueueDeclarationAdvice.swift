@@ -1,4 +1,5 @@
 import ChardHTTP
+import ChardRabbitMQManagement
 
 /// What Celery clients must set so that their declaration of a queue matches the queue that is there.
 ///

@@ -1,4 +1,6 @@
 import ChardHTTP
+import ChardRabbitMQ
+import ChardRabbitMQManagement
 
 /// Finds delayed tasks that are due, but that RabbitMQ does not pass on from their delay queue.
 ///

@@ -1,5 +1,6 @@
 import ChardAMQP
 import ChardHTTP
+import ChardRabbitMQManagement
 
 /// What a topology needs of an AMQP connection.
 ///
@@ -9,7 +10,7 @@ package protocol TopologyBroker: Sendable {
     /// Makes sure that the durable exchange is there; true if it was not.
     func declareExchange(_ name: String, type: String) async throws -> Bool
     /// Makes sure that the durable queue is there; true if it was not.
-    func declareQueue(_ name: String, arguments: [String: AMQPArgument]) async throws -> Bool
+    func declareQueue(_ name: String, arguments: [String: QueueArgument]) async throws -> Bool
     /// Binds, which changes nothing when the binding exists.
     func bind(queue: String, exchange: String, routingKey: String) async throws
 }

@@ -1,5 +1,6 @@
 import ChardAMQP
 import ChardHTTP
+import ChardRabbitMQManagement
 
 /// What differs between a plan and a broker. It only tells; nothing is deleted or changed by it.
 package struct TopologyDiff: Sendable, Hashable {
@@ -166,7 +167,7 @@ package struct TopologyDiff: Sendable, Hashable {
 }
 
 extension JSONValue {
-    package init(_ argument: AMQPArgument) {
+    package init(_ argument: QueueArgument) {
         switch argument {
         case .string(let value): self = .string(value)
         case .integer(let value): self = .integer(Int(value))

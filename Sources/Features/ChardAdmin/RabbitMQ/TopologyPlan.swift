@@ -1,5 +1,7 @@
 import ChardAMQP
 import ChardHTTP
+import ChardRabbitMQ
+import ChardRabbitMQManagement
 
 /// What the queues of a catalogue need on the broker: a pure value, in the order in which it is to be declared.
 ///
@@ -15,7 +17,7 @@ package struct TopologyPlan: Sendable, Hashable {
 
     package struct Queue: Sendable, Hashable {
         package var name: String
-        package var arguments: [String: AMQPArgument] = [:]
+        package var arguments: [String: QueueArgument] = [:]
         /// The queue whose dead letters it takes.
         package var deadLettersOf: String?
     }

@@ -1,4 +1,5 @@
 import ChardHTTP
+import ChardRabbitMQManagement
 
 /// What a broker has, as its management API tells.
 package struct TopologyState: Sendable, Hashable {

@@ -1,5 +1,6 @@
 import ChardHTTP
 import ChardMonitorModel
+import ChardRabbitMQManagement
 
 /// The broker, or its management API if one is configured, does not respond.
 package enum BrokerSilentRule: AlertRule {

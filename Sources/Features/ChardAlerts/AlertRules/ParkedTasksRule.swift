@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardAdmin
 import ChardMonitorModel
 
 /// A backlog behind a concurrency limit. The depth of the queue does not show it.

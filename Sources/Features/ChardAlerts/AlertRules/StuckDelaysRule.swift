@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardAdmin
 import ChardMonitorModel
 
 /// Delayed tasks that are due, but that the broker does not pass on to their queue.

@@ -1,6 +1,8 @@
 import CeleryWorker
-import ChardAMQP
+import ChardAdmin
 import ChardHTTP
+import ChardRabbitMQ
+import ChardRabbitMQManagement
 
 /// What the broker says of itself, at a moment.
 package struct BrokerPicture: Sendable {
@@ -168,8 +170,8 @@ extension QueuePicture {
     }
 
     /// What AMQP tells, and of what was known before only the settings: they do not change while a queue lives.
-    package init(_ status: AMQPQueueStatus, known: QueuePicture?) {
-        name = status.name
+    package init(_ name: String, _ status: QueueStatus, known: QueuePicture?) {
+        self.name = name
         type = known?.type ?? "classic"
         ready = status.messages
         consumers = status.consumers

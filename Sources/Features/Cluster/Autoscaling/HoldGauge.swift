@@ -1,5 +1,4 @@
 import CeleryWorker
-import ChardHTTP
 
 /// Excludes the tasks that more replicas cannot help with: those of a paused queue, and parked ones.
 enum HoldGauge {
@@ -8,11 +7,11 @@ enum HoldGauge {
     ///   - paused: The queues that are paused as a whole.
     static func add(
         _ names: [String],
-        of all: [String: RabbitMQManagement.Queue],
+        of all: [String: QueueMetrics],
         paused: Set<String>,
         to sample: inout ServiceSample
     ) {
-        func ready(_ name: String) -> Double { Double(all[name]?.messagesReady ?? 0) }
+        func ready(_ name: String) -> Double { Double(all[name]?.ready ?? 0) }
         var (stopped, parked) = (0.0, 0.0)
         for name in names {
             let rooms = (0..<HoldLimits.rooms).lazy.map { ParkedMessage.room($0, of: name) }.prefix { all[$0] != nil }

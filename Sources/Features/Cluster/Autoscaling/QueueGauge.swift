@@ -1,6 +1,6 @@
-import ChardHTTP
+import ChardBroker
 
-/// What the broker says of queues (RabbitMQ's management API).
+/// What the broker says of queues.
 struct QueueGauge: Sendable {
     /// Since when a queue holds messages and none is finished.
     private var stuckSince: [String: Double] = [:]
@@ -15,7 +15,7 @@ struct QueueGauge: Sendable {
     ///   - time: Seconds since 1970.
     mutating func add(
         _ names: [String],
-        of all: [String: RabbitMQManagement.Queue],
+        of all: [String: QueueMetrics],
         to sample: inout ServiceSample,
         now: Double,
         time: Double
@@ -23,40 +23,38 @@ struct QueueGauge: Sendable {
         let queues = names.compactMap { all[$0] }
         for name in names where all[name] == nil { sample.missing.append("the broker has no queue \(name)") }
         guard queues.count == names.count else { return }
-        let waiting = queues.compactMap(\.messagesReady)
+        let waiting = queues.compactMap(\.ready)
         guard waiting.count == names.count else {
             sample.missing.append("the broker has not reported message counts yet")
             return
         }
         sample.queueLength = Double(waiting.reduce(0, +))
         sample.consumers = queues.reduce(0) { $0 + ($1.consumers ?? 0) }
-        // A queue that was never used has no statistics.
-        let rates = queues.map { $0.rates ?? ($0.messages == 0 ? .zero : nil) }
-        guard rates.allSatisfy({ $0 != nil }) else {
+        guard queues.allSatisfy({ $0.arrivalRate != nil && $0.finishRate != nil }) else {
             sample.missing.append("the broker does not collect message rates")
             return
         }
-        sample.arrivalRate = rates.reduce(0) { $0 + ($1?.published ?? 0) }
-        sample.finishRate = rates.reduce(0) { $0 + ($1?.acknowledged ?? 0) }
-        let ages = zip(queues, rates).map { age(of: $0, finished: $1?.acknowledged ?? 0, now: now, time: time) }
+        sample.arrivalRate = queues.reduce(0) { $0 + ($1.arrivalRate ?? 0) }
+        sample.finishRate = queues.reduce(0) { $0 + ($1.finishRate ?? 0) }
+        let ages = queues.map { age(of: $0, finished: $0.finishRate ?? 0, now: now, time: time) }
         sample.oldestMessage = ages.max() ?? 0
     }
 
     /// Of the message at the queue's head, where its sender wrote the time. Celery writes none: then it is how long those
     /// that wait now take to be finished, and no longer than it is since none waited.
     private mutating func age(
-        of queue: RabbitMQManagement.Queue,
+        of queue: QueueMetrics,
         finished: Double,
         now: Double,
         time: Double
     ) -> Double {
-        let waiting = Double(queue.messagesReady ?? 0)
+        let waiting = Double(queue.ready ?? 0)
         if waiting == 0 || finished > 0 { stuckSince[queue.name] = nil }
         guard waiting > 0 else {
             lastEmpty[queue.name] = now
             return 0
         }
-        if let written = queue.headMessageTimestamp { return max(0, time - Double(written)) }
+        if let written = queue.oldestMessage { return max(0, time - written) }
         guard finished <= 0 else { return min(waiting / finished, lastEmpty[queue.name].map { now - $0 } ?? .infinity) }
         let since = stuckSince[queue.name] ?? now
         stuckSince[queue.name] = since

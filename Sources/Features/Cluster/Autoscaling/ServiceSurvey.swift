@@ -1,6 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
-import ChardAMQP
+import ChardAdmin
 import ChardHTTP
 import ChardIO
 import ChardKubernetes
@@ -18,8 +18,7 @@ struct ServiceSurvey: Sendable {
     private let celery: Celery
     private let settings: AutoscaleSettings
     private let platform: any ScalingPlatform
-    private let management: RabbitMQManagement?
-    private let virtualHost: String
+    private let inspector: (any QueueInspector)?
     private var workers = WorkerGauge()
     private var queues = QueueGauge()
     /// The queues that are paused as a whole; the last known ones while Redis is unavailable.
@@ -29,17 +28,13 @@ struct ServiceSurvey: Sendable {
         self.celery = celery
         self.settings = settings
         self.platform = platform
-        let configuration = celery.configuration
-        management = configuration.management.url.map {
-            RabbitMQManagement(url: $0, timeout: min(configuration.management.timeout, .seconds(5)))
-        }
-        virtualHost = configuration.broker.urls.first?.virtualHost ?? "/"
+        inspector = celery.configuration.makeQueueInspector()
     }
 
     /// Asks all at once. What fails is missing in the samples, and said in the result.
     mutating func look() async -> Result {
         async let workloads = Self.attempt { [platform, settings] in try await platform.workloads(named: settings.services.map(\.name)) }
-        async let broker = Self.attempt { [management, virtualHost] in try await Self.ask(management, virtualHost) }
+        async let broker = Self.attempt { [inspector] in try await Self.ask(inspector) }
         async let fleet = Self.attempt { [celery] in try await WorkerGauge.ask(celery) }
         async let pauses = try? withTimeout(.seconds(2), "reading pauses") { [celery] in
             try await FlowControl(celery).pauses()
@@ -59,7 +54,7 @@ struct ServiceSurvey: Sendable {
                 let flowing = service.queues.filter { !paused.contains($0) }
                 self.queues.add(flowing, of: all, to: &sample, now: now, time: WallClock.seconds)
                 HoldGauge.add(service.queues, of: all, paused: paused, to: &sample)
-                sample.held = service.queues.reduce(0) { $0 + Double(all[$1]?.messagesUnacknowledged ?? 0) }
+                sample.held = service.queues.reduce(0) { $0 + Double(all[$1]?.unacknowledged ?? 0) }
             } else {
                 sample.missing.append(queues.problem ?? "management.url is not set")
             }
@@ -99,12 +94,8 @@ struct ServiceSurvey: Sendable {
 
     // MARK: Asking
 
-    private static func ask(
-        _ management: RabbitMQManagement?,
-        _ virtualHost: String
-    ) async throws -> [String: RabbitMQManagement.Queue]? {
-        guard let management else { return nil }
-        let queues = try await management.queues(virtualHost: virtualHost)
+    private static func ask(_ inspector: (any QueueInspector)?) async throws -> [String: QueueMetrics]? {
+        guard let queues = try await inspector?.metrics() else { return nil }
         return Dictionary(queues.map { ($0.name, $0) }, uniquingKeysWith: { $1 })
     }
 

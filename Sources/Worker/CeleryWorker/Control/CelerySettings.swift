@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import OrderedCollections
 
 /// A worker's configuration under the names of Celery's settings (`celery/app/defaults.py`).

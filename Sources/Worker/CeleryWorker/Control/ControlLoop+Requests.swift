@@ -1,15 +1,14 @@
 import CeleryProtocol
-import ChardAMQP
 import Logging
 import OrderedCollections
 
 /// Requests and their answers (`celery/worker/pidbox.py`, `kombu/pidbox.py`).
 extension ControlLoop {
     func receivedRequest(
-        _ delivery: AMQPDelivery,
+        _ delivery: BrokerDelivery,
         _ bytes: [UInt8],
-        on connection: AMQPConnection
-    ) throws(AMQPError) {
+        on connection: any BrokerConnection
+    ) throws(BrokerError) {
         // Clients as a rule have no clock to adjust to.
         core.control.clock.forward()
         let (message, isSigned): (RawMessage, Bool)
@@ -54,14 +53,14 @@ extension ControlLoop {
         _ reply: ControlReply,
         to target: ControlRequest.ReplyTo,
         isSigned: Bool,
-        on connection: AMQPConnection
-    ) throws(AMQPError) {
+        on connection: any BrokerConnection
+    ) throws(BrokerError) {
         guard channels.isOpen(.replies), !isBlocked else {
             return core.logger.warning("remote control: dropped a reply because the broker is not accepting messages")
         }
-        do throws(AMQPError) {
+        do throws(BrokerError) {
             try declareReplies(target.exchange, connection)
-            let message = AMQPMessage(
+            let message = BrokerMessage(
                 exchange: target.exchange,
                 routingKey: target.routingKey,
                 mandatory: false,
@@ -72,14 +71,14 @@ extension ControlLoop {
         } catch {
             if error.endsConnection { throw error }
             core.logger.error("remote control: replying to exchange '\(target.exchange)': \(error)")
-            if case .channelClosed = error.code { try open(.replies, on: connection) }
+            if error.closesChannel { try open(.replies, on: connection) }
         }
     }
 
-    private func declareReplies(_ exchange: String, _ connection: AMQPConnection) throws(AMQPError) {
+    private func declareReplies(_ exchange: String, _ connection: any BrokerConnection) throws(BrokerError) {
         // The default exchange is always there and must not be declared.
         guard !exchange.isEmpty, !declared.contains(exchange) else { return }
-        try connection.declareExchange(exchange, type: "direct", durable: false, channel: Part.replies.rawValue)
+        try connection.declare(Exchange(exchange, type: "direct", isDurable: false), channel: Part.replies.rawValue)
         if declared.count > 100 { declared = [] }
         declared.insert(exchange)
     }

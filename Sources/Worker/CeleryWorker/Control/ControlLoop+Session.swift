@@ -1,11 +1,10 @@
 import CeleryProtocol
-import ChardAMQP
 import ChardIO
 import Logging
 import Synchronization
 
-extension ControlLoop: AMQPSessionDelegate {
-    func sessionDidConnect(_ connection: AMQPConnection) throws(AMQPError) {
+extension ControlLoop: BrokerSessionDelegate {
+    func sessionDidConnect(_ connection: any BrokerConnection) throws(BrokerError) {
         reset()
         let settings = core.configuration.worker
         try open(.events, on: connection)
@@ -15,7 +14,7 @@ extension ControlLoop: AMQPSessionDelegate {
         if settings.mingle, settings.remoteControl { try open(.mingle, on: connection) }
     }
 
-    func session(_ connection: AMQPConnection, received batch: AMQPDeliveryBatch) throws(AMQPError) {
+    func session(_ connection: any BrokerConnection, received batch: DeliveryBatch) throws(BrokerError) {
         for delivery in batch.deliveries {
             switch Part(rawValue: delivery.channel) {
             case .inbox: try receivedRequest(delivery, batch.bytes, on: connection)
@@ -26,9 +25,9 @@ extension ControlLoop: AMQPSessionDelegate {
         }
     }
 
-    func session(_ connection: AMQPConnection, received event: AMQPEvent) throws(AMQPError) {
+    func session(_ connection: any BrokerConnection, received event: BrokerEvent) throws(BrokerError) {
         switch event {
-        case .consumerCancelled(let channel, _):
+        case .consumerCancelled(let channel):
             guard let part = Part(rawValue: channel), channels.isOpen(part) else { return }
             connection.closeChannel(channel)
             lost(part, "the broker cancelled its consumer")
@@ -37,20 +36,20 @@ extension ControlLoop: AMQPSessionDelegate {
             lost(part, "\(error)")
         case .blocked: isBlocked = true
         case .unblocked: isBlocked = false
-        case .confirmed, .nacked, .returned, .pong: break
+        case .confirmed, .pong: break
         }
     }
 
-    func sessionDidLose(_ error: AMQPError) { reset() }
+    func sessionDidLose(_ error: BrokerError) { reset() }
 
-    func sessionCannotConnect(_ error: AMQPError) { core.control.inbox.store(.away, ordering: .releasing) }
+    func sessionCannotConnect(_ error: BrokerError) { core.control.inbox.store(.away, ordering: .releasing) }
 
     // MARK: Channels
 
     /// Opens the channel of a part with all that belongs to it; an error that leaves the connection whole is told once,
     /// and the part is tried again later.
-    func open(_ part: Part, on connection: AMQPConnection) throws(AMQPError) {
-        do throws(AMQPError) {
+    func open(_ part: Part, on connection: any BrokerConnection) throws(BrokerError) {
+        do throws(BrokerError) {
             try connection.openChannel(part.rawValue)
             switch part {
             case .inbox: try openInbox(connection)
@@ -66,7 +65,7 @@ extension ControlLoop: AMQPSessionDelegate {
             }
         } catch {
             if error.endsConnection { throw error }
-            if part == .inbox { core.control.inbox.store(error.isLocked ? .taken : .away, ordering: .releasing) }
+            if part == .inbox { core.control.inbox.store(error.kind == .inUse ? .taken : .away, ordering: .releasing) }
             lost(part, advice(part, error))
         }
     }
@@ -79,8 +78,8 @@ extension ControlLoop: AMQPSessionDelegate {
         core.logger.error("remote control, \(part): \(reason)\(isTaken ? "" : "; trying again until it works")")
     }
 
-    private func advice(_ part: Part, _ error: AMQPError) -> String {
-        guard part == .inbox, error.isLocked else { return "\(error)" }
+    private func advice(_ part: Part, _ error: BrokerError) -> String {
+        guard part == .inbox, error.kind == .inUse else { return "\(error)" }
         return
             """
             a node named \(core.nodename) is already using this process mailbox. Shut down the other node, or give \
@@ -88,49 +87,18 @@ extension ControlLoop: AMQPSessionDelegate {
             """
     }
 
-    private func openInbox(_ connection: AMQPConnection) throws(AMQPError) {
+    private func openInbox(_ connection: any BrokerConnection) throws(BrokerError) {
         let channel = Part.inbox.rawValue
-        let queue = exchanges.mailbox(of: core.nodename)
-        try connection.declareExchange(
-            exchanges.requests,
-            type: "fanout",
-            durable: false,
-            channel: channel
-        )
-        _ = try connection.declareQueue(
-            queue,
-            durable: false,
-            exclusive: true,
-            autoDelete: true,
-            arguments: ["x-expires": .integer(10_000), "x-message-ttl": .integer(300_000)],
-            channel: channel
-        )
-        try connection.bindQueue(queue, exchange: exchanges.requests, routingKey: "", channel: channel)
-        try connection.consume(queue, consumerTag: "control", noAck: true, channel: channel)
+        try connection.declare(exchanges.requestExchange, channel: channel)
+        try connection.subscribe(exchanges.requests(for: core.nodename), channel: channel)
     }
 
-    private func openGossip(_ connection: AMQPConnection) throws(AMQPError) {
-        let channel = Part.gossip.rawValue
+    private func openGossip(_ connection: any BrokerConnection) throws(BrokerError) {
         try declareEvents(connection, .gossip)
-        let queue = "celeryev.\(TaskID.make())"
-        _ = try connection.declareQueue(
-            queue,
-            durable: false,
-            exclusive: true,
-            autoDelete: true,
-            arguments: ["x-expires": .integer(60_000), "x-message-ttl": .integer(2000)],
-            channel: channel
-        )
-        try gossip.bind(queue, on: connection)
-        try connection.consume(queue, consumerTag: "gossip", noAck: true, channel: channel)
+        try gossip.subscribe(on: connection)
     }
 
-    private func declareEvents(_ connection: AMQPConnection, _ part: Part) throws(AMQPError) {
-        try connection.declareExchange(exchanges.events, type: "topic", channel: part.rawValue)
+    private func declareEvents(_ connection: any BrokerConnection, _ part: Part) throws(BrokerError) {
+        try connection.declare(exchanges.eventExchange, channel: part.rawValue)
     }
-}
-
-extension AMQPError {
-    /// Whether a queue belongs to another connection.
-    fileprivate var isLocked: Bool { code == .channelClosed(405) }
 }

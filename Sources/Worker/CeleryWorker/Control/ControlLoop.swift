@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import ChardIO
 import Foundation
 import Logging
@@ -11,9 +10,9 @@ import Synchronization
 /// Each part has a channel of its own, so that an error of one closes no other; a part that cannot be had is tried again
 /// while the others go on. The order of a turn: answer requests, heartbeat, task events.
 final class ControlLoop: ReactorSource {
-    /// What has a channel of its own; the raw value is its number.
+    /// What has a channel of its own; the raw value is its number, from ``BrokerChannel/first``.
     enum Part: UInt16, CaseIterable {
-        case inbox = 1
+        case inbox = 10
         case events
         case replies
         case mingle
@@ -28,7 +27,7 @@ final class ControlLoop: ReactorSource {
     }
 
     let core: WorkerCore
-    let session: AMQPSession
+    let session: any BrokerSession
     let exchanges: ControlExchanges
     let gossip: Gossip
     let mingle: Mingle
@@ -46,7 +45,7 @@ final class ControlLoop: ReactorSource {
     private var nextDropReport = MonotonicTime(nanoseconds: 0)
     private var unreported = 0
 
-    init(core: WorkerCore, session: AMQPSession) {
+    init(core: WorkerCore, session: any BrokerSession) {
         self.core = core
         self.session = session
         exchanges = core.configuration.exchanges
@@ -64,7 +63,7 @@ final class ControlLoop: ReactorSource {
     func turn(now: MonotonicTime, ready: ReactorEvents) -> MonotonicTime {
         var deadline = session.turn(now: now, ready: ready)
         guard let connection = session.connection else { return deadline }
-        do throws(AMQPError) {
+        do throws(BrokerError) {
             // A broker that takes no messages reads nothing else either: nothing that it would answer can be asked.
             if !isBlocked {
                 for part in channels.due(now) { try open(part, on: connection) }
@@ -104,7 +103,7 @@ final class ControlLoop: ReactorSource {
         core.events.isPaced.store(true, ordering: .sequentiallyConsistent)
     }
 
-    private func carryOut(_ request: ControlPlane.Request, on connection: AMQPConnection) throws(AMQPError) {
+    private func carryOut(_ request: ControlPlane.Request, on connection: any BrokerConnection) throws(BrokerError) {
         switch request {
         case .event(let type, let fields): try publish(type, fields, on: connection)
         case .election(let id, let topic, let action):
@@ -125,7 +124,7 @@ final class ControlLoop: ReactorSource {
     // MARK: Heartbeats
 
     /// `worker-online` first, then a heartbeat every interval (`celery/worker/heartbeat.py`).
-    private func beat(_ now: MonotonicTime, _ connection: AMQPConnection) throws(AMQPError) -> MonotonicTime {
+    private func beat(_ now: MonotonicTime, _ connection: any BrokerConnection) throws(BrokerError) -> MonotonicTime {
         let settings = core.configuration.worker
         guard settings.heartbeat else { return .distantFuture }
         guard now >= nextBeat else { return nextBeat }
@@ -150,16 +149,16 @@ final class ControlLoop: ReactorSource {
     // MARK: Events
 
     /// Publishes a worker event at once.
-    func publish(_ type: String, _ fields: CeleryMap, on connection: AMQPConnection) throws(AMQPError) {
+    func publish(_ type: String, _ fields: CeleryMap, on connection: any BrokerConnection) throws(BrokerError) {
         var bytes: [UInt8] = []
         let now = WallClock.microseconds
         core.eventFormat.write(type, fields: fields, clock: core.control.clock.forward(), now: now, into: &bytes)
         try publish(EventSink.Batch(routingKey: EventMessage.routingKey(of: type), bytes: bytes), on: connection)
     }
 
-    private func publish(_ batch: EventSink.Batch, on connection: AMQPConnection) throws(AMQPError) {
+    private func publish(_ batch: EventSink.Batch, on connection: any BrokerConnection) throws(BrokerError) {
         guard channels.isOpen(.events), !isBlocked else { return }
-        var message = AMQPMessage(
+        var message = BrokerMessage(
             exchange: exchanges.events,
             routingKey: batch.routingKey,
             mandatory: false,
@@ -175,7 +174,7 @@ final class ControlLoop: ReactorSource {
     }
 
     /// Sends the task events that have piled up: at once when there are few, else at a pace.
-    private func sendEvents(_ now: MonotonicTime, _ connection: AMQPConnection) throws(AMQPError) -> MonotonicTime {
+    private func sendEvents(_ now: MonotonicTime, _ connection: any BrokerConnection) throws(BrokerError) -> MonotonicTime {
         guard channels.isOpen(.events), !isBlocked else {
             core.events.isPaced.store(true, ordering: .sequentiallyConsistent)
             return .distantFuture
@@ -191,14 +190,14 @@ final class ControlLoop: ReactorSource {
     }
 
     @discardableResult
-    private func flushEvents(on connection: AMQPConnection) throws(AMQPError) -> Int {
+    private func flushEvents(on connection: any BrokerConnection) throws(BrokerError) -> Int {
         var (batches, dropped) = core.events.take()
         unreported += dropped
         for index in batches.indices {
             // The list is closed in place, because appending to a copy of the batch would copy all its bytes.
             let isList = batches[index].routingKey == EventMessage.taskMultiKey
             if isList { batches[index].bytes.append(UInt8(ascii: "]")) }
-            do throws(AMQPError) {
+            do throws(BrokerError) {
                 try publish(batches[index], on: connection)
             } catch {
                 if isList { batches[index].bytes.removeLast() }

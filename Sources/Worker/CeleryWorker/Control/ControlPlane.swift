@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import ChardIO
 import OrderedCollections
 import Synchronization
@@ -47,12 +46,11 @@ final class ControlPlane: Sendable {
     func start(_ core: WorkerCore) {
         let configuration = core.configuration
         guard configuration.worker.needsControl else { return }
-        let options = configuration.amqpOptions(name: "\(core.nodename) control")
         // The consumer's connection to the same brokers tells of ups and downs.
         var quiet = core.logger
         quiet.logLevel = max(.error, quiet.logLevel)
-        let new = Reactor(name: "chard-control", waker: waker) { [quiet] _ in
-            let session = AMQPSession(urls: configuration.broker.urls, options: options, logger: quiet)
+        let new = Reactor(name: "chard-control", waker: waker) { [quiet] waker in
+            let session = core.celery.broker.session(name: "\(core.nodename) control", logger: quiet, waker: waker)
             return [ControlLoop(core: core, session: session)]
         }
         reactor.withLock { $0 = new }

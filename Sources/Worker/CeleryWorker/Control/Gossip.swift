@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import ChardIO
 import Logging
 import OrderedCollections
@@ -15,17 +14,16 @@ final class Gossip {
     private let core: WorkerCore
     private var elections = Elections()
     private var sampling = HeartbeatSampling(at: .now)
-    private var queue = ""
+    private var subscription: Subscription?
 
     init(_ core: WorkerCore) { self.core = core }
 
-    /// Binds the new queue of the gossip channel. Elections and shutdowns arrive even while heartbeats do not.
-    func bind(_ queue: String, on connection: AMQPConnection) throws(AMQPError) {
-        let exchange = core.configuration.exchanges.events
-        for key in ["worker.elect", "worker.offline", Self.allEvents] {
-            try connection.bindQueue(queue, exchange: exchange, routingKey: key, channel: Self.channel)
-        }
-        self.queue = queue
+    /// Subscribes on the new gossip channel. Elections and shutdowns arrive even while heartbeats do not.
+    func subscribe(on connection: any BrokerConnection) throws(BrokerError) {
+        let keys = ["worker.elect", "worker.offline", Self.allEvents]
+        let new = core.configuration.exchanges.events(matching: keys, tag: "gossip", messageTTL: .seconds(2))
+        try connection.subscribe(new, channel: Self.channel)
+        subscription = new
         sampling = HeartbeatSampling(at: .now)
         core.control.roster.resume(at: .now)
     }
@@ -34,11 +32,11 @@ final class Gossip {
     func begin(_ id: String) { elections.begin(id, at: .now) }
 
     func received(
-        _ delivery: AMQPDelivery,
+        _ delivery: BrokerDelivery,
         _ bytes: [UInt8],
         _ loop: ControlLoop,
-        _ connection: AMQPConnection
-    ) throws(AMQPError) {
+        _ connection: any BrokerConnection
+    ) throws(BrokerError) {
         let events: [CeleryMap]
         do {
             let message = try loop.signing.open(event: RawMessage(delivery, in: bytes))
@@ -54,7 +52,7 @@ final class Gossip {
         for event in events { try received(event, loop, connection) }
     }
 
-    private func received(_ event: CeleryMap, _ loop: ControlLoop, _ connection: AMQPConnection) throws(AMQPError) {
+    private func received(_ event: CeleryMap, _ loop: ControlLoop, _ connection: any BrokerConnection) throws(BrokerError) {
         guard let type = event["type"]?.stringValue, let hostname = event["hostname"]?.stringValue else { return }
         switch type {
         case "worker-elect":
@@ -87,18 +85,18 @@ final class Gossip {
     }
 
     /// Notices workers that have fallen silent, and pauses or resumes the heartbeats. The channel must be open.
-    func sample(_ now: MonotonicTime, _ connection: AMQPConnection) throws(AMQPError) -> MonotonicTime {
-        guard now >= sampling.end else { return sampling.end }
-        let (roster, exchange) = (core.control.roster, core.configuration.exchanges.events)
+    func sample(_ now: MonotonicTime, _ connection: any BrokerConnection) throws(BrokerError) -> MonotonicTime {
+        guard now >= sampling.end, let subscription else { return sampling.end }
+        let roster = core.control.roster
         let wasListening = sampling.isListening
         if wasListening {
             for name in roster.newlyLost(at: now) { core.logger.info("missed heartbeat from \(name)") }
         }
         sampling.advance(at: now, neighbours: roster.aliveCount)
         if !sampling.isListening {
-            try connection.unbindQueue(queue, exchange: exchange, routingKey: Self.allEvents, channel: Self.channel)
+            try connection.listen(false, to: Self.allEvents, in: subscription, channel: Self.channel)
         } else if !wasListening {
-            try connection.bindQueue(queue, exchange: exchange, routingKey: Self.allEvents, channel: Self.channel)
+            try connection.listen(true, to: Self.allEvents, in: subscription, channel: Self.channel)
             roster.resume(at: .now)
             sampling = HeartbeatSampling(at: .now)
         }

@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import ChardIO
 import Foundation
 import Logging
@@ -27,22 +26,12 @@ final class Mingle {
     }
 
     /// Asks; the channel is open.
-    func begin(_ connection: AMQPConnection) throws(AMQPError) {
+    func begin(_ connection: any BrokerConnection) throws(BrokerError) {
         let channel = ControlLoop.Part.mingle.rawValue
         let oid = TaskID.make()
-        let queue = exchanges.replyQueue(of: oid)
-        try connection.declareExchange(exchanges.replies, type: "direct", durable: false, channel: channel)
-        try connection.declareExchange(exchanges.requests, type: "fanout", durable: false, channel: channel)
-        _ = try connection.declareQueue(
-            queue,
-            durable: false,
-            exclusive: true,
-            autoDelete: true,
-            arguments: ["x-expires": .integer(10_000)],
-            channel: channel
-        )
-        try connection.bindQueue(queue, exchange: exchanges.replies, routingKey: oid, channel: channel)
-        try connection.consume(queue, consumerTag: "mingle", noAck: true, channel: channel)
+        try connection.declare(exchanges.replyExchange, channel: channel)
+        try connection.declare(exchanges.requestExchange, channel: channel)
+        try connection.subscribe(exchanges.replies(for: oid, tag: "mingle", messageTTL: nil), channel: channel)
         core.logger.info("mingle: searching for neighbors")
         ticket = TaskID.make()
         neighbours = []
@@ -63,11 +52,11 @@ final class Mingle {
 
     private func publish(
         _ request: ControlRequest,
-        _ connection: AMQPConnection,
+        _ connection: any BrokerConnection,
         _ channel: UInt16
-    ) throws(AMQPError) {
+    ) throws(BrokerError) {
         let expires = Date().timeIntervalSince1970 + Self.patience.secondsValue
-        let message: AMQPMessage
+        let message: BrokerMessage
         do {
             message = try signing.message(for: request, expires: expires, exchange: exchanges.requests)
         } catch {
@@ -76,7 +65,7 @@ final class Mingle {
         try connection.send(message, channel: channel)
     }
 
-    func received(_ delivery: AMQPDelivery, _ bytes: [UInt8]) {
+    func received(_ delivery: BrokerDelivery, _ bytes: [UInt8]) {
         let replies: [ControlReply]
         do {
             let message = try signing.open(reply: RawMessage(delivery, in: bytes))
@@ -102,8 +91,8 @@ final class Mingle {
     func turn(
         _ now: MonotonicTime,
         _ loop: ControlLoop,
-        _ connection: AMQPConnection
-    ) throws(AMQPError)
+        _ connection: any BrokerConnection
+    ) throws(BrokerError)
         -> MonotonicTime
     {
         guard let end = until else { return .distantFuture }

@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import OrderedCollections
 
 /// The broker's part of `stats`: kombu's connection information, without the password

@@ -1,4 +1,3 @@
-import ChardAMQP
 import Logging
 import Synchronization
 
@@ -43,9 +42,7 @@ extension WorkerCore {
         var delay = Duration.seconds(1)
         repeat {
             do {
-                try await celery.publisher.perform { (connection, channel) throws(AMQPError) in
-                    try connection.declare(queue, channel: channel)
-                }
+                try await celery.publisher.perform { (queues) throws(BrokerError) in try queues.declare(queue) }
                 pool.consume(queue)
                 guard let hasSucceeded = try await runOnce(task, in: queue.name) else { return false }
                 if hasSucceeded {

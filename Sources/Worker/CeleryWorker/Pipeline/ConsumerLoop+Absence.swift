@@ -1,4 +1,3 @@
-import ChardAMQP
 import ChardIO
 import Logging
 import Synchronization
@@ -36,18 +35,18 @@ struct AbsentQueues {
 
 extension ConsumerLoop {
     /// Declares a queue and consumes it, or leaves it out until it can be had, so that the worker's others are served.
-    func serve(_ lane: Lane, _ connection: AMQPConnection) throws(AMQPError) {
-        guard absent.hanging[lane.index]?.responds(lane.queue, parts.site.configuration) ?? true else { return }
-        do throws(AMQPError) {
-            try parts.topology.declare(lane.queue, on: connection)
+    func serve(_ lane: Lane, _ connection: any BrokerConnection) throws(BrokerError) {
+        guard absent.hanging[lane.index]?.responds(lane.queue, parts.site.celery.broker) ?? true else { return }
+        do throws(BrokerError) {
+            try connection.prepare(lane.queue)
             try open(lane, connection)
             if absent.remove(lane.index) { logger.info("queue \(lane.queue.name) is available again") }
-        } catch  where error.code == .channelClosed(404) {
+        } catch  where error.kind == .notFound {
             // To declare what is not there makes it. Not found is only what is there, on a node that is not.
             if channels.removeValue(forKey: lane.index) != nil { connection.closeChannel(lane.channel) }
             turning.remove(lane.index)
             leaveOut(lane, error)
-        } catch  where error.code == .timedOut && !lane.isPartition {
+        } catch  where error.kind == .timedOut && !lane.isPartition {
             // The connection is lost. The next one serves the other queues first.
             absent.hanging[lane.index] = HangingQueue()
             leaveOut(lane, error)
@@ -55,7 +54,7 @@ extension ConsumerLoop {
         }
     }
 
-    private func leaveOut(_ lane: Lane, _ error: AMQPError) {
+    private func leaveOut(_ lane: Lane, _ error: BrokerError) {
         guard absent.insert(lane.index) else { return }
         logger.warning("\(error); the worker will resume consuming queue \(lane.queue.name) when it is available")
     }
@@ -64,7 +63,7 @@ extension ConsumerLoop {
     func lookForAbsent(_ now: MonotonicTime) -> MonotonicTime {
         guard now >= absent.nextLook else { return absent.nextLook }
         guard !isDraining, let connection = session.connection else { return .distantFuture }
-        do throws(AMQPError) {
+        do throws(BrokerError) {
             for index in absent.look() {
                 let lane = parts.pool.lanes[index]
                 if lane.isConsumed.load(ordering: .relaxed) {

@@ -1,4 +1,3 @@
-import ChardAMQP
 import ChardIO
 import ChardRedis
 import Synchronization
@@ -66,7 +65,7 @@ extension ConsumerLoop {
             return abandonConfirmations(of: lane.index)
         }
         confirmations[lane.index]?.pinged(at: now)
-        do throws(AMQPError) {
+        do throws(BrokerError) {
             try connection.ping(channel: lane.channel)
         } catch {
             session.lose(error)

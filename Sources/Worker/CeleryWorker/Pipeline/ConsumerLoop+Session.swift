@@ -1,24 +1,23 @@
-import ChardAMQP
 import ChardIO
 import Logging
 import Synchronization
 
-extension ConsumerLoop: AMQPSessionDelegate {
+extension ConsumerLoop: BrokerSessionDelegate {
     /// Declares what the worker needs and starts the consumers; the connection is then complete.
-    func sessionDidConnect(_ connection: AMQPConnection) throws(AMQPError) {
+    func sessionDidConnect(_ connection: any BrokerConnection) throws(BrokerError) {
         forgetDeliveries()
         guard !isDraining else { return }
-        try parts.topology.prepare(on: connection)
+        try connection.prepare(for: parts.setup)
         for lane in parts.pool.consumed { try serve(lane, connection) }
         watch.reset()
         parts.broker.connected(to: connection.url)
         let names = parts.pool.consumed.map(\.queue.title).joined(separator: ", ")
         logger.info(
-            "consuming from \(names.isEmpty ? "no queue of its own" : names) at \(connection.url), RabbitMQ \(connection.brokerVersion)"
+            "consuming from \(names.isEmpty ? "no queue of its own" : names) at \(connection.url), \(connection.server)"
         )
     }
 
-    func session(_ connection: AMQPConnection, received batch: AMQPDeliveryBatch) throws(AMQPError) {
+    func session(_ connection: any BrokerConnection, received batch: DeliveryBatch) throws(BrokerError) {
         watch.received()
         Self.track(batch, &trackers, &releases)
         if isDraining {
@@ -41,7 +40,7 @@ extension ConsumerLoop: AMQPSessionDelegate {
 
     /// Apart, as each access to a property of the loop is checked by itself.
     private static func track(
-        _ batch: AMQPDeliveryBatch,
+        _ batch: DeliveryBatch,
         _ trackers: inout [DeliveryTracker],
         _ releases: inout PartitionReleases
     ) {
@@ -59,9 +58,9 @@ extension ConsumerLoop: AMQPSessionDelegate {
         }
     }
 
-    func session(_ connection: AMQPConnection, received event: AMQPEvent) throws(AMQPError) {
+    func session(_ connection: any BrokerConnection, received event: BrokerEvent) throws(BrokerError) {
         switch event {
-        case .consumerCancelled(let channel, _):
+        case .consumerCancelled(let channel):
             guard let lane = consumedLane(channel) else { return }
             logger.warning(
                 "the broker cancelled the consumer of queue \(lane.queue.name); declaring the queue and consuming again"
@@ -80,12 +79,12 @@ extension ConsumerLoop: AMQPSessionDelegate {
             logger.info("the broker is accepting messages again")
         case .pong(let channel):
             confirmed(channel)
-        case .confirmed, .nacked, .returned:
+        case .confirmed:
             break
         }
     }
 
-    func sessionDidLose(_ error: AMQPError) {
+    func sessionDidLose(_ error: BrokerError) {
         forgetDeliveries()
         // The broker gives these to others; what runs goes on, and its result is stored.
         _ = parts.pool.runners.removeWaiting(lane: nil)
@@ -93,7 +92,7 @@ extension ConsumerLoop: AMQPSessionDelegate {
         parts.settlement.connectionLost()
     }
 
-    func sessionCannotConnect(_ error: AMQPError) { parts.broker.cannotConnect(error) }
+    func sessionCannotConnect(_ error: BrokerError) { parts.broker.cannotConnect(error) }
 
     /// What came over the last connection was given back by the broker.
     private func forgetDeliveries() {
@@ -118,7 +117,7 @@ extension ConsumerLoop: AMQPSessionDelegate {
     private func consumerTag(_ lane: Lane) -> String { "\(parts.site.nodename).\(lane.queue.name)" }
     private func turnTag(_ lane: Lane) -> String { consumerTag(lane) + ".turns" }
 
-    func open(_ lane: Lane, _ connection: AMQPConnection) throws(AMQPError) {
+    func open(_ lane: Lane, _ connection: any BrokerConnection) throws(BrokerError) {
         if channels[lane.index] == nil { try connection.openChannel(lane.channel) }
         releases.opened(lane.index)
         channels[lane.index] = false
@@ -130,17 +129,17 @@ extension ConsumerLoop: AMQPSessionDelegate {
     }
 
     /// Consumes those of the lane's messages that have waited for their turn.
-    private func takeTurns(_ lane: Lane, _ connection: AMQPConnection) throws(AMQPError) {
+    private func takeTurns(_ lane: Lane, _ connection: any BrokerConnection) throws(BrokerError) {
         guard lane.takesTurns.load(ordering: .relaxed), channels[lane.index] == true, !turning.contains(lane.index),
             !yielding.contains(lane.index)
         else { return }
         let queue = ParkedMessage.turns(of: lane.queue.name)
-        try parts.topology.ensure(queue, WaitingRooms.arguments(lane.queue), on: connection)
+        try connection.withQueues { (queues) throws(BrokerError) in try queues.declare(queue, like: lane.queue) }
         try connection.consume(queue, consumerTag: turnTag(lane), channel: lane.channel)
         turning.insert(lane.index)
     }
 
-    func yieldTurns(_ lane: Lane, _ connection: AMQPConnection) throws(AMQPError) {
+    func yieldTurns(_ lane: Lane, _ connection: any BrokerConnection) throws(BrokerError) {
         try connection.cancelConsumer(turnTag(lane), channel: lane.channel)
         turning.remove(lane.index)
         yielding.insert(lane.index)
@@ -153,13 +152,13 @@ extension ConsumerLoop: AMQPSessionDelegate {
         }
     }
 
-    func resumeTurns(_ lane: Lane, _ connection: AMQPConnection) throws(AMQPError) {
+    func resumeTurns(_ lane: Lane, _ connection: any BrokerConnection) throws(BrokerError) {
         yielding.remove(lane.index)
         try takeTurns(lane, connection)
     }
 
     /// Opens a lane's channel anew; what it had delivered was given back by the broker.
-    private func reopen(_ lane: Lane, _ connection: AMQPConnection) throws(AMQPError) {
+    private func reopen(_ lane: Lane, _ connection: any BrokerConnection) throws(BrokerError) {
         connection.closeChannel(lane.channel)
         channels[lane.index] = nil
         turning.remove(lane.index)
@@ -195,7 +194,7 @@ extension ConsumerLoop: AMQPSessionDelegate {
         isDraining = true
         parts.broker.returnedCount.add(releasePartitions(), ordering: .relaxed)
         if let connection = session.connection {
-            do throws(AMQPError) {
+            do throws(BrokerError) {
                 for lane in parts.pool.consumed where channels[lane.index] == true {
                     try endConsumer(lane, connection)
                 }
@@ -225,8 +224,8 @@ extension ConsumerLoop: AMQPSessionDelegate {
         while trackers.count <= lane.index { trackers.append(DeliveryTracker()) }
         if releases.contains(lane.index) { return releases.reopen(lane.index) }
         guard !isDraining, let connection = session.connection, channels[lane.index] != true else { return }
-        do throws(AMQPError) {
-            try parts.topology.declare(lane.queue, on: connection)
+        do throws(BrokerError) {
+            try connection.prepare(lane.queue)
             try open(lane, connection)
             logger.info("Started consuming from \(lane.queue.name)")
         } catch  where !error.endsConnection {
@@ -241,7 +240,7 @@ extension ConsumerLoop: AMQPSessionDelegate {
     /// Ends the consumer of a queue (`cancel_consumer`). What runs goes on; what waits goes back to the queue.
     private func cancelConsumer(_ lane: Lane) {
         guard !isDraining, let connection = session.connection, channels[lane.index] == true else { return }
-        do throws(AMQPError) {
+        do throws(BrokerError) {
             try endConsumer(lane, connection)
         } catch {
             return session.lose(error)
@@ -250,7 +249,7 @@ extension ConsumerLoop: AMQPSessionDelegate {
         logger.info("no longer consuming from \(lane.queue.name); requeued \(count.counted("message"))")
     }
 
-    private func endConsumer(_ lane: Lane, _ connection: AMQPConnection) throws(AMQPError) {
+    private func endConsumer(_ lane: Lane, _ connection: any BrokerConnection) throws(BrokerError) {
         try connection.cancelConsumer(consumerTag(lane), channel: lane.channel)
         if turning.remove(lane.index) != nil { try connection.cancelConsumer(turnTag(lane), channel: lane.channel) }
         channels[lane.index] = false
@@ -259,7 +258,7 @@ extension ConsumerLoop: AMQPSessionDelegate {
     /// The prefetch of a live consumer cannot be changed; another takes its place.
     private func changePrefetch(_ lane: Lane) {
         guard !isDraining, let connection = session.connection, channels[lane.index] == true else { return }
-        do throws(AMQPError) {
+        do throws(BrokerError) {
             try endConsumer(lane, connection)
             try open(lane, connection)
         } catch {
@@ -272,7 +271,7 @@ extension ConsumerLoop: AMQPSessionDelegate {
     /// results of what is acknowledged before it runs, when Redis is away.
     private func adjust(_ lane: Lane) {
         guard !isDraining, let connection = session.connection, lane.isConsumed.load(ordering: .relaxed) else { return }
-        do throws(AMQPError) {
+        do throws(BrokerError) {
             if parts.pool.isHeldUp(lane) {
                 if channels[lane.index] == true { try endConsumer(lane, connection) }
                 _ = giveBackWaiting(lane: lane.index)
@@ -286,11 +285,10 @@ extension ConsumerLoop: AMQPSessionDelegate {
         }
     }
 
-    /// `basic.nack`, which RabbitMQ 4.3 does not count as a failed delivery, unlike `basic.reject`.
     func giveBack(_ tag: UInt64, channel: UInt16) {
         guard let connection = session.connection, let lane = Lane.index(ofChannel: channel) else { return }
-        do throws(AMQPError) {
-            try connection.nack(tag, multiple: false, requeue: true, channel: channel)
+        do throws(BrokerError) {
+            try connection.requeue(tag, channel: channel)
             trackers[lane].answered(tag)
             // Also what a runner or the broker's buffers held when the worker began to end.
             if isDraining { parts.broker.returnedCount.add(1, ordering: .relaxed) }

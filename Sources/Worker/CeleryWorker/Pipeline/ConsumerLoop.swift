@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import ChardIO
 import ChardRedis
 import DequeModule
@@ -34,7 +33,7 @@ final class ConsumerLoop: ReactorSource {
     struct Parts {
         let site: WorkerSite
         let broker: BrokerSide
-        let topology: WorkerTopology
+        let setup: ConsumerSetup
         let pool: WorkerPool
         let worn: WornMessages
         let outbox: Outbox
@@ -47,7 +46,7 @@ final class ConsumerLoop: ReactorSource {
     let parts: Parts
     let logger: Logger
     let results: RedisResults?
-    let session: AMQPSession
+    let session: any BrokerSession
     let redis: (any RedisLink)?
     var trackers: [DeliveryTracker]
     /// Lanes whose channel is open, and whether a consumer is on it.
@@ -83,7 +82,7 @@ final class ConsumerLoop: ReactorSource {
     private(set) var napsUntil = MonotonicTime(nanoseconds: 0)
     private var lastBatch = MonotonicTime(nanoseconds: 0)
 
-    init(_ parts: Parts, session: AMQPSession, redis: (any RedisLink)?) {
+    init(_ parts: Parts, session: any BrokerSession, redis: (any RedisLink)?) {
         self.parts = parts
         logger = parts.site.logger
         results = parts.site.celery.results
@@ -253,7 +252,7 @@ final class ConsumerLoop: ReactorSource {
 
     private func reject(_ tag: UInt64, lane: Int, requeue: Bool) {
         guard let connection = session.connection else { return }
-        do throws(AMQPError) {
+        do throws(BrokerError) {
             try connection.reject(tag, requeue: requeue, channel: parts.pool.lanes[lane].channel)
             trackers[lane].answered(tag)
         } catch {
@@ -270,7 +269,7 @@ final class ConsumerLoop: ReactorSource {
                 connection.acknowledge(tag, multiple: multiple, channel: channel)
             }
         }
-        do throws(AMQPError) {
+        do throws(BrokerError) {
             try connection.flushAcknowledgements()
         } catch {
             session.lose(error)
@@ -314,7 +313,7 @@ final class ConsumerLoop: ReactorSource {
     /// What costs is wake-ups, not work: under load the thread leaves its sockets alone for a moment, and then reads,
     /// stores and acknowledges more at once. The nap is short enough that a small prefetch window does not run dry
     /// meanwhile.
-    func nap(after batch: AMQPDeliveryBatch) {
+    func nap(after batch: DeliveryBatch) {
         let now = MonotonicTime.now
         defer { lastBatch = now }
         guard batch.deliveries.count > 1, now.nanoseconds(since: lastBatch) < Pace.stream, !isDraining else { return }

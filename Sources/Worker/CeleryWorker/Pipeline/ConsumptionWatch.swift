@@ -1,4 +1,3 @@
-import ChardAMQP
 import ChardIO
 
 /// Notices a worker that gets nothing although its queues hold messages, and rebuilds its connection.
@@ -22,11 +21,11 @@ struct ConsumptionWatch {
         guard let connection = loop.session.connection, !loop.isDraining, loop.unanswered == 0,
             now.nanoseconds(since: lastDelivery) > Self.patience
         else { return nextCheck }
-        do throws(AMQPError) {
+        do throws(BrokerError) {
             if let queue = try loop.neglectedQueue(on: connection) {
                 loop.session.lose(
-                    AMQPError(
-                        .timedOut,
+                    BrokerError(
+                        kind: .timedOut,
                         attempt: "consuming from queue \(queue)",
                         reason: "the queue has messages, but none were delivered for 30 s; reconnecting"
                     )
@@ -43,22 +42,20 @@ struct ConsumptionWatch {
 
 extension ConsumerLoop {
     /// The first queue that holds messages although this worker gets none.
-    fileprivate func neglectedQueue(on connection: AMQPConnection) throws(AMQPError) -> String? {
-        let channel: UInt16 = 3
-        try connection.openChannel(channel)
-        defer { connection.closeChannel(channel) }
-        for lane in parts.pool.consumed where isServed(lane) && !parts.pool.isHeldUp(lane) {
-            let status = try connection.declareQueue(lane.queue.name, passive: true, channel: channel)
-            if status.messages > 0 { return lane.queue.name }
+    fileprivate func neglectedQueue(on connection: any BrokerConnection) throws(BrokerError) -> String? {
+        try connection.withQueues { (queues) throws(BrokerError) in
+            for lane in parts.pool.consumed where isServed(lane) && !parts.pool.isHeldUp(lane) {
+                if try queues.status(of: lane.queue.name).messages > 0 { return lane.queue.name }
+            }
+            return nil
         }
-        return nil
     }
 
     /// Times out on a node that is cut off from its cluster.
     ///
     /// With Khepri, such a node keeps its connections and reports its last known queue lengths. Adding a consumer to a
     /// quorum queue needs a majority, and needs no further permission.
-    fileprivate func checkQuorum(on connection: AMQPConnection) throws(AMQPError) {
+    fileprivate func checkQuorum(on connection: any BrokerConnection) throws(BrokerError) {
         let lanes = parts.pool.consumed.filter { $0.queue.kind == .quorum && !$0.isPartition }
         guard let lane = lanes.first(where: { channels[$0.index] == true }) else { return }
         let tag = "\(parts.site.nodename).probe"

@@ -1,6 +1,3 @@
-import ChardAMQP
-import ChardClient
-import ChardConfig
 import Synchronization
 
 /// A queue whose declaration got no response in time.
@@ -13,27 +10,25 @@ final class HangingQueue: Sendable {
     private let state = Mutex(State.silent)
 
     /// Whether the broker has responded since. If not, starts a probe unless one is running.
-    func responds(_ queue: QueueSettings, _ configuration: WorkerConfiguration) -> Bool {
+    func responds(_ queue: QueueSettings, _ broker: any Broker) -> Bool {
         let before = state.withLock { state in
             defer { if state == .silent { state = .probing } }
             return state
         }
         if before == .silent {
             Task {
-                let responds = await Self.probe(queue, configuration)
+                let responds = await Self.probe(queue, broker)
                 state.withLock { $0 = responds ? .responds : .silent }
             }
         }
         return before == .responds
     }
 
-    private static func probe(_ queue: QueueSettings, _ configuration: WorkerConfiguration) async -> Bool {
-        let calls = AMQPPublisher.probe(configuration)
+    private static func probe(_ queue: QueueSettings, _ broker: any Broker) async -> Bool {
+        let calls = broker.silentClient(name: "chard probe")
         defer { calls.stop() }
-        do throws(AMQPError) {
-            try await calls.perform { (connection, channel) throws(AMQPError) in
-                try connection.declare(queue, channel: channel)
-            }
+        do throws(BrokerError) {
+            try await calls.perform { (queues) throws(BrokerError) in try queues.declare(queue) }
             return true
         } catch {
             // A prompt refusal is a response too, and the consumer reports it.

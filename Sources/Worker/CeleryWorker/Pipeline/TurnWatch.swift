@@ -1,4 +1,3 @@
-import ChardAMQP
 import ChardIO
 import Synchronization
 
@@ -8,7 +7,6 @@ import Synchronization
 /// A worker on which such a message waits stops consuming the turn queue, unless it is the last consumer.
 struct TurnWatch {
     private static let interval = Duration.milliseconds(250)
-    private static let channel: UInt16 = 3
 
     /// By lane, the delivery tag of the turn that was waiting at the last look.
     private var waiting: [Int: UInt64] = [:]
@@ -20,7 +18,7 @@ struct TurnWatch {
         guard now >= nextLook else { return nextLook }
         nextLook = now.advanced(by: Self.interval)
         guard let connection = loop.session.connection, !loop.isDraining else { return .distantFuture }
-        do throws(AMQPError) {
+        do throws(BrokerError) {
             for lane in loop.parts.pool.consumed { try look(at: lane, loop, connection) }
         } catch {
             loop.session.lose(error)
@@ -29,7 +27,7 @@ struct TurnWatch {
         return waiting.isEmpty && loop.yielding.isEmpty ? .distantFuture : nextLook
     }
 
-    private mutating func look(at lane: Lane, _ loop: ConsumerLoop, _ connection: AMQPConnection) throws(AMQPError) {
+    private mutating func look(at lane: Lane, _ loop: ConsumerLoop, _ connection: any BrokerConnection) throws(BrokerError) {
         let runners = loop.parts.pool.runners
         if loop.yielding.contains(lane.index) {
             // Messages may have been on their way when the consumer was cancelled.
@@ -47,12 +45,10 @@ struct TurnWatch {
         try loop.yieldTurns(lane, connection)
     }
 
-    private func consumers(of lane: Lane, _ connection: AMQPConnection) throws(AMQPError) -> Int {
-        try connection.openChannel(Self.channel)
-        defer { connection.closeChannel(Self.channel) }
-        do throws(AMQPError) {
+    private func consumers(of lane: Lane, _ connection: any BrokerConnection) throws(BrokerError) -> Int {
+        do throws(BrokerError) {
             let queue = ParkedMessage.turns(of: lane.queue.name)
-            return try connection.declareQueue(queue, passive: true, channel: Self.channel).consumers
+            return try connection.withQueues { (queues) throws(BrokerError) in try queues.status(of: queue).consumers }
         } catch  where !error.endsConnection {
             return 0
         }

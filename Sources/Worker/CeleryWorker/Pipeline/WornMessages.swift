@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import ChardIO
 import Logging
 import Synchronization
@@ -22,7 +21,7 @@ struct WornMessages: WorkerPart {
     private static let countHeader = Array("x-delivery-count".utf8)
 
     /// The indices of those that are to be renewed before anything of the batch begins: it may end this worker, too.
-    func indices(of batch: AMQPDeliveryBatch, lanes: [Lane]) -> Set<Int> {
+    func indices(of batch: DeliveryBatch, lanes: [Lane]) -> Set<Int> {
         var worn: Set<Int> = []
         for (index, delivery) in batch.deliveries.enumerated() where delivery.redelivered {
             guard let lane = Lane.index(ofChannel: delivery.channel), lane < lanes.count,
@@ -44,7 +43,7 @@ struct WornMessages: WorkerPart {
     /// Publishes copies and acknowledges the messages; returns those of which that is done.
     func renew(_ worn: [Int: Delivery]) async -> Set<Int> {
         do {
-            let copies = try worn.sorted { $0.key < $1.key }.map { AMQPMessage(try $0.value.copy(at: site)) }
+            let copies = try worn.sorted { $0.key < $1.key }.map { BrokerMessage(try $0.value.copy(at: site)) }
             try await celery.publish(copies, timeout: Self.patience)
         } catch {
             logger.warning("cannot republish \(worn.count.counted("message")) after many redeliveries: \(error)")
@@ -60,7 +59,7 @@ struct WornMessages: WorkerPart {
 }
 
 extension ConsumerLoop {
-    func renew(_ worn: Set<Int>, of batch: AMQPDeliveryBatch, _ lanes: [Lane]) {
+    func renew(_ worn: Set<Int>, of batch: DeliveryBatch, _ lanes: [Lane]) {
         let epochs = lanes.map { $0.epoch.load(ordering: .relaxed) }
         var deliveries: [Int: Delivery] = [:]
         for index in worn {

@@ -36,7 +36,7 @@ struct RunFinder: Sendable {
         found.cannotStart = isRevoked || run.expires.map { $0 < now } == true
 
         // In the order in which a message passes them: the queue, a worker, and the places where workers put it.
-        let queue = try await celery.occupancy(of: run.queue) ?? (messages: 0, consumers: 0)
+        let queue = try await celery.occupancy(of: run.queue) ?? QueueStatus(messages: 0, consumers: 0)
         found.hasConsumers = queue.consumers > 0
         found.mayBeQueued = queue.messages > 0
         if found.mayBeQueued, let marker = run.marker { found.mayBeQueued = try await !hasResult(marker) }
@@ -70,7 +70,7 @@ struct RunFinder: Sendable {
         var lost = Set(ids)
         // One search can miss a message that is on its way from one place to the next.
         for _ in 0..<2 where !lost.isEmpty {
-            let occupancy = try await celery.occupancy(of: queue) ?? (messages: 0, consumers: 0)
+            let occupancy = try await celery.occupancy(of: queue) ?? QueueStatus(messages: 0, consumers: 0)
             if occupancy.messages > 0 { return [] }
             let replies = await ask("query_task", ["ids": .array(lost.map { .string($0) })])
             lost = lost.filter { id in !replies.values.contains { $0[id] != nil } }

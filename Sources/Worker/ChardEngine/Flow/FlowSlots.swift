@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import Logging
 import Synchronization
 
@@ -72,10 +71,10 @@ final class FlowSlots: WorkerPart {
         token: String,
         _ store: any HoldStore
     ) async throws -> Bool {
-        func call() async throws(AMQPError) -> Bool {
-            do throws(AMQPError) {
+        func call() async throws(BrokerError) -> Bool {
+            do throws(BrokerError) {
                 return try await flow.rooms.call(line, from: room, of: queue, token: token)
-            } catch  where error.code == .channelClosed(404) {
+            } catch  where error.kind == .notFound {
                 return false
             }
         }

@@ -33,7 +33,7 @@ final class FlowState: Sendable {
 
     /// Nil without Redis: nobody could agree upon anything.
     let store: (any HoldStore)?
-    let rooms: any HoldingQueues
+    let rooms: WaitingRooms
     private let clock: any EngineClock
     private let logger: Logger
     /// This process, and no other that ever was.
@@ -44,7 +44,7 @@ final class FlowState: Sendable {
 
     init(_ celery: Celery) {
         store = celery.holdStore
-        rooms = celery.openHoldingQueues()
+        rooms = WaitingRooms(celery)
         (clock, logger) = (celery.clock, celery.logger)
     }
 

@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import ChardIO
 import Logging
 import OrderedCollections
@@ -101,7 +100,7 @@ final class Parking: EngineComponent {
         }
         func room(_ one: Message) -> Int { rooms[Group(lane: one.delivery.lane.index, line: one.line)] ?? 0 }
         let copies = try all.map { one in
-            var copy = AMQPMessage(try one.delivery.copy(at: site, adding: one.headers, mayExpire: false))
+            var copy = BrokerMessage(try one.delivery.copy(at: site, adding: one.headers, mayExpire: false))
             copy.routingKey = ParkedMessage.room(room(one), of: one.delivery.lane.queue.name)
             return (copy, one.delivery.lane.queue)
         }

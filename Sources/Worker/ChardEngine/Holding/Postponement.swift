@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import ChardIO
 import Logging
 import OrderedCollections
@@ -33,7 +32,7 @@ package final class Postponement: EngineComponent {
         let isMoved = await putOff(delivery, message, adding: headers, for: wait, isFine: isSoon)
         held.remove(number)
         if isMoved {
-            let hop = isSoon ? wait : Celery.hop(of: wait)
+            let hop = isSoon ? wait : celery.broker.wait(for: wait)
             held.putOff(message.id, eta: eta, info: TaskInfo(site: site).kept(message), for: hop)
         }
     }
@@ -84,7 +83,7 @@ package final class Postponement: EngineComponent {
             try await publish()
             return true
         } catch {
-            guard let refusal = error as? AMQPError, refusal.code == .channelClosed(403) else { throw error }
+            guard let refusal = error as? BrokerError, refusal.kind == .denied else { throw error }
             repeater.troubles.note("delaying tasks", refusal, isBypassed: true)
             return false
         }

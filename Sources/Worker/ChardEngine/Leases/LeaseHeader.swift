@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import OrderedCollections
 
 /// What a message says that was enqueued because of a lease: `x-chard-lease: <fence>/<starts>`.
@@ -41,7 +40,7 @@ extension Lease.Message {
         // It has begun in time; where it goes on later, it must not expire.
         properties.expiration = nil
         if properties.headers?["expires"] != nil { properties.headers?["expires"] = .null }
-        var message = AMQPMessage(
+        var message = BrokerMessage(
             exchange: "",
             routingKey: delivery.lane.queue.name,
             properties: try properties.encoded(),

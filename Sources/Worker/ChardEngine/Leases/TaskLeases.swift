@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import ChardIO
 import ChardRedis
 import Logging
@@ -237,7 +236,7 @@ package final class TaskLeases: EngineComponent {
     ) async throws {
         guard case .claimed(let fence, let starts, let message, _) = claim else { return }
         let header = LeaseHeader(fence: fence, starts: starts)
-        var copy = AMQPMessage(try message.publication(queue: lease.queue, header))
+        var copy = BrokerMessage(try message.publication(queue: lease.queue, header))
         try celery.envelopes?.signing?.renewHeaders(of: &copy)
         try await celery.publish(TaskPublication(copy))
         try await leases.markQueued(lease, fence: fence)

@@ -1,4 +1,3 @@
-import ChardAMQP
 import ChardIO
 import Synchronization
 
@@ -29,14 +28,14 @@ package final class BrokerSide: Sendable {
 
     private struct State {
         /// Nil until the worker first consumes, or the broker refuses it.
-        var firstOutcome: Result<Void, AMQPError>?
+        var firstOutcome: Result<Void, BrokerError>?
         var isConnected = false
         var connections = 0
         /// Why there is no connection.
         var problem: String?
         /// The broker that the worker is, or was last, connected to.
         var url: BrokerURL?
-        var onFirstConnection: (@Sendable (Result<Void, AMQPError>) -> Void)?
+        var onFirstConnection: (@Sendable (Result<Void, BrokerError>) -> Void)?
     }
 
     package let waker = Waker()
@@ -96,7 +95,7 @@ package final class BrokerSide: Sendable {
     /// Calls `body` once, when the worker first consumes or when the broker refuses it.
     ///
     /// The connection's thread may have been quicker than the caller, who is then told at once.
-    package func onFirstConnection(_ body: @escaping @Sendable (Result<Void, AMQPError>) -> Void) {
+    package func onFirstConnection(_ body: @escaping @Sendable (Result<Void, BrokerError>) -> Void) {
         let outcome = state.withLock { state in
             if state.firstOutcome == nil { state.onFirstConnection = body }
             return state.firstOutcome
@@ -123,18 +122,15 @@ package final class BrokerSide: Sendable {
         first?(.success(()))
     }
 
-    package func disconnected(_ error: AMQPError) {
+    package func disconnected(_ error: BrokerError) {
         state.withLock { ($0.isConnected, $0.problem) = (false, "\(error)") }
     }
 
     /// A broker that refuses the very first login will not change its mind; later it may.
-    package func cannotConnect(_ error: AMQPError) {
+    package func cannotConnect(_ error: BrokerError) {
         disconnected(error)
-        switch error.code {
-        case .accessRefused, .invalid, .channelClosed: break
-        default: return
-        }
-        let first = state.withLock { state -> (@Sendable (Result<Void, AMQPError>) -> Void)? in
+        guard error.kind == .loginRefused || error.kind == .invalid || error.closesChannel else { return }
+        let first = state.withLock { state -> (@Sendable (Result<Void, BrokerError>) -> Void)? in
             guard state.firstOutcome == nil else { return nil }
             state.firstOutcome = .failure(error)
             defer { state.onFirstConnection = nil }
@@ -146,13 +142,13 @@ package final class BrokerSide: Sendable {
 
 /// Deliveries that waited until the worn ones among them had been renewed.
 package struct RenewedBatch: Sendable {
-    package var batch: AMQPDeliveryBatch
+    package var batch: DeliveryBatch
     /// Those that are answered, or on their way.
     package var renewed: Set<Int>
     /// Of each lane when they came.
     package var epochs: [Int]
 
-    package init(batch: AMQPDeliveryBatch, renewed: Set<Int>, epochs: [Int]) {
+    package init(batch: DeliveryBatch, renewed: Set<Int>, epochs: [Int]) {
         self.batch = batch
         self.renewed = renewed
         self.epochs = epochs

@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import OrderedCollections
 
 extension Delivery {
@@ -24,7 +23,7 @@ extension Delivery {
         }
         if !headers.isEmpty { properties.headers = (properties.headers ?? [:]).merging(headers) { $1 } }
         if !mayExpire { properties.expiration = nil }
-        var copy = AMQPMessage(
+        var copy = BrokerMessage(
             exchange: "",
             routingKey: lane.queue.name,
             properties: try properties.encoded(),

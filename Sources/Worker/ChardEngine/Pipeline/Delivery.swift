@@ -1,11 +1,10 @@
 import CeleryProtocol
-import ChardAMQP
 import ChardIO
 import Synchronization
 
 /// One message that the broker lent us, until it is answered.
 package struct Delivery: Sendable {
-    let batch: AMQPDeliveryBatch
+    let batch: DeliveryBatch
     let index: Int
     let epoch: Int
     let lane: Lane
@@ -44,11 +43,11 @@ package struct Delivery: Sendable {
         self.hold = hold
     }
 
-    var frame: AMQPDelivery { batch.deliveries[index] }
+    var frame: BrokerDelivery { batch.deliveries[index] }
 
     /// The same delivery once more, marked as the broker would mark it, to run before all that wait.
     var redelivery: PriorityDispatch.Entry {
-        let batch = AMQPDeliveryBatch.single(
+        let batch = DeliveryBatch.single(
             bytes: batch.bytes,
             redelivered: true,
             exchange: frame.exchange,

@@ -134,13 +134,13 @@ final class HoldReleaser: EngineComponent {
                 _ = try await store.release(held.key, held.claim)
                 return
             }
-            try await requeue(held, delay: Self.safeTime(of: message, waiting: delay), store)
+            try await requeue(held, delay: safeTime(of: message, waiting: delay), store)
         case .postponed(let delay):
             guard let rule = holds.rules.unique else { return }
             var waiting = Claim.waiting(
                 message.id,
                 in: run.delivery.lane.queue.name,
-                delay: Self.safeTime(of: message, waiting: delay)
+                delay: safeTime(of: message, waiting: delay)
             )
             waiting.ignoresResult = run.ignoresResult
             guard waiting.delay > .zero else { return }
@@ -171,9 +171,9 @@ final class HoldReleaser: EngineComponent {
     }
 
     /// How long a waiting message cannot vanish. It passes its queue between two delay queues, and may be purged or expire there.
-    private static func safeTime(of message: TaskMessage, waiting delay: Duration) -> Duration {
+    private func safeTime(of message: TaskMessage, waiting delay: Duration) -> Duration {
         guard message.expires == nil else { return .zero }
-        return delay <= Celery.holdLimit ? delay : Celery.hop(of: delay)
+        return delay <= Celery.holdLimit ? delay : celery.broker.wait(for: delay)
     }
 
     private func requeue(_ held: Holds.HeldClaim, delay: Duration, _ store: any HoldStore) async throws {

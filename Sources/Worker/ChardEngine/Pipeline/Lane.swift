@@ -1,4 +1,3 @@
-import ChardAMQP
 import Synchronization
 
 /// One consumed queue: its settings, its channel, and the tasks that may come through it.
@@ -68,7 +67,7 @@ package final class Lane: Sendable {
 
     /// Whether a message came through the turn queue.
     @inline(__always)
-    func isTurn(_ batch: AMQPDeliveryBatch, _ index: Int) -> Bool {
+    func isTurn(_ batch: DeliveryBatch, _ index: Int) -> Bool {
         takesTurns.load(ordering: .relaxed) && batch.bytes[batch.deliveries[index].routingKey].elementsEqual(turnQueue)
     }
 
@@ -98,7 +97,7 @@ package final class Lane: Sendable {
 
     /// The number of the lane that a channel belongs to.
     package static func index(ofChannel channel: UInt16) -> Int? { channel < firstChannel ? nil : Int(channel - firstChannel) }
-    private static let firstChannel: UInt16 = 10
+    private static let firstChannel = BrokerChannel.first
 
     package init(index: Int, queue: QueueSettings, registry: TaskRegistry, catalogue: QueueCatalogue) {
         self.index = index

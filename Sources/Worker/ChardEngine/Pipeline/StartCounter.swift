@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import Logging
 import Synchronization
 
@@ -10,7 +9,7 @@ import Synchronization
 struct StartQueue: Sendable {
     let name: String
     /// It is gone a day after the last start.
-    static let arguments: [String: AMQPArgument] = ["x-expires": .long(86_400_000)]
+    static let expiry = Duration.seconds(86_400)
 
     init(_ message: MessageIdentity) { name = QueueNames.fitting("chard.starts.", message.digestText) }
 
@@ -25,7 +24,7 @@ struct StartCounter: WorkerPart {
     /// The number of this start of a redelivered message.
     func countAtBroker(_ run: TaskRun) async -> Int {
         let queue = StartQueue(run.identity)
-        do throws(AMQPError) {
+        do throws(BrokerError) {
             let (starts, credit) = (try await declare(queue.name), try await declare(queue.credit))
             run.state.withLock { $0.startQueue = queue }
             try await add(to: queue.name)
@@ -76,32 +75,32 @@ struct StartCounter: WorkerPart {
                 try? await celery.resultStore?.forgetStarts(of: identity)
                 return
             }
-            try? await celery.publisher.perform { (connection, channel) throws(AMQPError) in
-                for name in [queue.name, queue.credit] { try connection.deleteQueue(name, channel: channel) }
+            try? await celery.publisher.perform { (queues) throws(BrokerError) in
+                for name in [queue.name, queue.credit] { try queues.delete(name) }
             }
         }
     }
 
-    private func uncountAtBroker(_ run: TaskRun) async throws(AMQPError) {
+    private func uncountAtBroker(_ run: TaskRun) async throws(BrokerError) {
         guard let queue = run.state.withLock(\.startQueue) else {
             let credit = StartQueue(run.identity).credit
             if try await declare(credit) == 0 { try await add(to: credit) }
             return
         }
-        let starts = try await celery.publisher.perform { (connection, channel) throws(AMQPError) in
-            try connection.purgeQueue(queue.name, channel: channel)
+        let starts = try await celery.publisher.perform { (queues) throws(BrokerError) in
+            try queues.purge(queue.name)
         }
         for _ in 0..<max(0, starts - 1) { try await add(to: queue.name) }
     }
 
     /// Returns how many messages the queue has.
-    private func declare(_ name: String) async throws(AMQPError) -> Int {
-        try await celery.publisher.perform { (connection, channel) throws(AMQPError) in
-            try connection.declareQueue(name, arguments: StartQueue.arguments, channel: channel).messages
+    private func declare(_ name: String) async throws(BrokerError) -> Int {
+        try await celery.publisher.perform { (queues) throws(BrokerError) in
+            try queues.declare(name, expiringAfter: StartQueue.expiry).messages
         }
     }
 
-    private func add(to name: String) async throws(AMQPError) {
-        try await celery.publisher.publish(AMQPMessage(exchange: "", routingKey: name, properties: [], body: []))
+    private func add(to name: String) async throws(BrokerError) {
+        try await celery.publisher.publish([BrokerMessage(exchange: "", routingKey: name, properties: [], body: [])])
     }
 }

@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import Synchronization
 
 /// A message on its way to a child, as raw as it came.
@@ -9,7 +8,7 @@ package struct PoolJob: Sendable {
     /// Those of the run's span; none when it is not traced.
     package var traceHeaders: TraceHeaders
     /// The frame, into which the deliveries of `batch` point.
-    package var batch: AMQPDeliveryBatch
+    package var batch: DeliveryBatch
 
     /// The frame that hands a run over.
     static func frame(_ run: TaskRun, number: UInt32) -> [UInt8] {

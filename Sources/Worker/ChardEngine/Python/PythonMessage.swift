@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 
 /// A raw message, as Python gets it.
 package struct PythonMessage: Sendable {

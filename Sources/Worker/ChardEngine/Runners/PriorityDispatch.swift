@@ -1,4 +1,3 @@
-import ChardAMQP
 import ChardIO
 import DequeModule
 
@@ -10,7 +9,7 @@ import DequeModule
 package struct PriorityDispatch {
     /// A delivery in its batch.
     package struct Entry {
-        package var batch: AMQPDeliveryBatch
+        package var batch: DeliveryBatch
         package var index: Int
         /// The connection that brought it; an acknowledgement is good on that one only.
         package var epoch: Int
@@ -31,7 +30,7 @@ package struct PriorityDispatch {
         /// Kept if it was decoded to announce it.
         var message: TaskMessage?
 
-        package init(batch: AMQPDeliveryBatch, index: Int, epoch: Int, receivedAt: MonotonicTime? = nil, reservation: RateReservation? = nil, isAnnounced: Bool = false, wasSeen: Bool = false, ticket: Int? = nil) {
+        package init(batch: DeliveryBatch, index: Int, epoch: Int, receivedAt: MonotonicTime? = nil, reservation: RateReservation? = nil, isAnnounced: Bool = false, wasSeen: Bool = false, ticket: Int? = nil) {
             self.batch = batch
             self.index = index
             self.epoch = epoch

@@ -1,4 +1,3 @@
-import ChardAMQP
 import ChardIO
 import DequeModule
 import Foundation
@@ -88,7 +87,7 @@ package final class RunnerPool: TaskExecutor, Sendable {
     // MARK: From the connection
 
     /// Takes over the deliveries of one read, but for those of some lanes, and some by their index.
-    package func push(_ batch: AMQPDeliveryBatch, lanes: [Lane], without: Set<Int> = [], except: Set<Int> = [], at time: MonotonicTime? = nil) {
+    package func push(_ batch: DeliveryBatch, lanes: [Lane], without: Set<Int> = [], except: Set<Int> = [], at time: MonotonicTime? = nil) {
         wakeOne { state in
             for index in batch.deliveries.indices where except.isEmpty || !except.contains(index) {
                 guard let lane = Lane.index(ofChannel: batch.deliveries[index].channel), lane < lanes.count else {

@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import Logging
 import OrderedCollections
 import Synchronization
@@ -153,7 +152,7 @@ struct Workflow: WorkerPart {
                     parentPriority: site.inheritedPriority(of: delivery),
                     headers: isStep ? [FlowArguments.stepHeader: true] : [:]
                 )
-            } catch let error as AMQPError where error.isRefusal && !services.broker.isDraining.load(ordering: .relaxed)
+            } catch let error as BrokerError where error.isRefusal && !services.broker.isDraining.load(ordering: .relaxed)
             {
                 guard delay < .seconds(5), ErrorKind(error) != .final else { throw UnsendableSignature(error) }
                 logger.warning("\(error); trying again in \(delay.secondsText) s")

@@ -43,13 +43,13 @@ private final class SigningFolder {
 }
 
 extension Envelopes {
-    fileprivate func task(eta: Timestamp? = nil) throws -> AMQPMessage {
+    fileprivate func task(eta: Timestamp? = nil) throws -> BrokerMessage {
         var draft = TaskMessage.Draft(id: "id", task: "add", args: [1, 2], origin: "test")
         draft.eta = eta
-        return AMQPMessage(try publication(of: draft, exchange: "", routingKey: "q", now: .fromNow(.zero)))
+        return BrokerMessage(try publication(of: draft, exchange: "", routingKey: "q", now: .fromNow(.zero)))
     }
 
-    fileprivate func receive(_ message: AMQPMessage, in queue: String = "q") throws(MessageError) -> TaskMessage {
+    fileprivate func receive(_ message: BrokerMessage, in queue: String = "q") throws(MessageError) -> TaskMessage {
         try decode(
             RawMessage(properties: message.properties, body: message.body),
             deliveryInfo: DeliveryInfo(exchange: "", routingKey: message.routingKey, redelivered: false),
@@ -60,7 +60,7 @@ extension Envelopes {
     }
 
     /// Why the signature is rejected; nil if the message is accepted.
-    fileprivate func objection(to message: AMQPMessage, in queue: String = "q") -> String? {
+    fileprivate func objection(to message: BrokerMessage, in queue: String = "q") -> String? {
         do {
             _ = try receive(message, in: queue)
             return nil
@@ -71,8 +71,8 @@ extension Envelopes {
     }
 }
 
-extension AMQPMessage {
-    fileprivate func changing(_ change: (inout BasicProperties) -> Void) throws -> AMQPMessage {
+extension BrokerMessage {
+    fileprivate func changing(_ change: (inout BasicProperties) -> Void) throws -> BrokerMessage {
         var (copy, decoded) = (self, try BasicProperties(decoding: properties))
         change(&decoded)
         copy.properties = try decoded.encoded()
@@ -81,9 +81,9 @@ extension AMQPMessage {
 }
 
 @Suite struct SigningTests {
-    private static func unsigned() throws -> AMQPMessage {
+    private static func unsigned() throws -> BrokerMessage {
         let draft = TaskMessage.Draft(id: "id", task: "add", args: [1, 2], origin: "test")
-        return AMQPMessage(try draft.publication(routingKey: "q", now: .fromNow(.zero)))
+        return BrokerMessage(try draft.publication(routingKey: "q", now: .fromNow(.zero)))
     }
 
     @Test(arguments: ["mode: optional", "digest: sha384", "mode: strict, digest: sha512"])
@@ -198,7 +198,7 @@ extension AMQPMessage {
         let (lax, exact) = (
             ControlSigning(try folder.configuration()), ControlSigning(try folder.configuration("events: true"))
         )
-        let event = AMQPMessage(
+        let event = BrokerMessage(
             exchange: "e",
             routingKey: "",
             properties: EventMessage.properties(hostname: "w"),

@@ -1,4 +1,4 @@
-import ChardHTTP
+import ChardBroker
 import Testing
 
 @testable import Cluster
@@ -6,10 +6,10 @@ import Testing
 @Suite("Tasks that more replicas cannot help with")
 struct HoldGaugeTests {
     private func need(replicas: Int, paused: Set<String>, _ depths: [String: Int]) -> (ServiceSample, ScalingNeed) {
-        var all: [String: RabbitMQManagement.Queue] = [:]
+        var all: [String: QueueMetrics] = [:]
         for (name, depth) in depths {
-            var queue = RabbitMQManagement.Queue(name: name)
-            (queue.messagesReady, queue.rates, queue.consumers) = (depth, .zero, replicas)
+            var queue = QueueMetrics(name: name)
+            (queue.ready, queue.arrivalRate, queue.finishRate, queue.consumers) = (depth, 0, 0, replicas)
             all[name] = queue
         }
         var (sample, gauge) = (ServiceSample(replicas: replicas, running: replicas), QueueGauge())

@@ -1,4 +1,4 @@
-import ChardHTTP
+import ChardBroker
 import Testing
 
 @testable import Cluster
@@ -6,10 +6,9 @@ import Testing
 @Suite("How long messages wait")
 struct QueueGaugeTests {
     private func sample(_ gauge: inout QueueGauge, waiting: Int, finished: Double, at now: Double) -> Double? {
-        var queue = RabbitMQManagement.Queue(name: "q")
-        queue.messagesReady = waiting
-        queue.rates = .zero
-        queue.rates?.acknowledged = finished
+        var queue = QueueMetrics(name: "q")
+        queue.ready = waiting
+        (queue.arrivalRate, queue.finishRate) = (0, finished)
         var sample = ServiceSample(replicas: 1, running: 1)
         gauge.add(["q"], of: ["q": queue], to: &sample, now: now, time: 0)
         return sample.oldestMessage

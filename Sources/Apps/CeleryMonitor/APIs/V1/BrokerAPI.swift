@@ -1,6 +1,7 @@
 import CeleryProtocol
 import ChardHTTP
 import ChardMonitorModel
+import ChardRabbitMQManagement
 import HTTPTypes
 import OrderedCollections
 

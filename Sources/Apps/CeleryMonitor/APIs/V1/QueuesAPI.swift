@@ -1,5 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardAdmin
 import ChardMonitorModel
 import HTTPTypes
 import OrderedCollections

@@ -1,6 +1,5 @@
 import CeleryProtocol
 import CeleryWorker
-import ChardAMQP
 import Foundation
 import OrderedCollections
 
@@ -9,34 +8,29 @@ import OrderedCollections
 /// All of it happens inside a publisher's `perform`, on its thread. What was taken and not acknowledged goes back to
 /// the queue, to its place, when the channel closes.
 struct DeadChannel {
-    let connection: AMQPConnection
-    let channel: UInt16
+    let access: any QueueAccess
     let queue: String
     /// A message that failed so often is renewed instead of being given back, so that looking never makes the broker
     /// drop it; nil: it counts nothing.
     let deliveryLimit: Int?
     let envelopes: Envelopes?
-    /// Of the publishes on this channel.
-    var published: UInt64 = 0
 
     private static let patience = Duration.seconds(20)
 
     /// The next message, or nil when there is none.
-    func next() throws(AMQPError) -> (tag: UInt64, message: DeadMessage, batch: AMQPDeliveryBatch)? {
-        guard let (batch, _) = try connection.get(queue, channel: channel), let delivery = batch.deliveries.first else {
-            return nil
-        }
+    func next() throws(BrokerError) -> (tag: UInt64, message: DeadMessage, batch: DeliveryBatch)? {
+        guard let batch = try access.take(from: queue), let delivery = batch.deliveries.first else { return nil }
         return (delivery.deliveryTag, DeadMessage(batch, delivery, queue: queue, envelopes: envelopes), batch)
     }
 
     /// Looks at messages from the head of the queue on, until so many are seen or `maxBytes` of bodies are kept.
     ///
     /// - Parameter keep: What is kept of a message, if it is.
-    mutating func read(
+    func read(
         _ count: Int,
         maxBytes: Int = .max,
         keep: (DeadMessage) -> DeadMessage?
-    ) throws(AMQPError) -> (letters: [DeadMessage], seen: Int) {
+    ) throws(BrokerError) -> (letters: [DeadMessage], seen: Int) {
         var (letters, seen, bytes) = ([DeadMessage](), 0, 0)
         while seen < count, bytes < maxBytes, let (tag, message, batch) = try next() {
             seen += 1
@@ -50,12 +44,8 @@ struct DeadChannel {
     }
 
     /// Sends messages, and returns the numbers of those that no queue took, when the broker has confirmed the rest.
-    mutating func publish(_ messages: [AMQPMessage]) throws(AMQPError) -> Set<Int> {
-        guard !messages.isEmpty else { return [] }
-        let returned = try connection.publish(messages, after: published, timeout: Self.patience, channel: channel)
-        published += UInt64(messages.count)
-        let keys = Set(returned.map(\.routingKey))
-        return Set(messages.indices.filter { keys.contains(messages[$0].routingKey) })
+    func publish(_ messages: [BrokerMessage]) throws(BrokerError) -> Set<Int> {
+        try access.publish(messages, timeout: Self.patience)
     }
 
     /// Gives a message that is not wanted a new life at the end of its queue when it has nearly used up the old one.
@@ -63,11 +53,11 @@ struct DeadChannel {
     /// Quorum queues count how often a message came back, and drop it at their limit: half of it is left for readers
     /// that are killed.
     /// - Returns: Whether that was needed.
-    mutating func renewIfWorn(
+    func renewIfWorn(
         _ tag: UInt64,
         _ message: DeadMessage,
-        _ batch: AMQPDeliveryBatch
-    ) throws(AMQPError) -> Bool {
+        _ batch: DeliveryBatch
+    ) throws(BrokerError) -> Bool {
         guard let deliveryLimit, let delivery = batch.deliveries.first,
             DeadHeaders(message.properties?.headers ?? [:]).deliveryCount >= deliveryLimit / 2
         else { return false }
@@ -77,19 +67,14 @@ struct DeadChannel {
             decoded.userID = nil
             properties = (try? decoded.encoded()) ?? properties
         }
-        let copy = AMQPMessage(
+        let copy = BrokerMessage(
             exchange: "",
             routingKey: queue,
             properties: properties,
             body: Array(batch.bytes[delivery.body])
         )
         guard try publish([copy]).isEmpty else { return false }
-        try acknowledge([tag])
+        try access.acknowledge([tag])
         return true
-    }
-
-    func acknowledge(_ tags: [UInt64]) throws(AMQPError) {
-        for tag in tags { connection.acknowledge(tag, multiple: false, channel: channel) }
-        try connection.flushAcknowledgements()
     }
 }

@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import ChardClient
 import ChardIO
 import ChardMonitorModel
@@ -43,9 +42,8 @@ final class DeadJob: Sendable {
     private let screen: RequeueScreen?
     private let state = Mutex(Progress())
 
-    private typealias Taken = (tag: UInt64, message: DeadMessage, batch: AMQPDeliveryBatch)
+    private typealias Taken = (tag: UInt64, message: DeadMessage, batch: DeliveryBatch)
 
-    private static let channel: UInt16 = 7
     /// How many are under way at once.
     private static let batch = 50
     private static let tries = 20
@@ -79,7 +77,7 @@ final class DeadJob: Sendable {
     }
 
     /// - Parameter changed: Called after each batch.
-    func run(_ connection: AMQPPublisher, changed: @Sendable () -> Void) async {
+    func run(_ connection: any BrokerClient, changed: @Sendable () -> Void) async {
         var failures = 0
         while !progress.isCancelled, failures < Self.tries {
             do {
@@ -90,7 +88,7 @@ final class DeadJob: Sendable {
                 failures += 1
                 state.withLock { $0.problem = "\(error)" }
                 changed()
-                guard (error as? AMQPError)?.endsConnection == true else { break }
+                guard (error as? BrokerError)?.endsConnection == true else { break }
                 try? await clock.sleep(for: .milliseconds(500))
             }
         }
@@ -103,38 +101,34 @@ final class DeadJob: Sendable {
     }
 
     /// What a connection lives to see; a new one begins at the head of the queue again.
-    private func session(_ connection: AMQPPublisher, _ changed: @Sendable () -> Void) async throws {
+    private func session(_ connection: any BrokerClient, _ changed: @Sendable () -> Void) async throws {
         let queue = order.queue
-        let there = try await connection.perform { (connection, _) throws(AMQPError) in
-            try connection.openChannel(Self.channel)
-            try connection.selectConfirms(channel: Self.channel)
-            return try connection.declareQueue(queue, passive: true, channel: Self.channel).messages
-        }
+        let reader = connection.reader()
+        let there = try await reader.perform { (queues) throws(BrokerError) in try queues.status(of: queue).messages }
         let limit = state.withLock { progress -> Int in
             let rest = progress.total.map { max(0, $0 - progress.done) } ?? there
             progress.total = progress.total ?? there
             progress.skipped = SkippedTasks()
             return min(rest, there)
         }
-        var (seen, published, isOver, screen) = (0, UInt64(0), false, screen)
+        var (seen, isOver, screen) = (0, false, screen)
         while seen < limit, !isOver, !progress.isCancelled {
             let (size, begin) = (min(batchSize, limit - seen), clock.now)
-            let taken = try await connection.perform { [published] (connection, _) throws(AMQPError) in
-                try self.take(size, self.channel(connection, published))
+            let taken = try await reader.perform { (queues) throws(BrokerError) in
+                try self.take(size, self.channel(queues))
             }
             var verdicts: [RequeueScreen.Verdict] = []
             for one in taken.chosen { verdicts.append(try await screen?.judge(one.message, order) ?? .requeue) }
-            let finished = try await connection.perform { [verdicts] (connection, _) throws(AMQPError) in
-                try self.finish(Array(zip(taken.chosen, verdicts)), self.channel(connection, taken.published))
+            let sent = try await reader.perform { [verdicts] (queues) throws(BrokerError) in
+                try self.finish(Array(zip(taken.chosen, verdicts)), self.channel(queues))
             }
-            await screen?.record(finished.sent.compactMap { $0 }, by: order.who)
-            let done = finished.sent.count
-            (seen, published, isOver) = (seen + taken.seen, finished.published, taken.isOver)
+            await screen?.record(sent.compactMap { $0 }, by: order.who)
+            (seen, isOver) = (seen + taken.seen, taken.isOver)
             changed()
-            await keepRate(after: done, since: begin)
+            await keepRate(after: sent.count, since: begin)
         }
         // Closing it in order lets the acknowledgements arrive before what is left goes back.
-        try await connection.perform { (connection, _) in connection.closeChannel(Self.channel) }
+        try await reader.close()
     }
 
     var batchSize: Int { order.rate.map { max(1, min(Self.batch, Int($0 / 4))) } ?? Self.batch }
@@ -145,23 +139,16 @@ final class DeadJob: Sendable {
         try? await clock.sleep(for: .seconds(Double(done) / rate) - .nanoseconds(clock.now.nanoseconds(since: begin)))
     }
 
-    private func channel(_ connection: AMQPConnection, _ published: UInt64) -> DeadChannel {
-        DeadChannel(
-            connection: connection,
-            channel: Self.channel,
-            queue: order.queue,
-            deliveryLimit: deliveryLimit,
-            envelopes: envelopes,
-            published: published
-        )
+    private func channel(_ access: any QueueAccess) -> DeadChannel {
+        DeadChannel(access: access, queue: order.queue, deliveryLimit: deliveryLimit, envelopes: envelopes)
     }
 
     /// Takes one batch, and returns those that the order selects.
     private func take(
         _ size: Int,
-        _ channel: DeadChannel
-    ) throws(AMQPError) -> (chosen: [Taken], seen: Int, published: UInt64, isOver: Bool) {
-        var (dead, chosen, seen, isOver) = (channel, [Taken](), 0, false)
+        _ dead: DeadChannel
+    ) throws(BrokerError) -> (chosen: [Taken], seen: Int, isOver: Bool) {
+        var (chosen, seen, isOver) = ([Taken](), 0, false)
         while seen < size, !isOver {
             guard let one = try dead.next() else {
                 isOver = true
@@ -176,7 +163,7 @@ final class DeadJob: Sendable {
             }
         }
         state.withLock { $0.seen += seen }
-        return (chosen, seen, dead.published, isOver)
+        return (chosen, seen, isOver)
     }
 
     /// Sends a batch on, waits for the confirms and acknowledges it.
@@ -184,16 +171,15 @@ final class DeadJob: Sendable {
     /// - Returns: The task IDs of those that were sent or dropped.
     private func finish(
         _ judged: [(Taken, RequeueScreen.Verdict)],
-        _ channel: DeadChannel
-    ) throws(AMQPError) -> (sent: [String?], published: UInt64) {
-        var dead = channel
+        _ dead: DeadChannel
+    ) throws(BrokerError) -> [String?] {
         let chosen = judged.filter { $1 == .requeue }.map(\.0)
         let steps = judged.filter { $1 == .retriedAsStep }.map(\.0.tag)
-        var copies: [AMQPMessage] = []
+        var copies: [BrokerMessage] = []
         for one in chosen where !order.deed.isDrop { copies.append(try order.publication(of: one.message, one.batch, envelopes)) }
         let refused = try dead.publish(copies)
         let sent = chosen.indices.filter { !refused.contains($0) }.map { chosen[$0] }
-        try dead.acknowledge(sent.map(\.tag) + steps)
+        try dead.access.acknowledge(sent.map(\.tag) + steps)
         state.withLock { progress in
             progress.done += sent.count + steps.count
             progress.steps += steps.count
@@ -202,13 +188,13 @@ final class DeadJob: Sendable {
             for case (_, .skip(let reason)) in judged { progress.skipped.add(reason) }
         }
         for case (let one, .skip) in judged { _ = try dead.renewIfWorn(one.tag, one.message, one.batch) }
-        return (sent.map(\.message.taskID), dead.published)
+        return sent.map(\.message.taskID)
     }
 }
 
 extension DeadOrder {
     /// The message as it goes back to its queue, with its own bytes unless it was edited.
-    func publication(of message: DeadMessage, _ batch: AMQPDeliveryBatch) -> AMQPMessage {
+    func publication(of message: DeadMessage, _ batch: DeliveryBatch) -> BrokerMessage {
         var body = batch.deliveries.first.map { Array(batch.bytes[$0.body]) } ?? []
         var properties = message.propertyBytes
         if var decoded = message.properties {
@@ -223,7 +209,7 @@ extension DeadOrder {
             decoded.userID = nil
             properties = (try? decoded.encoded()) ?? properties
         }
-        return AMQPMessage(exchange: "", routingKey: message.source, properties: properties, body: body)
+        return BrokerMessage(exchange: "", routingKey: message.source, properties: properties, body: body)
     }
 }
 

@@ -1,5 +1,4 @@
 import CeleryWorker
-import ChardAMQP
 import ChardMonitorModel
 import ProcessEngine
 
@@ -37,16 +36,9 @@ package struct DeadLetterQueue: Sendable {
         let reader = DeadLetters.connection(configuration)
         defer { reader.stop() }
         let envelopes = Envelopes(configuration)
-        return try await reader.perform { [name] (connection, channel) throws(AMQPError) in
-            let there = try connection.declareQueue(name, passive: true, channel: channel).messages
-            try connection.selectConfirms(channel: channel)
-            var dead = DeadChannel(
-                connection: connection,
-                channel: channel,
-                queue: name,
-                deliveryLimit: Self.deliveryLimit,
-                envelopes: envelopes
-            )
+        return try await reader.perform { [name] (queues) throws(BrokerError) in
+            let there = try queues.status(of: name).messages
+            let dead = DeadChannel(access: queues, queue: name, deliveryLimit: Self.deliveryLimit, envelopes: envelopes)
             let (letters, seen) = try dead.read(min(there, count)) { message in
                 guard filter.selects(message) else { return nil }
                 var shown = message.redacted(redaction)

@@ -1,8 +1,8 @@
 import CeleryWorker
-import ChardAMQP
 import ChardHistory
 import ChardIO
 import ChardMonitorModel
+import ChardRabbitMQ
 import Logging
 import Synchronization
 
@@ -38,7 +38,7 @@ final class DeadLetters: Sendable {
     private let redaction: Redaction
     private let logger: Logger
     /// Has no consumers.
-    let reader: AMQPPublisher
+    let reader: any BrokerClient
     private let state = Mutex(State())
 
     /// - Parameter redaction: Of what was said about them.
@@ -60,19 +60,15 @@ final class DeadLetters: Sendable {
         reader = Self.connection(celery.configuration)
     }
 
-    static func connection(_ configuration: WorkerConfiguration) -> AMQPPublisher {
-        AMQPPublisher(
-            urls: configuration.broker.urls,
-            options: configuration.amqpOptions(name: "chard monitor dead letters"),
-            logger: Logger(label: "chard.monitor.dead-letters") { _ in SwiftLogNoOpLogHandler() }
-        )
+    static func connection(_ configuration: WorkerConfiguration) -> any BrokerClient {
+        configuration.makeBroker().silentClient(name: "chard monitor dead letters")
     }
 
     // MARK: Reading
 
     /// What is in the queue of dead letters, not older than `age` seconds; while a job works on it, what was last read.
     ///
-    /// - Throws: `AMQPError`, with code `channelClosed(404)` when there is no such queue.
+    /// - Throws: `AMQPError`, of kind `notFound` when there is no such queue.
     func snapshot(of queue: String, age: Double) async throws -> DeadSnapshot {
         guard broker.isDeadLetterQueue(queue) else {
             throw PageError.badRequest("cannot read \(queue): it is not a dead-letter queue")
@@ -108,9 +104,8 @@ final class DeadLetters: Sendable {
         guard let known = try await message(key, in: queue) else { return nil }
         if !known.isCut { return known.body }
         let limit = deliveryLimit(of: queue)
-        return try await reader.perform { (connection, channel) throws(AMQPError) -> [UInt8]? in
-            try connection.selectConfirms(channel: channel)
-            var dead = DeadChannel(connection: connection, channel: channel, queue: queue, deliveryLimit: limit, envelopes: nil)
+        return try await reader.perform { (queues) throws(BrokerError) -> [UInt8]? in
+            let dead = DeadChannel(access: queues, queue: queue, deliveryLimit: limit, envelopes: nil)
             var (count, body) = (0, [UInt8]?.none)
             while body == nil, count < DeadSnapshot.maxCount, let (tag, message, batch) = try dead.next() {
                 count += 1
@@ -130,10 +125,9 @@ final class DeadLetters: Sendable {
         defer { state.withLock { $0.work[queue] = nil } }
         let limit = deliveryLimit(of: queue)
         let (letters, unread) = try await reader.perform {
-            [redaction, envelopes] (connection, channel) throws(AMQPError) -> ([DeadMessage], Int) in
-            let count = try connection.declareQueue(queue, passive: true, channel: channel).messages
-            try connection.selectConfirms(channel: channel)
-            var dead = DeadChannel(connection: connection, channel: channel, queue: queue, deliveryLimit: limit, envelopes: envelopes)
+            [redaction, envelopes] (queues) throws(BrokerError) -> ([DeadMessage], Int) in
+            let count = try queues.status(of: queue).messages
+            let dead = DeadChannel(access: queues, queue: queue, deliveryLimit: limit, envelopes: envelopes)
             let (letters, _) = try dead.read(min(count, DeadSnapshot.maxCount), maxBytes: DeadSnapshot.maxBytes) {
                 $0.redacted(redaction)
             }

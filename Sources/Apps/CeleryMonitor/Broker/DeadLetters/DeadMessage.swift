@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardAMQP
 import ChardClient
 import ChardCompression
 import ChardIO
@@ -51,7 +50,7 @@ package struct DeadMessage: Sendable {
 
     var isCut: Bool { body.count < size }
 
-    init(_ batch: AMQPDeliveryBatch, _ delivery: AMQPDelivery, queue: String, envelopes: Envelopes? = nil) {
+    init(_ batch: DeliveryBatch, _ delivery: BrokerDelivery, queue: String, envelopes: Envelopes? = nil) {
         self.queue = queue
         propertyBytes = Array(batch.bytes[delivery.properties])
         size = delivery.body.count

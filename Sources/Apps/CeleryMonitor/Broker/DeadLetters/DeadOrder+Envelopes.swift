@@ -1,14 +1,13 @@
 import CeleryProtocol
 import CeleryWorker
-import ChardAMQP
 
 extension DeadOrder {
     /// The message as it goes back to its queue. An edited one is signed and encrypted with this program's keys.
     func publication(
         of letter: DeadMessage,
-        _ batch: AMQPDeliveryBatch,
+        _ batch: DeliveryBatch,
         _ envelopes: Envelopes?
-    ) throws(AMQPError) -> AMQPMessage {
+    ) throws(BrokerError) -> BrokerMessage {
         var message = publication(of: letter, batch)
         guard let envelopes else { return message }
         do {
@@ -27,7 +26,7 @@ extension DeadOrder {
             try envelopes.signing?.renewHeaders(of: &message, route: route)
             return message
         } catch {
-            throw AMQPError(.invalid, attempt: "requeueing a dead letter", reason: "\(error)")
+            throw BrokerError(kind: .invalid, attempt: "requeueing a dead letter", reason: "\(error)")
         }
     }
 }

@@ -1,8 +1,8 @@
 import CeleryWorker
-import ChardAMQP
 import ChardAlerts
 import ChardHTTP
 import ChardMonitorModel
+import ChardRabbitMQManagement
 import Synchronization
 
 extension Dependency {
@@ -17,10 +17,10 @@ extension Dependency {
         )
         let permissions = BrokerPermissions(configuration)
         var dependency = Dependency(.broker, "Broker", server: server) {
-            do throws(AMQPError) {
+            do throws(BrokerError) {
                 try await permissions.check(monitor.broker.calls)
             } catch {
-                guard error.code == .accessRefused || error.code == .channelClosed(403) else { throw error }
+                guard error.kind == .loginRefused || error.kind == .denied else { throw error }
                 return .failing(
                     "access denied",
                     "The broker denies access to the user \(url?.user ?? "").",
@@ -47,7 +47,7 @@ extension Dependency {
     }
 }
 
-/// Tests permissions by removing bindings that do not exist. That changes nothing, and the broker does not log it.
+/// Tests the permissions that the monitor needs.
 private final class BrokerPermissions: Sendable {
     private struct Binding: Sendable {
         var queue: String
@@ -66,7 +66,7 @@ private final class BrokerPermissions: Sendable {
         }
     }
 
-    func check(_ calls: AMQPPublisher) async throws(AMQPError) {
+    func check(_ calls: any BrokerClient) async throws(BrokerError) {
         let known = granted.withLock { $0 }
         for binding in [events] + (known ?? []) { try await Self.test(binding, calls) }
         guard known == nil else { return }
@@ -75,18 +75,9 @@ private final class BrokerPermissions: Sendable {
         granted.withLock { [found] in $0 = found }
     }
 
-    private static func test(_ binding: Binding, _ calls: AMQPPublisher) async throws(AMQPError) {
-        do throws(AMQPError) {
-            try await calls.perform(timeout: DependencyWatch.callTimeout) { (connection, channel) throws(AMQPError) in
-                try connection.unbindQueue(
-                    binding.queue,
-                    exchange: binding.exchange,
-                    routingKey: "chard monitor check",
-                    channel: channel
-                )
-            }
-        } catch {
-            guard case .channelClosed(let code) = error.code, code != 403 else { throw error }
+    private static func test(_ binding: Binding, _ calls: any BrokerClient) async throws(BrokerError) {
+        try await calls.perform(timeout: DependencyWatch.callTimeout) { (queues) throws(BrokerError) in
+            try queues.checkPermission(toBind: binding.queue, to: binding.exchange)
         }
     }
 }

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardAdmin
 import ChardHistory
 import ChardMonitorModel
 

@@ -53,14 +53,14 @@ struct DeadOptions: ParsableArguments {
         var overrides = settings.overrides
         overrides.queues = queues
         let configuration = try WorkerConfiguration.load(overrides: overrides).quiet
-        let (admin, _) = try await AMQPBrokerAdmin.connect(configuration.broker, name: "chard dead")
+        let broker = try await configuration.connectToBroker(name: "chard dead")
         var found: [DeadLetterQueue] = []
         for queue in configuration.allConsumedQueues {
             // Both its own name and that of the queue it belongs to are understood.
             let name = queue.name.hasSuffix(".dead") ? queue.name : queue.deadLetterQueue
-            let status = try await admin.status(ofQueue: name)
+            let status = try await broker.status(of: name)
             if status == nil, queues != nil {
-                await admin.close()
+                broker.stop()
                 throw CeleryError.notRunning(
                     "the broker has no dead-letter queue \"\(name)\" for queue \"\(queue.name)\""
                 )
@@ -69,7 +69,7 @@ struct DeadOptions: ParsableArguments {
                 found.append(DeadLetterQueue(name, configuration))
             }
         }
-        await admin.close()
+        broker.stop()
         return found
     }
 

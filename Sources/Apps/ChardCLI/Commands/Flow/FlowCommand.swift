@@ -28,22 +28,22 @@ struct FlowList: AsyncParsableCommand {
         defer { celery.close() }
         let flow = try FlowControl(celery)
         let (pauses, rules, lines) = (try await flow.pauses(), try await flow.rules(), try await flow.lines())
-        let (admin, _) = try await AMQPBrokerAdmin.connect(celery.configuration.broker, name: "chard flow")
+        let broker = try await celery.configuration.connectToBroker(name: "chard flow")
         var turns = TextTable("task", "key", "running", "waiting", "queue")
         var held = TextTable("pause", "waiting", "queue")
         for pause in pauses where pause.isOfWholeQueue {
             let queue = pause.queue ?? ""
-            held.add(pause.id, "\(try await admin.status(ofQueue: queue)?.messages ?? 0)", queue)
+            held.add(pause.id, "\(try await broker.status(of: queue)?.messages ?? 0)", queue)
         }
         for line in lines {
-            let waiting = try await admin.status(ofQueue: line.room)?.messages ?? 0
+            let waiting = try await broker.status(of: line.room)?.messages ?? 0
             guard let task = line.task else {
                 if waiting > 0 { held.add(line.key, "\(waiting)", line.queue) }
                 continue
             }
             turns.add(task, line.key.isEmpty ? "-" : line.key, "\(line.running)", "\(waiting)", line.queue)
         }
-        await admin.close()
+        broker.stop()
         var set = TextTable("task", "rules")
         for rule in rules { set.add(rule.task, rule.definition) }
         var claims = TextTable("task", "key", "id", "state", "seconds", "queue")

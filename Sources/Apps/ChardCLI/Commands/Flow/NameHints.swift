@@ -20,10 +20,10 @@ struct NameHints {
     func check(queue: String) async {
         let names = celery.configuration.catalogue.allQueues.map(\.name)
         guard !names.contains(queue),
-            let (admin, _) = try? await AMQPBrokerAdmin.connect(celery.configuration.broker, name: "chard pause")
+            let broker = try? await celery.configuration.connectToBroker(name: "chard pause")
         else { return }
-        let exists = (try? await admin.status(ofQueue: queue)) != nil
-        await admin.close()
+        let exists = (try? await broker.status(of: queue)) != nil
+        broker.stop()
         if !exists { warn("the broker has no queue \"\(queue)\"", queue, names) }
     }
 

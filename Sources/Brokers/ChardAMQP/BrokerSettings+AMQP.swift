@@ -1,16 +1,14 @@
-import ChardAMQP
-
-extension WorkerConfiguration {
+extension BrokerSettings {
     /// How connections to the broker are made.
     ///
     /// - Parameter name: What the management page shows.
     package func amqpOptions(name: String) -> AMQPOptions {
         var options = AMQPOptions()
-        options.heartbeat = broker.heartbeat
-        options.connectTimeout = broker.connectTimeout
+        options.heartbeat = heartbeat
+        options.connectTimeout = connectTimeout
         options.connectionName = name
-        options.tls = broker.tls
-        options.shufflesBrokers = broker.failover == .shuffle
+        options.tls = tls
+        options.shufflesBrokers = failover == .shuffle
         return options
     }
 }

@@ -10,7 +10,7 @@ package enum RefusedLogins {
     /// In nanoseconds of `MonotonicTime`; 0: none was refused.
     private static let last = Atomic<Int64>(0)
 
-    static func note() { last.store(MonotonicTime.now.nanoseconds, ordering: .relaxed) }
+    package static func note() { last.store(MonotonicTime.now.nanoseconds, ordering: .relaxed) }
 
     /// Whether one was refused a moment ago.
     package static var areRecent: Bool {

@@ -1,0 +1,77 @@
+/// Publishes messages and operates on queues, from any Swift task.
+///
+/// A message is either confirmed or reported as failed (G1). After a lost connection it may arrive twice, and the
+/// second copy is then marked as a repeat.
+package protocol BrokerClient: QueueCalls {
+    /// Starts publishing. Messages go out in the order of the calls, whoever waits for their confirms.
+    ///
+    /// - Parameter timeout: How long to wait for a confirm, also while the broker is unavailable or blocked.
+    func begin(_ messages: [BrokerMessage], timeout: Duration) async -> PublishConfirms
+
+    /// Publishes a message that reaches the queue of its routing key after ``Broker/wait(for:)``.
+    ///
+    /// - Parameter isFine: Whether fractions of a second count. The message may then be up to a quarter second late.
+    func publish(_ message: BrokerMessage, delay: Duration, isFine: Bool) async throws(BrokerError)
+
+    /// Calls that keep the messages that they have taken until the reader is closed. One reader at a time.
+    func reader() -> any QueueReader
+
+    /// Closes the connection. Calls that are under way throw.
+    func stop()
+}
+
+package protocol QueueCalls: Sendable {
+    /// Runs `body` on the connection's thread, where it may wait only for the broker.
+    ///
+    /// Messages that it takes and does not acknowledge return to their places afterwards.
+    func perform<Value: Sendable>(
+        timeout: Duration,
+        _ body: @escaping @Sendable (any QueueAccess) throws(BrokerError) -> Value
+    ) async throws(BrokerError) -> Value
+}
+
+/// After a lost connection, its messages are back in their queues and all its calls throw.
+package protocol QueueReader: QueueCalls {
+    /// Returns the unacknowledged messages to their places, after the broker has handled the acknowledgements.
+    func close() async throws(BrokerError)
+}
+
+extension QueueCalls {
+    package func perform<Value: Sendable>(
+        _ body: @escaping @Sendable (any QueueAccess) throws(BrokerError) -> Value
+    ) async throws(BrokerError) -> Value {
+        try await perform(timeout: .seconds(20), body)
+    }
+
+    /// Nil if the queue does not exist.
+    package func status(of queue: String, timeout: Duration = .seconds(20)) async throws(BrokerError) -> QueueStatus? {
+        do {
+            return try await perform(timeout: timeout) { (queues) throws(BrokerError) in try queues.status(of: queue) }
+        } catch {
+            guard error.kind == .notFound else { throw error }
+            return nil
+        }
+    }
+
+    /// Deletes the messages that are ready, and returns their number. Nil if the queue does not exist.
+    package func purge(_ queue: String) async throws(BrokerError) -> Int? {
+        do {
+            return try await perform { (queues) throws(BrokerError) in try queues.purge(queue) }
+        } catch {
+            guard error.kind == .notFound else { throw error }
+            return nil
+        }
+    }
+}
+
+extension BrokerClient {
+    /// Waits for all confirms, and throws the first error.
+    package func publish(_ messages: [BrokerMessage], timeout: Duration = .seconds(10)) async throws(BrokerError) {
+        if let failure = await failures(of: messages, timeout: timeout).first { throw failure.error }
+    }
+
+    /// Publishes, and returns the messages that the broker did not accept.
+    package func failures(of messages: [BrokerMessage], timeout: Duration) async -> PublishConfirms.Failures {
+        messages.isEmpty ? [] : await begin(messages, timeout: timeout).failures
+    }
+}

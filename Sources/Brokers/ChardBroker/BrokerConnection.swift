@@ -1,0 +1,77 @@
+/// The connection of a ``BrokerSession``. Only the session's thread uses it.
+///
+/// A *channel* is a group of consumers or subscriptions that fails as a whole and leaves the others running. The caller
+/// numbers its channels from ``BrokerChannel/first``. An error that does not end the connection closes its channel.
+package protocol BrokerConnection: ConsumerConnection, BroadcastConnection {
+    var url: BrokerURL { get }
+    /// The product and its version, such as `RabbitMQ 4.0.5`.
+    var server: String { get }
+    /// Seconds between heartbeats, which are kept up only while the session takes turns. 0 for none.
+    var heartbeat: Int { get }
+    /// Whether something has been received and not yet passed to the delegate.
+    var hasInput: Bool { get }
+
+    func openChannel(_ channel: UInt16) throws(BrokerError)
+    /// Its unacknowledged deliveries return to their places in one step.
+    func closeChannel(_ channel: UInt16)
+
+    /// Operates on queues without affecting the caller's channels. `body` must not take or publish messages.
+    func withQueues<Value>(_ body: (any QueueAccess) throws(BrokerError) -> Value) throws(BrokerError) -> Value
+}
+
+package enum BrokerChannel {
+    /// Lower numbers belong to the implementation.
+    package static let first: UInt16 = 10
+}
+
+/// Consumes task queues. Delivery tags count from 1 on each opening of a channel, without gaps.
+package protocol ConsumerConnection: AnyObject {
+    /// Declares what a worker needs besides its queues. Call it first.
+    func prepare(for worker: ConsumerSetup) throws(BrokerError)
+    /// Declares a queue that the worker will consume. Throws `notFound` if it exists but is unavailable.
+    func prepare(_ queue: QueueSettings) throws(BrokerError)
+
+    /// Limits the unacknowledged deliveries of each consumer that starts on the channel afterwards. 0 for no limit.
+    func limitPrefetch(_ count: UInt16, channel: UInt16) throws(BrokerError)
+    func consume(_ queue: String, consumerTag: String, channel: UInt16) throws(BrokerError)
+    /// Deliveries that were on their way may still arrive.
+    func cancelConsumer(_ consumerTag: String, channel: UInt16) throws(BrokerError)
+
+    /// Takes effect with the next flush.
+    ///
+    /// - Parameter multiple: Whether it also covers all earlier deliveries of the channel that have no answer yet.
+    func acknowledge(_ tag: UInt64, multiple: Bool, channel: UInt16)
+    func flushAcknowledgements() throws(BrokerError)
+    /// Requeues a delivery that has not been started.
+    func requeue(_ tag: UInt64, channel: UInt16) throws(BrokerError)
+    /// Answers a delivery that has failed.
+    func reject(_ tag: UInt64, requeue: Bool, channel: UInt16) throws(BrokerError)
+    /// Requests the event `pong`, which shows that the broker has handled all earlier answers on the channel.
+    func ping(channel: UInt16) throws(BrokerError)
+}
+
+package struct ConsumerSetup: Sendable {
+    /// The queues of all partitions, including those of other workers.
+    package var partitions: [QueueSettings] = []
+    /// Ends background work.
+    package var isStopping: @Sendable () -> Bool = { false }
+    /// Reports an error that the worker can continue with.
+    package var report: @Sendable (_ attempt: String, BrokerError) -> Void = { _, _ in }
+
+    package init() {}
+}
+
+/// Carries remote control and events. Nothing is acknowledged, or kept for a subscriber that is absent.
+package protocol BroadcastConnection: AnyObject {
+    func declare(_ exchange: Exchange, channel: UInt16) throws(BrokerError)
+
+    /// Lasts as long as the channel. Throws `inUse` if another connection has a subscription of that name.
+    func subscribe(_ subscription: Subscription, channel: UInt16) throws(BrokerError)
+    /// Adds or removes one routing key of a subscription.
+    func listen(_ isListening: Bool, to key: String, in subscription: Subscription, channel: UInt16) throws(BrokerError)
+
+    /// Publishes without a confirm.
+    func send(_ message: BrokerMessage, channel: UInt16) throws(BrokerError)
+    /// Returns the ID that the event `confirmed` will have.
+    func sendConfirmed(_ message: BrokerMessage) throws(BrokerError) -> UInt64
+}

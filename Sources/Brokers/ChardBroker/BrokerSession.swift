@@ -1,0 +1,38 @@
+import ChardIO
+
+/// Keeps one connection alive on a reactor's thread, and passes what it receives to its delegate.
+package protocol BrokerSession: ReactorSource {
+    /// Held weakly.
+    var delegate: (any BrokerSessionDelegate)? { get set }
+    /// Nil until the delegate has set the connection up, and while the session reconnects.
+    var connection: (any BrokerConnection)? { get }
+
+    /// Drops the connection after an error, and reconnects.
+    func lose(_ error: BrokerError)
+    /// Closes the connection in order, for good.
+    func close()
+}
+
+/// An error that one of these methods throws drops the connection.
+package protocol BrokerSessionDelegate: AnyObject {
+    func sessionDidConnect(_ connection: any BrokerConnection) throws(BrokerError)
+    func session(_ connection: any BrokerConnection, received batch: DeliveryBatch) throws(BrokerError)
+    func session(_ connection: any BrokerConnection, received event: BrokerEvent) throws(BrokerError)
+    /// All channels are closed, and the broker requeues their unacknowledged deliveries.
+    func sessionDidLose(_ error: BrokerError)
+    /// The session will try again.
+    func sessionCannotConnect(_ error: BrokerError)
+}
+
+package enum BrokerEvent: Sendable {
+    /// The broker has ended a consumer or a subscription, for example because its queue was deleted.
+    case consumerCancelled(channel: UInt16)
+    case channelClosed(channel: UInt16, BrokerError)
+    /// The broker accepts no messages until `unblocked`.
+    case blocked(reason: String)
+    case unblocked
+    /// The reply to ``ConsumerConnection/ping(channel:)``.
+    case pong(channel: UInt16)
+    /// The outcome of ``BroadcastConnection/sendConfirmed(_:)``.
+    case confirmed(id: UInt64, BrokerError?)
+}

@@ -1,0 +1,57 @@
+/// Operations on queues, each of which waits for the broker. An operation on a missing queue throws `notFound`.
+package protocol QueueAccess: AnyObject {
+    /// Empty if the broker does not report it.
+    var brokerVersion: String { get }
+
+    /// Declares a queue with its bindings and its dead-letter queue. Whatever exists is used as it is.
+    func declare(_ queue: QueueSettings) throws(BrokerError)
+
+    /// Declares a queue without bindings, unless it exists.
+    ///
+    /// - Parameter queue: The queue whose messages it holds. It gets the same replication and priorities.
+    func declare(_ name: String, like queue: QueueSettings?) throws(BrokerError)
+
+    /// Declares a queue that is deleted when nobody has declared it for this long.
+    func declare(_ name: String, expiringAfter: Duration) throws(BrokerError) -> QueueStatus
+
+    func declare(_ exchange: Exchange) throws(BrokerError)
+
+    func status(of queue: String) throws(BrokerError) -> QueueStatus
+
+    /// Returns the number of deleted messages.
+    func purge(_ queue: String) throws(BrokerError) -> Int
+
+    /// Does nothing if the queue does not exist.
+    func delete(_ queue: String) throws(BrokerError)
+
+    /// The number of messages that are waiting for their delay, for all queues.
+    func delayedCount() throws(BrokerError) -> Int
+
+    /// A round trip that changes nothing.
+    func ping() throws(BrokerError)
+
+    /// Throws `denied` unless the user may bind the queue to the exchange. It changes nothing.
+    func checkPermission(toBind queue: String, to exchange: String) throws(BrokerError)
+
+    /// Takes the first message of a queue, as a batch of one; nil if the queue is empty.
+    ///
+    /// If it throws, all messages that were taken return to their queues.
+    func take(from queue: String) throws(BrokerError) -> DeliveryBatch?
+
+    /// Publishes and waits for the confirms. Returns the indices of the messages that reached no queue.
+    func publish(_ messages: [BrokerMessage], timeout: Duration) throws(BrokerError) -> Set<Int>
+
+    /// Deletes messages that were taken.
+    func acknowledge(_ tags: [UInt64]) throws(BrokerError)
+}
+
+package struct QueueStatus: Sendable, Hashable {
+    /// Messages that are ready, without those that consumers hold.
+    package var messages: Int
+    package var consumers: Int
+
+    package init(messages: Int, consumers: Int) {
+        self.messages = messages
+        self.consumers = consumers
+    }
+}

@@ -1,0 +1,57 @@
+/// Routes messages to queues and subscriptions.
+package struct Exchange: Sendable, Hashable {
+    package var name: String
+    /// `direct`, `topic`, `fanout`, or a type that only the broker knows.
+    package var type: String
+    package var isDurable: Bool
+    package var isAutoDeleted = false
+    package var arguments: [String: QueueArgument] = [:]
+    /// Whether an existing one is used as it is. That needs no permission to create it.
+    package var acceptsExisting = false
+
+    package init(_ name: String, type: String, isDurable: Bool) {
+        (self.name, self.type, self.isDurable) = (name, type, isDurable)
+    }
+}
+
+/// One connection's share of an exchange's messages.
+package struct Subscription: Sendable {
+    /// Unique on the broker.
+    package let name: String
+    package let exchange: String
+    package let keys: [String]
+    /// What the broker's tools show for the consumer.
+    package let tag: String
+    /// How long the broker may keep it without a consumer.
+    package let expiry: Duration
+    /// How long a message may wait to be read.
+    package let messageTTL: Duration?
+}
+
+/// The names and lifetimes are kombu's and Celery's (`control_queue_expires`, `control_queue_ttl`, `event_queue_expires`).
+extension ControlExchanges {
+    package var requestExchange: Exchange { Exchange(requests, type: "fanout", isDurable: false) }
+    package var replyExchange: Exchange { Exchange(replies, type: "direct", isDurable: false) }
+    package var eventExchange: Exchange { Exchange(events, type: "topic", isDurable: true) }
+
+    package func requests(for nodename: String) -> Subscription {
+        Subscription(
+            name: mailbox(of: nodename),
+            exchange: requests,
+            keys: [""],
+            tag: "control",
+            expiry: .seconds(10),
+            messageTTL: .seconds(300)
+        )
+    }
+
+    package func replies(for oid: String, tag: String, messageTTL: Duration?) -> Subscription {
+        let name = replyQueue(of: oid)
+        return Subscription(name: name, exchange: replies, keys: [oid], tag: tag, expiry: .seconds(10), messageTTL: messageTTL)
+    }
+
+    package func events(matching keys: [String], tag: String, messageTTL: Duration) -> Subscription {
+        let name = "celeryev.\(TaskID.make())"
+        return Subscription(name: name, exchange: events, keys: keys, tag: tag, expiry: .seconds(60), messageTTL: messageTTL)
+    }
+}

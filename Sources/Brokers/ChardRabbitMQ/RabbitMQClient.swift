@@ -1,0 +1,68 @@
+import ChardAMQP
+import ChardIO
+import Synchronization
+
+final class RabbitMQClient: BrokerClient {
+    let publisher: AMQPPublisher
+    /// For the confirms of delayed messages.
+    let timeout: Duration
+    /// The queues whose ``DelayGate`` exists, and until when that is assumed.
+    let gates = Mutex<[String: (until: MonotonicTime, version: RabbitMQVersion?)]>([:])
+
+    init(_ publisher: AMQPPublisher, timeout: Duration) { (self.publisher, self.timeout) = (publisher, timeout) }
+
+    func begin(_ messages: [BrokerMessage], timeout: Duration) -> PublishConfirms {
+        publisher.begin(messages, timeout: timeout)
+    }
+
+    func perform<Value: Sendable>(
+        timeout: Duration,
+        _ body: @escaping @Sendable (any QueueAccess) throws(BrokerError) -> Value
+    ) async throws(BrokerError) -> Value {
+        try await publisher.perform(timeout: timeout) { (connection, channel) throws(BrokerError) in
+            try body(RabbitMQQueues(connection, channel: channel))
+        }
+    }
+
+    func reader() -> any QueueReader { Reader(publisher) }
+
+    func stop() { publisher.stop() }
+}
+
+/// Keeps a channel open between calls.
+///
+/// `@unchecked Sendable`: its variables are used only inside `AMQPPublisher.perform`, on the connection's thread.
+private final class Reader: QueueReader, @unchecked Sendable {
+    /// The publisher uses 1 to 4.
+    private static let channel: UInt16 = 7
+
+    private let publisher: AMQPPublisher
+    private weak var connection: AMQPConnection?
+    private var state: RabbitMQQueues.State?
+
+    init(_ publisher: AMQPPublisher) { self.publisher = publisher }
+
+    func perform<Value: Sendable>(
+        timeout: Duration,
+        _ body: @escaping @Sendable (any QueueAccess) throws(BrokerError) -> Value
+    ) async throws(BrokerError) -> Value {
+        // The error is returned, because throwing it here would drop the new connection too.
+        let value = try await publisher.perform(timeout: timeout) { [self] (current, _) throws(BrokerError) -> Value? in
+            guard state == nil || connection === current else { return nil }
+            let queues = RabbitMQQueues(current, channel: Self.channel, state: state ?? .closed)
+            defer { (connection, state) = (current, queues.state) }
+            return try body(queues)
+        }
+        guard let value else {
+            throw BrokerError(kind: .unavailable, attempt: "reading a queue", reason: "the connection was lost")
+        }
+        return value
+    }
+
+    func close() async throws(BrokerError) {
+        try await publisher.perform { [self] (current, _) throws(BrokerError) in
+            if connection === current { current.closeChannel(Self.channel) }
+            connection = nil
+        }
+    }
+}

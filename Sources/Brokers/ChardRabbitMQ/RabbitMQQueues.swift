@@ -1,0 +1,150 @@
+import ChardAMQP
+
+/// Queue operations on one channel, and on the next number while the first holds messages.
+final class RabbitMQQueues: QueueAccess {
+    enum State {
+        case closed
+        case idle
+        /// It has taken or published messages. `published` is nil until confirms are selected.
+        case busy(published: UInt64?)
+    }
+
+    private let connection: AMQPConnection
+    private let channel: UInt16
+    private(set) var state: State
+
+    init(_ connection: AMQPConnection, channel: UInt16, state: State = .idle) {
+        (self.connection, self.channel, self.state) = (connection, channel, state)
+    }
+
+    var brokerVersion: String { connection.brokerVersion }
+
+    func declare(_ queue: QueueSettings) throws(BrokerError) {
+        try call { (channel) throws(BrokerError) in try connection.declare(queue, channel: channel) }
+    }
+
+    func declare(_ name: String, like queue: QueueSettings?) throws(BrokerError) {
+        try call { (channel) throws(BrokerError) in
+            _ = try connection.ensureQueue(name, arguments: queue?.holdingArguments ?? [:], channel: channel)
+        }
+    }
+
+    func declare(_ name: String, expiringAfter expiry: Duration) throws(BrokerError) -> QueueStatus {
+        let arguments = ["x-expires": QueueArgument.long(Int64(expiry / .milliseconds(1)))]
+        return try call { (channel) throws(BrokerError) in
+            QueueStatus(try connection.declareQueue(name, arguments: arguments, channel: channel))
+        }
+    }
+
+    func declare(_ exchange: Exchange) throws(BrokerError) {
+        try call { (channel) throws(BrokerError) in try connection.declare(exchange, channel: channel) }
+    }
+
+    func status(of queue: String) throws(BrokerError) -> QueueStatus {
+        try call { (channel) throws(BrokerError) in
+            QueueStatus(try connection.declareQueue(queue, passive: true, channel: channel))
+        }
+    }
+
+    func purge(_ queue: String) throws(BrokerError) -> Int {
+        try call { (channel) throws(BrokerError) in try connection.purgeQueue(queue, channel: channel) }
+    }
+
+    func delete(_ queue: String) throws(BrokerError) {
+        try call { (channel) throws(BrokerError) in try connection.deleteQueue(queue, channel: channel) }
+    }
+
+    func delayedCount() throws(BrokerError) -> Int {
+        var count = 0
+        for queue in DelayQueue.all {
+            do { count += try status(of: queue.name).messages } catch { if error.kind != .notFound { throw error } }
+        }
+        return count
+    }
+
+    func ping() throws(BrokerError) {
+        try call { (channel) throws(BrokerError) in
+            try connection.declareExchange("amq.direct", passive: true, channel: channel)
+        }
+    }
+
+    /// Removes a binding that does not exist, which the broker does not log.
+    func checkPermission(toBind queue: String, to exchange: String) throws(BrokerError) {
+        do {
+            try call { (channel) throws(BrokerError) in
+                try connection.unbindQueue(queue, exchange: exchange, routingKey: "chard monitor check", channel: channel)
+            }
+        } catch {
+            guard error.closesChannel, error.kind != .denied else { throw error }
+        }
+    }
+
+    func take(from queue: String) throws(BrokerError) -> DeliveryBatch? {
+        try onOwnChannel { () throws(BrokerError) in
+            if case .idle = state { state = .busy(published: nil) }
+            return try connection.get(queue, channel: channel)?.batch
+        }
+    }
+
+    func publish(_ messages: [BrokerMessage], timeout: Duration) throws(BrokerError) -> Set<Int> {
+        guard !messages.isEmpty else { return [] }
+        let returned = try onOwnChannel { () throws(BrokerError) in
+            var published: UInt64 = 0
+            if case .busy(let count?) = state { published = count } else { try connection.selectConfirms(channel: channel) }
+            state = .busy(published: published + UInt64(messages.count))
+            return try connection.publish(messages, after: published, timeout: timeout, channel: channel)
+        }
+        let keys = Set(returned.map(\.routingKey))
+        return Set(messages.indices.filter { keys.contains(messages[$0].routingKey) })
+    }
+
+    func acknowledge(_ tags: [UInt64]) throws(BrokerError) {
+        for tag in tags { connection.acknowledge(tag, multiple: false, channel: channel) }
+        try connection.flushAcknowledgements()
+    }
+
+    /// A refusal closes the call's channel, which must not return the messages that were taken.
+    private func call<Value>(_ body: (_ channel: UInt16) throws(BrokerError) -> Value) throws(BrokerError) -> Value {
+        guard case .busy = state else { return try onOwnChannel { () throws(BrokerError) in try body(channel) } }
+        try connection.openChannel(channel + 1)
+        defer { connection.closeChannel(channel + 1) }
+        return try body(channel + 1)
+    }
+
+    private func onOwnChannel<Value>(_ body: () throws(BrokerError) -> Value) throws(BrokerError) -> Value {
+        if case .closed = state {
+            try connection.openChannel(channel)
+            state = .idle
+        }
+        do {
+            return try body()
+        } catch {
+            if error.closesChannel { state = .closed }
+            throw error
+        }
+    }
+}
+
+extension QueueStatus {
+    init(_ status: AMQPQueueStatus) { self.init(messages: status.messages, consumers: status.consumers) }
+}
+
+extension QueueSettings {
+    /// The arguments of a queue that holds this queue's messages for a while, and is as safe as this one.
+    fileprivate var holdingArguments: [String: QueueArgument] {
+        if kind == .quorum || replication == .mirrored { return ["x-queue-type": .string("quorum")] }
+        return maxPriority.map { ["x-max-priority": .integer(Int32(clamping: $0))] } ?? [:]
+    }
+}
+
+extension AMQPConnection {
+    func declare(_ exchange: Exchange, channel: UInt16) throws(BrokerError) {
+        let (name, type, durable, autoDelete) = (exchange.name, exchange.type, exchange.isDurable, exchange.isAutoDeleted)
+        let arguments = exchange.arguments
+        if exchange.acceptsExisting {
+            try ensureExchange(name, type: type, durable: durable, autoDelete: autoDelete, arguments: arguments, channel: channel)
+        } else {
+            try declareExchange(name, type: type, durable: durable, autoDelete: autoDelete, arguments: arguments, channel: channel)
+        }
+    }
+}

@@ -1,0 +1,52 @@
+import ChardAMQP
+import ChardIO
+import Logging
+
+/// Presents an `AMQPSession` as a `BrokerSession`.
+final class RabbitMQSession: BrokerSession, AMQPSessionDelegate {
+    weak var delegate: (any BrokerSessionDelegate)?
+    private let session: AMQPSession
+    private let broker: RabbitMQBroker
+    private let logger: Logger
+    /// Nil whenever the session has no connection, because the socket stays open as long as this refers to it.
+    private var current: RabbitMQConnection?
+
+    init(_ session: AMQPSession, broker: RabbitMQBroker, logger: Logger) {
+        (self.session, self.broker, self.logger) = (session, broker, logger)
+        session.delegate = self
+    }
+
+    var connection: (any BrokerConnection)? { current }
+    var interest: ReactorInterest? { session.interest }
+
+    func turn(now: MonotonicTime, ready: ReactorEvents) -> MonotonicTime { session.turn(now: now, ready: ready) }
+    func lose(_ error: BrokerError) { session.lose(error) }
+    func shutDown() { close() }
+
+    func close() {
+        current = nil
+        session.close()
+    }
+
+    func sessionDidConnect(_ connection: AMQPConnection) throws(BrokerError) {
+        let new = RabbitMQConnection(connection, topology: WorkerTopology(broker, logger: logger))
+        try delegate?.sessionDidConnect(new)
+        current = new
+    }
+
+    func session(_ connection: AMQPConnection, received batch: DeliveryBatch) throws(BrokerError) {
+        if let current { try delegate?.session(current, received: batch) }
+    }
+
+    func session(_ connection: AMQPConnection, received event: AMQPEvent) throws(BrokerError) {
+        guard let current else { return }
+        for event in current.translate(event) { try delegate?.session(current, received: event) }
+    }
+
+    func sessionDidLose(_ error: BrokerError) {
+        current = nil
+        delegate?.sessionDidLose(error)
+    }
+
+    func sessionCannotConnect(_ error: BrokerError) { delegate?.sessionCannotConnect(error) }
+}

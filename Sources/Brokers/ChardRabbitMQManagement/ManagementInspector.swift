@@ -1,0 +1,29 @@
+import ChardBroker
+
+/// Measures the queues of one virtual host through the management API.
+package struct ManagementInspector: QueueInspector {
+    private let management: RabbitMQManagement
+    private let virtualHost: String
+
+    /// Nil unless `management.url` is set.
+    package init?(_ configuration: WorkerConfiguration) {
+        guard let url = configuration.management.url else { return nil }
+        management = RabbitMQManagement(url: url, timeout: min(configuration.management.timeout, .seconds(5)))
+        virtualHost = configuration.broker.urls.first?.virtualHost ?? "/"
+    }
+
+    package func metrics() async throws -> [QueueMetrics] {
+        try await management.queues(virtualHost: virtualHost).map(QueueMetrics.init)
+    }
+}
+
+extension QueueMetrics {
+    package init(_ queue: RabbitMQManagement.Queue) {
+        self.init(name: queue.name)
+        (ready, unacknowledged, consumers) = (queue.messagesReady, queue.messagesUnacknowledged, queue.consumers)
+        // A queue that was never used has no statistics.
+        let rates = queue.rates ?? (queue.messages == 0 ? .zero : nil)
+        (arrivalRate, finishRate) = (rates?.published, rates?.acknowledged)
+        oldestMessage = queue.headMessageTimestamp.map(Double.init)
+    }
+}

@@ -1,0 +1,45 @@
+import ChardClient
+import ChardIO
+
+/// The broker contract in memory.
+struct MemoryBroker: Broker, BrokerClient {
+    let link: MemoryLink
+
+    func client(name: String, logger: Logger) -> any BrokerClient { self }
+    func session(name: String, logger: Logger, waker: Waker) -> any BrokerSession { MemorySession(link.servers) }
+    func wait(for delay: Duration) -> Duration { max(delay, .zero) }
+
+    func begin(_ messages: [BrokerMessage], timeout: Duration) async -> PublishConfirms {
+        let confirms = PublishConfirms(count: messages.count)
+        await link.broker { queues, now in
+            for (index, message) in messages.enumerated() {
+                do throws(BrokerError) {
+                    try queues.publish(message, now: now)
+                    confirms.note(nil, of: index)
+                } catch {
+                    confirms.note(error, of: index)
+                }
+            }
+        }
+        return confirms
+    }
+
+    func publish(_ message: BrokerMessage, delay: Duration, isFine: Bool) async throws(BrokerError) {
+        try await link.broker { (queues, now) throws(BrokerError) in try queues.publish(message, delay: delay, now: now) }
+    }
+
+    func perform<Value: Sendable>(
+        timeout: Duration,
+        _ body: @escaping @Sendable (any QueueAccess) throws(BrokerError) -> Value
+    ) async throws(BrokerError) -> Value {
+        try await link.request { (servers) throws(BrokerError) in
+            let access = MemoryQueueAccess(servers)
+            defer { access.requeueTaken() }
+            return try body(access)
+        }
+    }
+
+    func reader() -> any QueueReader { MemoryQueueAccess(link.servers) }
+
+    func stop() {}
+}

@@ -1,0 +1,97 @@
+import ChardBroker
+import Testing
+
+/// What every broker must do for a client: publishing, delays, and operations on queues.
+@Suite(.timeLimit(.minutes(1)))
+struct BrokerConformanceTests {
+    @Test(arguments: BrokerUnderTest.available) func confirmedMessagesAreQueuedInOrder(kind: BrokerUnderTest) async throws {
+        try await kind.use { broker in
+            try await broker.fill("a", "b")
+            try await broker.client.publish([broker.message("c", exchange: broker.queue.exchange)])
+            #expect(try await broker.client.status(of: broker.queue.name) == QueueStatus(messages: 3, consumers: 0))
+            #expect(try await broker.contents() == ["a", "b", "c"])
+        }
+    }
+
+    @Test(arguments: BrokerUnderTest.available) func onlyMessagesWithoutAQueueFail(kind: BrokerUnderTest) async throws {
+        try await kind.use { broker in
+            try await broker.fill()
+            let missing = broker.queue.name + ".missing"
+            let messages = [
+                broker.message("a"), broker.message("b", to: missing), broker.message("c", to: missing, mandatory: false),
+                broker.message("d", exchange: missing), broker.message("e"),
+            ]
+            let failures = await broker.client.failures(of: messages, timeout: .seconds(30)).sorted { $0.index < $1.index }
+            #expect(failures.map(\.index) == [1, 3])
+            #expect(failures.map(\.error.kind) == [.unroutable, .notFound])
+            #expect(failures.allSatisfy { $0.error.isRefusal && !$0.error.endsConnection })
+            #expect(failures.map(\.error.isMissingExchange) == [false, true])
+            #expect(try await broker.contents() == ["a", "e"])
+        }
+    }
+
+    @Test(arguments: BrokerUnderTest.available) func aMissingQueueIsNotAnEmptyOne(kind: BrokerUnderTest) async throws {
+        try await kind.use { broker in
+            let name = broker.queue.name
+            #expect(try await broker.client.status(of: name) == nil)
+            #expect(try await broker.client.purge(name) == nil)
+            #expect(await #expect(throws: BrokerError.self) { try await broker.contents() }?.kind == .notFound)
+            try await broker.fill("a", "b")
+            try await broker.fill()
+            #expect(try await broker.client.purge(name) == 2)
+            #expect(try await broker.client.status(of: name)?.messages == 0)
+            #expect(try await broker.client.status(of: broker.queue.deadLetterQueue)?.messages == 0)
+            try await broker.client.perform { (queues) throws(BrokerError) in try queues.delete(name) }
+            #expect(try await broker.client.status(of: name) == nil)
+        }
+    }
+
+    /// Holding queues and dead letters rest on this.
+    @Test(arguments: BrokerUnderTest.available) func aMoveLosesNothing(kind: BrokerUnderTest) async throws {
+        try await kind.use { broker in
+            try await broker.fill("a", "b", "c")
+            let (source, target) = (broker.queue.name, broker.queue.deadLetterQueue)
+            let copies = [broker.message("b", to: source + ".missing"), broker.message("b", to: target)]
+            let unroutable = try await broker.client.perform { (queues) throws(BrokerError) -> Set<Int> in
+                let taken = [try queues.take(from: source), try queues.take(from: source)]
+                // A failed look at another queue must not return what was taken.
+                _ = try? queues.status(of: source + ".missing")
+                let unroutable = try queues.publish(copies, timeout: .seconds(30))
+                try queues.acknowledge(taken[1]?.deliveries.map(\.deliveryTag) ?? [])
+                return unroutable
+            }
+            #expect(unroutable == [0])
+            try await broker.waitUntilReady(2)
+            #expect(try await broker.contents() == ["a", "c"])
+            #expect(try await broker.contents(of: target) == ["b"])
+        }
+    }
+
+    @Test(arguments: BrokerUnderTest.available) func aReaderKeepsItsMessagesUntilItCloses(kind: BrokerUnderTest) async throws {
+        try await kind.use { broker in
+            try await broker.fill("a", "b", "c")
+            let (reader, name) = (broker.client.reader(), broker.queue.name)
+            let first = try await reader.perform { (queues) throws(BrokerError) in try queues.take(from: name) }
+            let second = try await reader.perform { (queues) throws(BrokerError) in try queues.take(from: name) }
+            #expect([first?.bodies, second?.bodies] == [["a"], ["b"]])
+            #expect(try await broker.client.status(of: name)?.messages == 1)
+            let tags = first?.deliveries.map(\.deliveryTag) ?? []
+            try await reader.perform { (queues) throws(BrokerError) in try queues.acknowledge(tags) }
+            try await reader.close()
+            try await broker.waitUntilReady(2)
+            #expect(try await broker.contents() == ["b", "c"])
+        }
+    }
+
+    @Test(arguments: BrokerUnderTest.available) func aDelayedMessageWaitsInTheBroker(kind: BrokerUnderTest) async throws {
+        try await kind.use { broker in
+            let (session, delay) = (TestSession(broker.broker), Duration.milliseconds(1500))
+            try await session.consume(broker.queue)
+            let (start, wait) = (ContinuousClock.now, broker.broker.wait(for: delay))
+            try await broker.client.publish(broker.message("later"), delay: delay, isFine: false)
+            #expect(await session.next() == ["1:later"])
+            // Brokers count in whole milliseconds.
+            #expect(wait > .zero && wait <= delay && ContinuousClock.now - start >= wait - .milliseconds(1))
+        }
+    }
+}
