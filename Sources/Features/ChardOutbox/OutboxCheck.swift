@@ -1,11 +1,10 @@
 import CeleryWorker
 import ChardAdmin
-import ChardOutbox
 import ChardPostgres
 
 /// The part of `chard check` for the transactional outbox.
-enum CheckOutbox {
-    typealias Finding = SettingsCheck.Finding
+package enum OutboxCheck {
+    package typealias Finding = SettingsCheck.Finding
 
     private static let query = """
         SELECT to_regproc('chard.enqueue_messages') IS NOT NULL, (SELECT count(*) FROM chard.outbox_refused),
@@ -13,7 +12,7 @@ enum CheckOutbox {
         """
 
     /// Empty if `relay.url` is not set.
-    static func findings(_ configuration: WorkerConfiguration) async -> [Finding] {
+    package static func findings(_ configuration: WorkerConfiguration) async -> [Finding] {
         guard let url = configuration.section(RelaySettings.self).url else { return [] }
         let pool = PostgresPool(url, logger: CeleryLogHandler.logger(level: .critical))
         let findings: [Finding]

@@ -17,7 +17,9 @@ struct OutboxRow: Sendable {
     let lane: String
 
     var label: String { "\(name)[\(taskID)]" }
+}
 
+extension OutboxRow {
     init(_ row: PostgresRow) throws {
         (id, taskID, name) = (try row.int(0), try row.text(1), try row.text(2))
         (args, kwargs, queue) = (try row.nullableBytes(3), try row.bytes(4), try row.nullableText(5))

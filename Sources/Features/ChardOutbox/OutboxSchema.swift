@@ -1,8 +1,10 @@
 /// The tables and functions of the outbox. Running the SQL again is safe, and upgrades an outbox of 0.1.0.
 ///
 /// Relays and callers of 0.1.0 depend on the columns, their order and types, and the signature of `chard.enqueue`.
-enum OutboxSchema {
-    static let sql = ([tables, enqueue] + jsonbOverloads + [enqueueMessages, retryRefused]).joined(separator: "\n\n")
+package enum OutboxSchema {
+    package static let sql = ([tables, enqueue] + jsonbOverloads + [enqueueMessages, retryRefused]).joined(
+        separator: "\n\n"
+    )
 
     private static let tables = """
         CREATE SCHEMA IF NOT EXISTS chard;

@@ -63,7 +63,7 @@ struct OutboxTable: Sendable {
     }
 
     func rows(after id: Int, except lanes: Set<String>) async throws -> [OutboxRow] {
-        try await pool.query(Self.selectBatch, [.int(id), Self.array(Array(lanes))]).map { try OutboxRow($0) }
+        try await pool.query(Self.selectBatch, [.int(id), ArrayText.of(lanes)]).map { try OutboxRow($0) }
     }
 
     func row(_ id: Int) async throws -> OutboxRow? {
@@ -82,7 +82,7 @@ struct OutboxTable: Sendable {
                 _ = try await pool.pipeline([delete])
                 return
             }
-            let values = [Self.array(refused.map(\.id)), Self.array(refused.map(\.reason))]
+            let values = [ArrayText.of(refused.map(\.id)), ArrayText.of(refused.map(\.reason))]
             do {
                 _ = try await pool.pipeline([delete, PostgresStatement(Self.moveRefused, values)])
             } catch {
@@ -93,22 +93,6 @@ struct OutboxTable: Sendable {
     }
 
     private static func delete(_ ids: [Int]) -> PostgresStatement {
-        PostgresStatement("DELETE FROM chard.outbox WHERE id = ANY ($1::bigint[])", [array(ids)])
-    }
-
-    private static func array(_ numbers: [Int]) -> PostgresValue {
-        .text("{\(numbers.map { "\($0)" }.joined(separator: ","))}")
-    }
-
-    private static func array(_ texts: [String]) -> PostgresValue {
-        let quoted = texts.map { text in
-            var item = "\""
-            for scalar in text.unicodeScalars where scalar != "\0" {
-                if scalar == "\"" || scalar == "\\" { item.unicodeScalars.append("\\") }
-                item.unicodeScalars.append(scalar)
-            }
-            return item + "\""
-        }
-        return .text("{\(quoted.joined(separator: ","))}")
+        PostgresStatement("DELETE FROM chard.outbox WHERE id = ANY ($1::bigint[])", [ArrayText.of(ids)])
     }
 }

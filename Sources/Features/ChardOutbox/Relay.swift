@@ -6,10 +6,10 @@ import Logging
 /// Publishes the tasks that transactions have put into the outbox of a PostgreSQL database, at least once.
 ///
 /// Of several relays, the one with the ``RelayLock`` runs an ``OutboxDrain``. The others stand by.
-final class Relay: HealthSource {
-    let kind = "relay"
-    let name: String
-    let tags: [String] = []
+package final class Relay: HealthSource {
+    package let kind = "relay"
+    package let name: String
+    package let tags: [String] = []
     private let celery: Celery
     private let table: OutboxTable
     /// Separate from the table's connection, so that no slow query delays a renewal.
@@ -18,7 +18,7 @@ final class Relay: HealthSource {
     private let status: RelayStatus
     private let logger: Logger
 
-    init(_ celery: Celery, _ url: PostgresURL, interval: Duration) {
+    package init(_ celery: Celery, _ url: PostgresURL, interval: Duration) {
         self.celery = celery
         self.interval = interval
         logger = celery.logger
@@ -31,7 +31,7 @@ final class Relay: HealthSource {
     }
 
     /// Runs until its task is cancelled, and then finishes the batches in flight.
-    func run() async {
+    package func run() async {
         logger.info("relay: Starting for \(lockPool.url.endpoint)")
         let watcher = Task { await watchAge() }
         while !Task.isCancelled {
@@ -82,7 +82,7 @@ final class Relay: HealthSource {
         }
     }
 
-    func health() -> ProcessHealth { status.health }
+    package func health() -> ProcessHealth { status.health }
 
-    func metrics() -> [HealthMetric] { status.metrics }
+    package func metrics() -> [HealthMetric] { status.metrics }
 }

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardAdmin
 import Foundation
 import Testing
 

@@ -1,6 +1,7 @@
 import ArgumentParser
 import CeleryWorker
 import ChardAdmin
+import ChardOutbox
 
 /// `chard check`: finds problems in the settings and on the configured servers, and says how to fix them.
 struct CheckCommand: AsyncParsableCommand {
@@ -29,7 +30,7 @@ struct CheckCommand: AsyncParsableCommand {
         findings = SettingsCheck.adding(await CheckFlow.held(configuration), to: findings)
         findings += await CheckResultBackend.findings(configuration)
         findings += await CheckProcesses.findings(configuration)
-        findings += await CheckOutbox.findings(configuration)
+        findings += await OutboxCheck.findings(configuration)
         findings += await EnvironmentSetup.gatewayFindings(configuration)
         findings += await CheckGateway.findings(configuration)
         findings += await CheckConsul.findings(configuration)
