@@ -7,11 +7,7 @@ import ChardRedis
 enum OnceScripts {
     static let all = [begin, renew, doubt, finish, leave, track, tracked, resolve]
 
-    private static let clock = """
-        local t = redis.call('TIME')
-        local now = t[1] * 1000 + math.floor(t[2] / 1000)
-
-        """
+    private static let clock = FlowScripts.clock
 
     /// A step without `format` is from an earlier release. It may belong to any owner, so it counts for all of them.
     private static let place = """

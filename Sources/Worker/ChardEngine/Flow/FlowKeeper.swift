@@ -14,18 +14,18 @@ package final class FlowKeeper: EngineComponent {
 
     init(_ runs: Runs, _ parts: FlowComponents) { (resources, self.runs, self.parts) = (runs.resources, runs, parts) }
 
-    private var gate: FlowState { parts.state }
+    private var state: FlowState { parts.state }
 
     package func keepOrderIfNeeded() { parts.parking.keepOrderIfNeeded() }
 
-    package func close() { gate.rooms.close() }
+    package func close() { state.rooms.close() }
 
     /// After which another worker sends back who waits, if this one dies while it does.
     private static let drainingTime = Duration.seconds(30)
 
     /// Reads what is paused before anything is consumed. A Redis that does not answer is heard later.
     package func begin() async {
-        guard gate.store != nil else { return warnOfMissingFlow() }
+        guard state.store != nil else { return warnOfMissingFlow() }
         keepOrderIfNeeded()
         _ = try? await withTimeout(.seconds(2), "loading pauses", clock: clock) {
             try await self.followPauses()
@@ -34,7 +34,7 @@ package final class FlowKeeper: EngineComponent {
 
     /// Until it is cancelled.
     package func keep() async {
-        guard let store = gate.store else { return }
+        guard let store = state.store else { return }
         let stopsWork: @Sendable (any Error) -> Bool = { [self] in
             ErrorKind($0).isMending && pool.lanes.all.contains(where: isControlled)
         }
@@ -46,7 +46,7 @@ package final class FlowKeeper: EngineComponent {
         ) {
             [self] _ in
             try await followPauses()
-            if !broker.isDraining.load(ordering: .relaxed) { try await lookAtLines(store) }
+            if !broker.isDraining.load(ordering: .relaxed) { try await checkLines(store) }
             return nil
         }
         let holds = BackgroundLoop("renewing slots and claims", every: .seconds(3), for: celery, stopsWork: stopsWork) {
@@ -71,7 +71,7 @@ package final class FlowKeeper: EngineComponent {
         await BackgroundLoop.run([lines, holds, duplicates])
     }
 
-    private func isControlled(_ lane: Lane) -> Bool { lane.hasFlowRules || !gate.book.isEmpty }
+    private func isControlled(_ lane: Lane) -> Bool { lane.hasFlowRules || !state.book.isEmpty }
 
     private func warnOfMissingFlow() {
         let names = Set(pool.lanes.all.flatMap { $0.tasks.values.filter { $0.rules.flow != nil }.map(\.task.name) })
@@ -88,9 +88,9 @@ package final class FlowKeeper: EngineComponent {
     // MARK: Pauses
 
     package func followPauses() async throws {
-        let isNews = try await gate.refresh()
-        let (book, now) = (gate.book, clock.wallTime)
-        if isNews {
+        let hasChanged = try await state.refresh()
+        let (book, now) = (state.book, clock.wallTime)
+        if hasChanged {
             keepOrderIfNeeded()
             logger.notice("\(book.summary)")
         }
@@ -170,7 +170,7 @@ package final class FlowKeeper: EngineComponent {
                     try await parts.followers.close(
                         run.id,
                         with: ending,
-                        gate.book.rules(of: run.task, known?.rules.flow)
+                        state.book.rules(of: run.task, known?.rules.flow)
                     )
                 }
                 try await store.unwatch(text, in: lane.queue.name)
@@ -181,25 +181,25 @@ package final class FlowKeeper: EngineComponent {
 
     // MARK: Lines
 
-    private func lookAtLines(_ store: any HoldStore) async throws {
+    private func checkLines(_ store: any HoldStore) async throws {
         let lanes = pool.consumed.filter { $0.queue.broadcast == nil }
-        let known = gate.known
+        let known = state.known
         for (lane, made) in zip(lanes, try await store.madeRooms(of: lanes.map(\.queue.name))) {
             guard let made else {
-                try await gate.open(lane.queue.name, known: known)
+                try await state.open(lane.queue.name, known: known)
                 continue
             }
-            gate.learn(lane.queue.name)
+            state.learn(lane.queue.name)
             guard made > 0 else { continue }
             if !lane.isPartition { parts.parking.takeTurns(lane) }
-            var cursor = gate.cursor(lane.queue.name)
+            var cursor = state.cursor(lane.queue.name)
             let lines = try await store.lines(of: lane.queue.name, from: &cursor, count: 200)
-            gate.setCursor(cursor, lane.queue.name)
-            for (line, room) in lines { await look(line, room, lane, store) }
+            state.setCursor(cursor, lane.queue.name)
+            for (line, room) in lines { await check(line, room, lane, store) }
         }
     }
 
-    private func look(_ line: FlowLine, _ room: Int, _ lane: Lane, _ store: any HoldStore) async {
+    private func check(_ line: FlowLine, _ room: Int, _ lane: Lane, _ store: any HoldStore) async {
         switch line {
         case .limit:
             guard let limit = parts.slots.limit(of: line, in: lane.queue.name), !lane.isPartition else {
@@ -214,23 +214,23 @@ package final class FlowKeeper: EngineComponent {
                 }
             }
         case .pause(let id):
-            if !gate.book.holds(pause: id, at: clock.wallTime) { drain(line, room, lane, store) }
+            if !state.book.holds(pause: id, at: clock.wallTime) { drain(line, room, lane, store) }
         case .stray: drain(line, room, lane, store)
         }
     }
 
     /// Sends a whole line back to its queue. One worker does it, so that its order is kept.
     private func drain(_ line: FlowLine, _ room: Int, _ lane: Lane, _ store: any HoldStore) {
-        guard gate.beginDraining(line) else { return }
+        guard state.beginDraining(line) else { return }
         clock.spawn { [self] in
-            defer { gate.endDraining(line) }
+            defer { state.endDraining(line) }
             let (token, queue) = (nodename, lane.queue.name)
             // Not a slot of the line: whoever still runs with one would hold up all that wait.
             let claim = "back\t\(queue)\t\(line.text)"
             do {
                 var (count, wasEmpty) = (0, false)
                 while try await store.lock(claim, for: token, Self.drainingTime) {
-                    let moved = try await gate.rooms.empty(room, of: queue)
+                    let moved = try await state.rooms.empty(room, of: queue)
                     count += moved
                     guard moved == 0 else {
                         if wasEmpty { try await store.parked(in: room, line, of: queue) }

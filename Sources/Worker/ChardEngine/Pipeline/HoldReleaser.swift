@@ -51,18 +51,10 @@ final class HoldReleaser: EngineComponent {
         if let slot = held.slot { slots.leave(slot, lane.queue) }
         guard let store = flow.store, held.claim != nil || held.watch != nil else { return }
         broker.inBackground(clock) { [self] in
-            // After a longer outage they expire.
-            var delays = Backoff(from: .milliseconds(100), to: .seconds(1))
-            for _ in 0..<6 {
-                do {
-                    if let claim = held.claim { try await requeue(claim, delay: .zero, store) }
-                    if let watch = held.watch { try await store.unwatch(watch, in: lane.queue.name) }
-                    return
-                } catch {
-                    troubles.note("releasing a unique task's claim", error, isBypassed: true)
-                }
-                if broker.isDraining.load(ordering: .relaxed) { return }
-                await delays.sleep(clock)
+            let isDraining: @Sendable () -> Bool = { self.broker.isDraining.load(ordering: .relaxed) }
+            await repeater.briefly("releasing a unique task's claim", until: isDraining) {
+                if let claim = held.claim { try await self.requeue(claim, delay: .zero, store) }
+                if let watch = held.watch { try await store.unwatch(watch, in: lane.queue.name) }
             }
         }
     }

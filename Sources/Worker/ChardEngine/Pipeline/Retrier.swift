@@ -51,7 +51,11 @@ struct Retrier: Sendable {
     }
 
     /// Repeats `body` for a few seconds. It is for cleanup, which expires by itself after a longer outage.
-    func briefly(_ what: String, _ body: @Sendable () async throws -> Void) async {
+    func briefly(
+        _ what: String,
+        until stops: @Sendable () -> Bool = { false },
+        _ body: @Sendable () async throws -> Void
+    ) async {
         var delays = Backoff(from: .milliseconds(100), to: .seconds(1))
         for _ in 0..<6 {
             do {
@@ -59,6 +63,7 @@ struct Retrier: Sendable {
             } catch {
                 troubles.note(what, error, isBypassed: true)
             }
+            if stops() { return }
             await delays.sleep(pool.clock)
         }
     }
