@@ -17,20 +17,27 @@ extension Celery {
         do {
             let value = try await work()
             await told(
-                Deed(who: Self.user, action: action, subject: subject, details: details, outcome: outcome(value))
+                AuditRecord(who: Self.user, action: action, subject: subject, details: details, outcome: outcome(value))
             )
             return value
         } catch {
             let text = "\(error)"
             await told(
-                Deed(who: Self.user, action: action, subject: subject, details: details, outcome: text, isError: true)
+                AuditRecord(
+                    who: Self.user,
+                    action: action,
+                    subject: subject,
+                    details: details,
+                    outcome: text,
+                    isError: true
+                )
             )
             throw error
         }
     }
 
     /// A failure to report is ignored, because a setup without a monitor often has no Redis.
-    func told(_ deed: Deed) async { try? await tell(deed) }
+    func told(_ deed: AuditRecord) async { try? await audit(deed) }
 
     static var user: String { "\(NSUserName())@\(ProcessInfo.processInfo.hostName)" }
 }

@@ -2,16 +2,16 @@ import CeleryProtocol
 import OrderedCollections
 
 extension BasicProperties {
-    /// Those of a message that is published to its queue again, without what RabbitMQ would not let it pass with.
+    /// The properties for republishing a message to its queue, without those that make RabbitMQ drop or reject it.
     package var forTheSameQueue: BasicProperties {
         var properties = self
-        // A message that comes to a queue it was dead-lettered from before is dropped; it is known by these headers.
+        // By these headers, RabbitMQ detects a dead-letter cycle and drops the message.
         properties.headers?.removeAll {
             $0.key.hasPrefix("x-death") || $0.key.hasPrefix("x-first-death") || $0.key.hasPrefix("x-last-death")
-                // Counted anew for the copy.
+                // The copy's count starts at zero.
                 || $0.key == "x-delivery-count" || $0.key == "x-acquired-count"
         }
-        // Messages in another user's name are refused.
+        // RabbitMQ rejects another user's ID.
         properties.userID = nil
         return properties
     }

@@ -3,12 +3,12 @@ import ChardCrypto
 import ChardIO
 import ChardRedis
 
-/// What somebody did on the command line. Monitors take it into their audit logs.
-package struct Deed: Sendable, Hashable {
+/// An action on the command line or at the gateway. Monitors copy it into their audit logs.
+package struct AuditRecord: Sendable, Hashable {
     /// Seconds since 1970.
     package var time: Double
     package var who: String
-    /// As the monitor calls it: `queue-pause`.
+    /// The monitor's name for it, such as `queue-pause`.
     package var action: String
     package var subject: String
     package var details: String
@@ -40,8 +40,8 @@ package struct Deed: Sendable, Hashable {
         (self.outcome, self.isError) = (outcome, isError)
     }
 
-    /// Where it stands among all.
-    package struct Place: Sendable, Hashable {
+    /// Its ID in the Redis stream.
+    package struct StreamID: Sendable, Hashable {
         package var milliseconds: Int
         package var number: Int
 
@@ -50,29 +50,29 @@ package struct Deed: Sendable, Hashable {
 }
 
 extension Celery {
-    /// So many are kept for monitors that are away.
-    private static let mostDeeds = 10_000
+    /// The length of the stream, which buffers entries while no monitor runs.
+    private static let maxRecords = 10_000
 
-    private func key(of log: Deed.Log) -> String? {
+    private func key(of log: AuditRecord.Log) -> String? {
         results.map { "\($0.commands.globalPrefix)chard-\(log.rawValue)-\(place)" }
     }
 
-    /// Tells the monitors. Nothing without Redis.
-    package func tell(_ deed: Deed, in log: Deed.Log = .commands) async throws {
-        guard let results, let deedsKey = key(of: log) else { return }
+    /// Appends an entry for the monitors. Does nothing without Redis.
+    package func audit(_ record: AuditRecord, in log: AuditRecord.Log = .commands) async throws {
+        guard let results, let stream = key(of: log) else { return }
         let value: CeleryValue = [
-            "time": .double(deed.time), "who": .string(deed.who), "action": .string(deed.action),
-            "subject": .string(deed.subject),
-            "details": .string(deed.details), "outcome": .string(deed.outcome), "error": .bool(deed.isError),
-            "address": deed.address.map(CeleryValue.string) ?? .null,
+            "time": .double(record.time), "who": .string(record.who), "action": .string(record.action),
+            "subject": .string(record.subject),
+            "details": .string(record.details), "outcome": .string(record.outcome), "error": .bool(record.isError),
+            "address": record.address.map(CeleryValue.string) ?? .null,
         ]
         let json = JSONWriter.bytes(value)
         let command = RedisCommand(
             "XADD",
-            key: deedsKey,
+            key: stream,
             "MAXLEN",
             "~",
-            Self.mostDeeds,
+            Self.maxRecords,
             "*",
             "deed",
             configuration.encryption.keys?.encrypt(json) ?? json
@@ -80,18 +80,21 @@ extension Celery {
         _ = try await results.client.send(command, timeout: .seconds(3))
     }
 
-    /// The deeds after a place, the oldest first.
-    package func deeds(in log: Deed.Log, after place: Deed.Place?) async throws -> [(place: Deed.Place, deed: Deed)] {
-        guard let results, let deedsKey = key(of: log) else { return [] }
+    /// The entries after a position, oldest first.
+    package func auditRecords(
+        in log: AuditRecord.Log,
+        after place: AuditRecord.StreamID?
+    ) async throws -> [(place: AuditRecord.StreamID, record: AuditRecord)] {
+        guard let results, let stream = key(of: log) else { return [] }
         let start = place.map { "\($0.milliseconds)-\($0.number + 1)" } ?? "-"
-        let reply = try await results.client.send(RedisCommand("XRANGE", key: deedsKey, start, "+", "COUNT", 200))
+        let reply = try await results.client.send(RedisCommand("XRANGE", key: stream, start, "+", "COUNT", 200))
         return (reply.array ?? []).compactMap { entry in
             guard let parts = entry.array, let id = parts.first?.text?.split(separator: "-").compactMap({ Int($0) }),
                 id.count == 2,
                 let bytes = parts.last?.array?.last?.bytes,
                 let value = try? JSONParser.parse(Ciphertext.decryptIfNeeded(bytes))
             else { return nil }
-            var deed = Deed(
+            var record = AuditRecord(
                 who: value["who"]?.stringValue ?? "",
                 action: value["action"]?.stringValue ?? "",
                 subject: value["subject"]?.stringValue ?? "",
@@ -99,9 +102,9 @@ extension Celery {
                 outcome: value["outcome"]?.stringValue ?? "",
                 isError: value["error"] == .bool(true)
             )
-            deed.time = value["time"]?.doubleValue ?? deed.time
-            deed.address = value["address"]?.stringValue
-            return (Deed.Place(milliseconds: id[0], number: id[1]), deed)
+            record.time = value["time"]?.doubleValue ?? record.time
+            record.address = value["address"]?.stringValue
+            return (AuditRecord.StreamID(milliseconds: id[0], number: id[1]), record)
         }
     }
 }

@@ -8,7 +8,7 @@ public struct TaskCall: Sendable {
     public var options: SendOptions
 
     /// - Parameters:
-    ///   - name: Of the task.
+    ///   - name: The task's name.
     ///   - args: Its positional arguments.
     ///   - kwargs: Its keyword arguments.
     ///   - options: How it is sent.
@@ -25,9 +25,9 @@ public struct TaskCall: Sendable {
 extension Celery {
     /// Sends tasks of any kinds with one wait for the broker, which costs a fraction of sending them one by one.
     ///
-    /// - Parameter calls: In the order in which they go out.
+    /// - Parameter calls: The tasks, in the order of sending.
     /// - Returns: Their ids, in the same order.
-    /// - Throws: What is wrong with one of them, and then none is sent; what the broker says, and then some may have been.
+    /// - Throws: An encoding error, in which case none is sent, or the broker's error, in which case some may have been.
     @discardableResult
     public func send(_ calls: [TaskCall]) async throws -> [String] {
         let (drafts, queues) = try drafts(of: calls)

@@ -25,7 +25,7 @@ public final class Celery: Sendable {
     /// Replace the configured servers, if set.
     package let stores: Stores?
     /// What keeps this process from working, for its health and its log.
-    package let troubles: Troubles
+    package let troubles: FailureTracker
     /// Nil unless messages are signed or encrypted.
     package let envelopes: Envelopes?
     package let middleware = MiddlewareList()
@@ -52,7 +52,7 @@ public final class Celery: Sendable {
         self.configuration = configuration
         logLevel = LogLevelSwitch(configuration.worker.logLevel)
         self.logger = logger ?? CeleryLogHandler.logger(logLevel, configuration.worker.logFormat)
-        troubles = Troubles(logger: self.logger)
+        troubles = FailureTracker(logger: self.logger)
         let url = stores == nil ? configuration.resultBackend.url : nil
         results = url.map { RedisResults(configuration.resultBackend, url: $0, keys: configuration.encryption.keys) }
         configuration.encryption.ring?.onProblem { [logger = self.logger] in logger.error("\($0)") }
@@ -197,8 +197,8 @@ public final class Celery: Sendable {
                 return BrokerMessage(try publication(of: draft, routingKey: queues[index], now: now))
             }
             // When one is wrong none is to be sent.
-            let together = drafts.allSatisfy(\.isSound) ? Publishing.part : max(1, drafts.count)
-            var publishing = Publishing(by: self, timeout: timeout)
+            let together = drafts.allSatisfy(\.isSound) ? ChunkedPublisher.part : max(1, drafts.count)
+            var publishing = ChunkedPublisher(by: self, timeout: timeout)
             for start in stride(from: 0, to: drafts.count, by: together) {
                 try await publishing.add(try (start..<min(start + together, drafts.count)).map(message))
             }
@@ -226,7 +226,7 @@ public final class Celery: Sendable {
 
     /// Publishes through the default exchange; a queue that is not there is declared as Celery would, once.
     package func publish(_ messages: [BrokerMessage], timeout: Duration? = nil) async throws(BrokerError) {
-        var publishing = Publishing(by: self, timeout: timeout)
+        var publishing = ChunkedPublisher(by: self, timeout: timeout)
         try await publishing.add(messages)
         try await publishing.finish()
     }

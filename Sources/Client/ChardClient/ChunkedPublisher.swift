@@ -1,9 +1,8 @@
-/// Messages on their way to the broker, a part after the other: each part has a time of its own to be confirmed, and however
-/// many there are, only so many wait here.
+/// Publishes messages in chunks. Each chunk has its own confirm timeout, and only a few are in flight at once.
 ///
 /// A queue that is not there is declared as Celery would, once.
-struct Publishing {
-    /// So many messages are a part.
+struct ChunkedPublisher {
+    /// Messages per chunk.
     static let part = 1000
     private static let partsUnderWay = 12
 
@@ -18,9 +17,9 @@ struct Publishing {
         self.timeout = timeout ?? celery.configuration.broker.publishTimeout
     }
 
-    /// Sends more of them, once few enough are under way.
+    /// Publishes more messages, when few enough are in flight.
     ///
-    /// - Throws: What the broker says to any before; no more is to be added then.
+    /// - Throws: The broker's error for an earlier message. Add no more after that.
     mutating func add(_ messages: [BrokerMessage]) async throws(BrokerError) {
         guard messages.count > Self.part else { return try await addPart(messages) }
         for start in stride(from: 0, to: messages.count, by: Self.part) {
@@ -30,7 +29,7 @@ struct Publishing {
 
     private mutating func addPart(_ messages: [BrokerMessage]) async throws(BrokerError) {
         while underWay.count >= Self.partsUnderWay { try await settleFirst() }
-        // What was returned goes out before what comes behind it.
+        // Returned messages are sent again first, to keep the order.
         if !returned.isEmpty { try await finish() }
         let catalogue = celery.configuration.catalogue
         let messages = catalogue.broadcasts.isEmpty ? messages : messages.map(catalogue.addressed)
@@ -51,7 +50,7 @@ struct Publishing {
         let (messages, confirms) = underWay.removeFirst()
         let failures = await confirms.failures
         if let failure = failures.first(where: { $0.error.kind != .unroutable }) {
-            // Who is told of an error may take it that nothing is sent any more.
+            // The caller may assume that nothing is sent after an error.
             for (_, confirms) in underWay { _ = await confirms.failures }
             underWay = []
             throw failure.error

@@ -59,9 +59,9 @@ package struct HeldCounts: Sendable {
             var depths: [String: Int] = [:]
             // Lines can share a holding queue, which counts once, and for a pause first.
             for line in lines.filter({ $0.task == nil }) + lines.filter({ $0.task != nil }) {
-                let isNew = depths[line.room] == nil
-                if isNew { depths[line.room] = try await depth(line.room) }
-                let count = depths[line.room] ?? 0
+                let isNew = depths[line.holdingQueue] == nil
+                if isNew { depths[line.holdingQueue] = try await depth(line.holdingQueue) }
+                let count = depths[line.holdingQueue] ?? 0
                 if let task = line.task {
                     self.lines.append(
                         Line(task: task, key: line.key, queue: queue, running: line.running, count: count)
@@ -74,9 +74,9 @@ package struct HeldCounts: Sendable {
                     counts.released &+= count
                 }
             }
-            for number in 0..<(lines.count < Self.mostLines ? 0 : HoldLimits.rooms) {
-                let room = ParkedMessage.room(number, of: queue)
-                if depths[room] == nil { counts.waitingForSlot &+= try await depth(room) }
+            for number in 0..<(lines.count < Self.mostLines ? 0 : HoldLimits.holdingQueues) {
+                let holdingQueue = ParkedMessage.holdingQueue(number, of: queue)
+                if depths[holdingQueue] == nil { counts.waitingForSlot &+= try await depth(holdingQueue) }
             }
             counts.released &+= try await depth(ParkedMessage.turns(of: queue))
             queues[queue] = counts

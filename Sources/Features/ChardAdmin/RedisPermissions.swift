@@ -1,9 +1,8 @@
 import ChardRedis
 
-/// What a worker's user may not do in Redis and must, found out without changing anything there.
-package enum RedisRights {
-    /// Redis from 7.0 tells what a user may do. The names of keys and channels are no keys of the script, or Redis would refuse
-    /// it for the first that is not allowed.
+/// Finds the Redis permissions that a worker lacks, without changing anything.
+package enum RedisPermissions {
+    /// Needs Redis 7.0. Keys and channels are passed as arguments, because Redis would reject the script for a forbidden key.
     private static let script = RedisScript(
         """
         local missing = {}
@@ -28,7 +27,7 @@ package enum RedisRights {
         """
     )
 
-    /// What begins the names of a worker's keys; the first is that of results, which are channels as well.
+    /// The prefixes of a worker's keys. The first is that of results, which are also channels.
     static func names(_ configuration: WorkerConfiguration) -> [String] {
         let settings = configuration.resultBackend
         let commands = RedisResultCommands(keyPrefix: settings.keyPrefix, expires: nil)
@@ -57,8 +56,8 @@ package enum RedisRights {
 }
 
 extension SettingsCheck {
-    /// Rights in Redis that a worker needs and its user lacks.
-    package static func redisRights(_ missing: [String], user: String?) -> [Finding] {
+    /// Reports missing Redis permissions.
+    package static func redisPermissions(_ missing: [String], user: String?) -> [Finding] {
         guard !missing.isEmpty else { return [] }
         let user = user ?? "default"
         let text =

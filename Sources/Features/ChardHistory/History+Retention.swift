@@ -106,7 +106,7 @@ extension History {
                         SELECT number FROM audit WHERE action \(comparison) (?1, ?3) ORDER BY number DESC LIMIT 1 OFFSET ?2
                     )
                     """,
-                arguments: [Deed.denialAction, kept, Deed.rejectionAction]
+                arguments: [AuditRecord.denialAction, kept, AuditRecord.rejectionAction]
             )
         }
     }

@@ -45,19 +45,19 @@ extension History {
     }
 
     /// Up to where the deeds of the command line are in the audit log; nil: none is yet.
-    package func deedPlace(in log: Deed.Log) async throws -> Deed.Place? {
+    package func deedPlace(in log: AuditRecord.Log) async throws -> AuditRecord.StreamID? {
         try await database.read { db in
             guard let time = try Facts.number("\(log.rawValue) until", db),
                 let number = try Facts.number("\(log.rawValue) number", db)
             else { return nil }
-            return Deed.Place(milliseconds: Int(time), number: Int(number))
+            return AuditRecord.StreamID(milliseconds: Int(time), number: Int(number))
         }
     }
 
     /// Notes what somebody did, at whichever monitor.
     ///
     /// - Parameter place: Among the deeds of the command line, if it is one.
-    package func add(_ entry: AuditEntry, from place: Deed.Place? = nil, in log: Deed.Log = .commands) async throws {
+    package func add(_ entry: AuditEntry, from place: AuditRecord.StreamID? = nil, in log: AuditRecord.Log = .commands) async throws {
         let (details, outcome) = (keys?.encrypt(entry.details) ?? entry.details, keys?.encrypt(entry.outcome) ?? entry.outcome)
         _ = try await write("adding to the audit log", byAnybody: true) { db in
             try db.execute(

@@ -26,9 +26,9 @@ final class OutboxHolds: Sendable {
 
     private let holds = Mutex<[String: Hold]>([:])
     /// A queue at its limit is held and released many times, but is logged once.
-    private let log: Troubles
+    private let log: FailureTracker
 
-    init(logger: Logger) { log = Troubles(logger: logger) }
+    init(logger: Logger) { log = FailureTracker(logger: logger) }
 
     var lanes: Set<String> { holds.withLock { Set($0.keys) } }
 

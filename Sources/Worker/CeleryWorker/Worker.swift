@@ -65,7 +65,7 @@ public final class Worker: Service {
         BrokenPipes.areSurvived()
         // A program may come here without WorkerCommand.
         try await PoolServer.serveIfChild(core.celery)
-        async let flow: Void = core.flow.begin()
+        async let flow: Void = core.flow.start()
         await core.revocations.start()
         await flow
         core.control.start(core)
@@ -84,7 +84,7 @@ public final class Worker: Service {
         let reactor = startReactor()
         var pythonSignals: Task<Void, Never>?
         let leaseKeeping = Task { await core.leases.keep() }
-        let flowKeeping = Task { await core.flow.keep() }
+        let flowKeeping = Task { await core.flow.run() }
         let signingWatch = Task { await core.suspendWhilePythonCannotSign() }
         let review = Task {
             guard (try? await Task.sleep(for: .seconds(5))) != nil else { return }

@@ -10,7 +10,7 @@ extension WorkerCore {
         await celery.needsRestart("authentication failed") {
             let isHealthy = await self.health().isHealthy
             if !isHealthy { return true }
-            if let error = await self.resultBackendError() { return ErrorKind(error).isMending }
+            if let error = await self.resultBackendError() { return ErrorKind(error).needsOperator }
             return self.python == nil ? false : await self.isNewLoginRefused()
         } finishWork: {
             // Unlike a shutdown, new settings are no reason to interrupt a task.
@@ -38,7 +38,7 @@ extension WorkerCore {
             _ = try await redis?.send(RedisCommand("PING"), timeout: .seconds(5))
             return false
         } catch {
-            return ErrorKind(error).isMending
+            return ErrorKind(error).needsOperator
         }
     }
 }

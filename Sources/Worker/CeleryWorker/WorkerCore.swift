@@ -6,7 +6,7 @@ import Synchronization
 ///
 /// The whole is seen by three only: ``Worker``, which begins and ends it, its health, and what operators ask of it
 /// (``ControlCommand``).
-final class WorkerCore: WorkerPart {
+final class WorkerCore: WorkerComponent {
     let pipeline: Pipeline
     let partitions: PartitionMember?
     /// Handles a signal that was sent to the app's main process.
@@ -31,11 +31,11 @@ final class WorkerCore: WorkerPart {
             logger: logger,
             observers: Pipeline.Observers(clock: control.clock, waker: control.waker, roster: control.roster)
         )
-        partitions = PartitionMember(pipeline.site, pipeline.pool, pipeline.broker)
+        partitions = PartitionMember(pipeline.context, pipeline.pool, pipeline.broker)
     }
 
-    var site: WorkerSite { pipeline.site }
-    var broker: BrokerSide { pipeline.broker }
+    var context: WorkerContext { pipeline.context }
+    var broker: ConsumerHandle { pipeline.broker }
     var pool: WorkerPool { pipeline.pool }
     var intake: Intake { pipeline.intake }
     var runs: Runs { pipeline.runs }
@@ -45,13 +45,13 @@ final class WorkerCore: WorkerPart {
     var overrides: TaskOverrides { pipeline.overrides }
     var rateLimits: RateLimits { pipeline.rateLimits }
     var postponement: Postponement { pipeline.postponement }
-    var flow: FlowKeeper { pipeline.flow }
+    var flow: FlowSupervisor { pipeline.flow }
     var leases: TaskLeases { pipeline.leases }
     var services: TaskServices { pipeline.services }
     var python: PythonHelper? { pipeline.python }
     var log: RunLog { pipeline.log }
     var events: EventSink { pipeline.events }
-    var troubles: Troubles { pipeline.troubles }
+    var troubles: FailureTracker { pipeline.troubles }
 }
 
 extension WorkerCore {
@@ -62,11 +62,11 @@ extension WorkerCore {
         setup.isStopping = { [broker] in broker.isDraining.load(ordering: .relaxed) }
         setup.report = { [troubles] attempt, error in troubles.note(attempt, error, isBypassed: true) }
         return ConsumerLoop.Parts(
-            site: site,
+            site: context,
             broker: broker,
             setup: setup,
             pool: pool,
-            worn: WornMessages(site: site, outbox: outbox),
+            worn: DeliveryLimitGuard(context: context, outbox: outbox),
             outbox: outbox,
             intake: intake,
             settlement: settlement,

@@ -2,15 +2,15 @@ public import CeleryProtocol
 import ChardIO
 import Foundation
 
-/// A periodic task that somebody has paused: what falls due is left out.
+/// The pause of a periodic task. Runs that fall due during it are skipped.
 public struct BeatPause: Sendable, Hashable {
-    /// Nil: until somebody resumes it.
+    /// Nil lasts until it is resumed.
     public var until: Timestamp?
     public var reason: String
 
     /// - Parameters:
-    ///   - until: When it goes on by itself; nil: never.
-    ///   - reason: For whoever finds it paused.
+    ///   - until: When it resumes automatically.
+    ///   - reason: Shown to operators.
     public init(until: Timestamp? = nil, reason: String = "") {
         self.until = until
         self.reason = reason
@@ -18,7 +18,7 @@ public struct BeatPause: Sendable, Hashable {
 
     func isOver(at now: Timestamp) -> Bool { until.map { $0 <= now } ?? false }
 
-    /// As Redis keeps it: microseconds since 1970, or `-`, and the reason.
+    /// The stored form: microseconds since 1970, or `-`, and the reason.
     var text: String { "\(until.map { "\($0.microsecondsSince1970)" } ?? "-") \(reason)" }
 
     init?(text: String) {
@@ -29,14 +29,14 @@ public struct BeatPause: Sendable, Hashable {
     }
 }
 
-/// Steers periodic tasks while beats run: all that share the Redis obey, and it outlives their restarts.
+/// Controls periodic tasks at run time. Changes apply to all beats that share the Redis, and survive restarts.
 public struct BeatControl: Sendable {
     let celery: Celery
     let store: RedisBeatStore
     let sender: BeatSender
     var settings: BeatSettings { celery.configuration.beat }
 
-    /// - Parameter celery: Whose settings name the entries.
+    /// - Parameter celery: The client whose settings define the entries.
     /// - Throws: `BeatError.noRedis`.
     public init(_ celery: Celery) throws {
         guard let client = celery.results?.client else { throw BeatError.noRedis }
@@ -45,20 +45,20 @@ public struct BeatControl: Sendable {
         sender = BeatSender(celery: celery, prefix: celery.configuration.beatPrefix)
     }
 
-    /// Leaves out what falls due of an entry from now on.
+    /// Skips an entry's runs from now on.
     ///
     /// - Parameters:
-    ///   - name: Of the entry.
+    ///   - name: The entry's name.
     ///   - pause: Until when, and why.
-    /// - Throws: `CeleryError` when there is no such entry; what Redis says.
+    /// - Throws: `CeleryError` for an unknown entry, and errors of Redis.
     public func pause(_ name: String, _ pause: BeatPause = BeatPause()) async throws {
         _ = try await entry(name)
         try await store.set(pause, of: name)
     }
 
-    /// Lets an entry go on, with its next time.
+    /// Resumes an entry at its next scheduled time.
     ///
-    /// - Parameter name: Of the entry.
+    /// - Parameter name: The entry's name.
     /// - Returns: Whether it was paused.
     /// - Throws: As `pause`.
     @discardableResult
@@ -76,10 +76,10 @@ public struct BeatControl: Sendable {
     /// Stores a pause that ends now. It tells a scheduler that was down not to catch up on the time before.
     func skipMissedRuns(of name: String) async throws { try await store.set(BeatPause(until: sender.now), of: name) }
 
-    /// All entries: those of queues.yaml, and what was set while beats run.
+    /// All entries: those of queues.yaml, and those set at run time.
     ///
-    /// - Returns: In the order of the file, further ones by name.
-    /// - Throws: What Redis says.
+    /// - Returns: Those of the file in its order, then the others by name.
+    /// - Throws: Errors of Redis.
     public func entries() async throws -> [BeatEntry] { settings.entries(with: try await store.liveEntries()) }
 
     func entry(_ name: String) async throws -> BeatEntry {
@@ -95,6 +95,6 @@ public struct BeatControl: Sendable {
 }
 
 extension WorkerConfiguration {
-    /// Before beat's keys in Redis.
+    /// The prefix of beat's keys in Redis.
     var beatPrefix: String { resultBackend.keyPrefix + beat.keyPrefix }
 }

@@ -165,8 +165,8 @@ package final class Engine: Sendable {
 
     /// Follows pauses and renews holds, until it is cancelled.
     package func keepFlow() async {
-        await core.flow.begin()
-        await core.flow.keep()
+        await core.flow.start()
+        await core.flow.run()
     }
 
     /// Renews leases and returns those of dead workers, until it is cancelled.

@@ -1,32 +1,36 @@
 /// The pool, the outputs and the other objects that most components of the engine use.
 package final class EngineResources: Sendable {
-    let site: WorkerSite
-    let broker = BrokerSide()
+    let context: WorkerContext
+    let broker = ConsumerHandle()
     let pool: WorkerPool
     package let outbox: Outbox
     let events: EventSink
     let log: RunLog
-    let repeater: Retrier
+    let retrier: Retrier
     /// Nil unless the worker runs a Python app.
     let python: PythonHelper?
     /// Nil in a worker with connections.
     let embedding: Engine.Options?
 
-    init(_ site: WorkerSite, _ observers: Pipeline.Observers, embedding: Engine.Options?) {
-        self.site = site
+    init(_ context: WorkerContext, _ observers: Pipeline.Observers, embedding: Engine.Options?) {
+        self.context = context
         self.embedding = embedding
         events = EventSink(
-            format: EventFormat(nodename: site.nodename, pid: Int(site.celery.processID)),
+            format: EventFormat(nodename: context.nodename, pid: Int(context.celery.processID)),
             clock: observers.clock,
             waker: observers.waker,
-            isForced: site.configuration.worker.taskEvents,
-            keys: site.configuration.encryption.keys
+            isForced: context.configuration.worker.taskEvents,
+            keys: context.configuration.encryption.keys
         )
-        log = RunLog(site)
-        pool = WorkerPool(site, broker, events: events, hasThreads: embedding?.isStepped != true)
-        python = pool.python.map { PythonHelper($0, site) }
-        outbox = Outbox(results: site.celery.results?.commands, keepsDocuments: embedding != nil, waker: broker.waker)
-        repeater = Retrier(pool: pool, troubles: site.celery.troubles)
+        log = RunLog(context)
+        pool = WorkerPool(context, broker, events: events, hasThreads: embedding?.isStepped != true)
+        python = pool.python.map { PythonHelper($0, context) }
+        outbox = Outbox(
+            results: context.celery.results?.commands,
+            keepsDocuments: embedding != nil,
+            waker: broker.waker
+        )
+        retrier = Retrier(pool: pool, troubles: context.celery.troubles)
     }
 
     /// The app's main process, or its substitute in a simulation.
@@ -34,18 +38,18 @@ package final class EngineResources: Sendable {
 }
 
 /// A component that uses the ``EngineResources``. Code that runs for every task stores what it needs instead.
-package protocol EngineComponent: WorkerPart {
+package protocol EngineComponent: WorkerComponent {
     var resources: EngineResources { get }
 }
 
 extension EngineComponent {
-    package var site: WorkerSite { resources.site }
-    package var broker: BrokerSide { resources.broker }
+    package var context: WorkerContext { resources.context }
+    package var broker: ConsumerHandle { resources.broker }
     package var pool: WorkerPool { resources.pool }
     package var outbox: Outbox { resources.outbox }
     package var events: EventSink { resources.events }
     package var log: RunLog { resources.log }
-    package var troubles: Troubles { resources.repeater.troubles }
+    package var troubles: FailureTracker { resources.retrier.troubles }
     package var python: PythonHelper? { resources.python }
-    var repeater: Retrier { resources.repeater }
+    var retrier: Retrier { resources.retrier }
 }

@@ -1,10 +1,10 @@
 import CeleryProtocol
 
 extension TaskContext {
-    /// Whether somebody has asked the task to stop (`AsyncResult.abort`, Python's `AbortableAsyncResult.abort`).
+    /// Whether the task was aborted (`AsyncResult.abort`, Python's `AbortableAsyncResult.abort`).
     ///
-    /// Each call asks the result backend: ask every second or so, not in a tight loop. A state that the task stores
-    /// itself afterwards, such as PROGRESS, takes the wish's place. False without a result backend.
+    /// Each call reads the result backend, so call it about once a second. A state that the task stores afterwards, such as
+    /// PROGRESS, overwrites the abort. False without a result backend.
     public func isAborted() async throws -> Bool {
         try await services.results?.isAborted(id) ?? false
     }

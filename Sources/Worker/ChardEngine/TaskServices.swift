@@ -2,34 +2,34 @@ import CeleryProtocol
 import Logging
 import Synchronization
 
-/// What a task that runs can do to the outside; ``TaskContext`` is its face.
+/// The services that a running task can use, through ``TaskContext``.
 package final class TaskServices: EngineComponent {
     package let resources: EngineResources
-    package let site: WorkerSite
+    package let context: WorkerContext
     let results: (any ResultStore)?
     let leases: (any LeaseLedger)?
     let documents: ResultDocuments
-    /// Where states are kept; nil for nowhere.
+    /// Nil without a result backend.
     let backend: (any ResultBackend)?
     let checkpoints: (any CheckpointLedger)?
     /// Nil unless the program uses middleware.
     let middleware: RunMiddleware?
     let roster: Roster
-    /// Where states go as messages; nil unless the backend is `rpc://`.
+    /// Nil unless the backend is `rpc://`.
     let rpc: RPCResults?
     let runs: Runs
 
     init(_ runs: Runs, roster: Roster) {
         (self.runs, self.roster) = (runs, roster)
-        (resources, site) = (runs.resources, runs.site)
-        let settings = site.configuration.resultBackend
-        rpc = settings.isRPC ? RPCResults(site.celery, settings) : nil
-        results = site.celery.resultStore
-        leases = results?.leases(site.configuration)
-        middleware = RunMiddleware(site.celery)
+        (resources, context) = (runs.resources, runs.context)
+        let settings = context.configuration.resultBackend
+        rpc = settings.isRPC ? RPCResults(context.celery, settings) : nil
+        results = context.celery.resultStore
+        leases = results?.leases(context.configuration)
+        middleware = RunMiddleware(context.celery)
         backend = results ?? rpc
-        documents = ResultDocuments(site: site)
-        checkpoints = results?.checkpoints(site.configuration.worker)
+        documents = ResultDocuments(context: context)
+        checkpoints = results?.checkpoints(context.configuration.worker)
     }
 
     var workflow: Workflow { Workflow(services: self) }
@@ -60,7 +60,7 @@ package final class TaskServices: EngineComponent {
         }
     }
 
-    /// Another start of the task has taken its place: nothing of this run counts any more.
+    /// Another start of the task has replaced this run, whose outcome no longer counts.
     func isSuperseded(_ run: TaskRun) { runs.loseLease(run) }
 
     /// A task that has succeeded needs no checkpoint any more. After a failure, a later message with its ID may resume from it.

@@ -2,8 +2,8 @@ import CeleryProtocol
 import ChardCompression
 import Logging
 
-/// Who a worker is and how it was set up: what each of its parts may read.
-package final class WorkerSite: Sendable {
+/// A worker's identity and configuration, which all its components read.
+package final class WorkerContext: Sendable {
     package let celery: Celery
     package let configuration: WorkerConfiguration
     package let nodename: String
@@ -58,7 +58,7 @@ package final class WorkerSite: Sendable {
         )
     }
 
-    /// The priority of what a message causes; nil where it is not inherited.
+    /// The priority of the tasks that a message triggers; nil if it is not inherited.
     func inheritedPriority(of delivery: Delivery) -> UInt8? {
         guard configuration.worker.inheritParentPriority else { return nil }
         return try? BasicProperties(decoding: delivery.batch.bytes, range: delivery.frame.properties).priority
@@ -74,15 +74,15 @@ package final class WorkerSite: Sendable {
     }
 }
 
-/// A part of a worker: it owns its state, and its initialiser says whom it calls.
-package protocol WorkerPart: Sendable {
-    var site: WorkerSite { get }
+/// A component of a worker, with access to its context.
+package protocol WorkerComponent: Sendable {
+    var context: WorkerContext { get }
 }
 
-extension WorkerPart {
-    package var celery: Celery { site.celery }
-    package var configuration: WorkerConfiguration { site.configuration }
-    var clock: any EngineClock { site.clock }
-    package var nodename: String { site.nodename }
-    package var logger: Logger { site.logger }
+extension WorkerComponent {
+    package var celery: Celery { context.celery }
+    package var configuration: WorkerConfiguration { context.configuration }
+    var clock: any EngineClock { context.clock }
+    package var nodename: String { context.nodename }
+    package var logger: Logger { context.logger }
 }

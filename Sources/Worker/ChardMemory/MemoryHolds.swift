@@ -3,7 +3,7 @@ import ChardClient
 /// Slots and holding queues in memory, under the rules of the Redis scripts. Times are milliseconds.
 package struct MemoryHolds: HoldStore {
     package struct State: Sendable {
-        struct Rooms {
+        struct HoldingQueueTable {
             var made: Int?
             var byLine: OrderedDictionary<FlowLine, Int> = [:]
             var free: [Int] = []
@@ -15,7 +15,7 @@ package struct MemoryHolds: HoldStore {
         var slots: [FlowLine: [String: Int]] = [:]
         /// The last turn of each queue.
         var turns: [FlowLine: [String: Int]] = [:]
-        var rooms: [String: Rooms] = [:]
+        var holdingQueues: [String: HoldingQueueTable] = [:]
         var quietUntil = 0
         var locks: [String: (owner: String, until: Int)] = [:]
         var claims: [String: StoredClaim] = [:]
@@ -61,13 +61,13 @@ package struct MemoryHolds: HoldStore {
         of queue: String,
         limit: Int,
         turn: String?
-    ) async throws -> SlotTaking {
+    ) async throws -> SlotAcquisition {
         try await perform { state, now in
-            guard let rooms = state.rooms[queue], rooms.made != nil else { return .unknown }
+            guard let holdingQueues = state.holdingQueues[queue], holdingQueues.made != nil else { return .unknown }
             let count = state.expire(line, now)
             if state.slots[line]?.removeValue(forKey: turn ?? "") == nil, state.slots[line]?[token] == nil {
                 if now < state.quietUntil { return .notNow }
-                if count >= limit || turn == nil && rooms.byLine[line] != nil { return .full }
+                if count >= limit || turn == nil && holdingQueues.byLine[line] != nil { return .full }
             }
             state.slots[line, default: [:]][token] = now + HoldLimits.lease.milliseconds
             return .taken
@@ -87,17 +87,17 @@ package struct MemoryHolds: HoldStore {
     ) async throws -> NextInLine {
         try await perform { state, now in
             state.slots[line]?[token] = nil
-            let room = state.rooms[queue]?.byLine[line]
+            let holdingQueue = state.holdingQueues[queue]?.byLine[line]
             var turns = state.turns[line] ?? [:]
             defer { state.turns[line] = turns }
-            turns[queue] = room == nil ? nil : turns[queue] ?? 0
+            turns[queue] = holdingQueue == nil ? nil : turns[queue] ?? 0
             guard let first = turns.min(by: { ($0.value, $0.key) < ($1.value, $1.key) })?.key,
                 state.expire(line, now) < limit
             else { return .none }
-            guard first == queue, let room else { return .queue(first) }
+            guard first == queue, let holdingQueue else { return .queue(first) }
             turns[queue] = (turns.values.max() ?? 0) + 1
             state.slots[line, default: [:]][next] = now + HoldLimits.turn.milliseconds
-            return .room(room)
+            return .holdingQueue(holdingQueue)
         }
     }
 
@@ -115,55 +115,59 @@ package struct MemoryHolds: HoldStore {
 
     // MARK: Holding queues
 
-    package func room(of line: FlowLine, in queue: String) async throws -> Int {
-        try await rooms(of: queue) { rooms, now in
-            rooms.came[line] = now
-            if let room = rooms.byLine[line] { return room }
-            let made = rooms.made ?? 0
-            if rooms.free.isEmpty, made < HoldLimits.rooms { (rooms.free, rooms.made) = ([made], made + 1) }
-            let room = rooms.free.isEmpty ? rooms.byLine.count % made : rooms.free.removeFirst()
-            rooms.byLine[line] = room
-            return room
+    package func holdingQueue(of line: FlowLine, in queue: String) async throws -> Int {
+        try await holdingQueues(of: queue) { holdingQueues, now in
+            holdingQueues.came[line] = now
+            if let holdingQueue = holdingQueues.byLine[line] { return holdingQueue }
+            let made = holdingQueues.made ?? 0
+            if holdingQueues.free.isEmpty, made < HoldLimits.holdingQueues {
+                (holdingQueues.free, holdingQueues.made) = ([made], made + 1)
+            }
+            let holdingQueue =
+                holdingQueues.free.isEmpty ? holdingQueues.byLine.count % made : holdingQueues.free.removeFirst()
+            holdingQueues.byLine[line] = holdingQueue
+            return holdingQueue
         }
     }
 
-    package func parked(in room: Int, _ line: FlowLine, of queue: String) async throws {
-        try await rooms(of: queue) { rooms, _ in
-            guard rooms.byLine[line] != room else { return }
-            rooms.free.removeAll { $0 == room }
-            rooms.byLine[rooms.byLine[line] == nil ? line : .stray(room)] = room
+    package func parked(in holdingQueue: Int, _ line: FlowLine, of queue: String) async throws {
+        try await holdingQueues(of: queue) { holdingQueues, _ in
+            guard holdingQueues.byLine[line] != holdingQueue else { return }
+            holdingQueues.free.removeAll { $0 == holdingQueue }
+            holdingQueues.byLine[holdingQueues.byLine[line] == nil ? line : .stray(holdingQueue)] = holdingQueue
         }
     }
 
-    package func left(_ room: Int, _ line: FlowLine, of queue: String, token: String) async throws -> Bool {
+    package func left(_ holdingQueue: Int, _ line: FlowLine, of queue: String, token: String) async throws -> Bool {
         try await perform { state, now in
             state.slots[line]?[token] = nil
-            guard var rooms = state.rooms[queue], now - (rooms.came[line] ?? 0) >= 1000, rooms.byLine[line] == room
+            guard var holdingQueues = state.holdingQueues[queue], now - (holdingQueues.came[line] ?? 0) >= 1000,
+                holdingQueues.byLine[line] == holdingQueue
             else {
                 return false
             }
-            (rooms.came[line], rooms.byLine[line]) = (nil, nil)
-            rooms.free = rooms.free.filter { $0 != room } + [room]
-            state.rooms[queue] = rooms
+            (holdingQueues.came[line], holdingQueues.byLine[line]) = (nil, nil)
+            holdingQueues.free = holdingQueues.free.filter { $0 != holdingQueue } + [holdingQueue]
+            state.holdingQueues[queue] = holdingQueues
             return true
         }
     }
 
-    package func queuesWithRooms() async throws -> [String] {
-        try await perform { state, _ in state.rooms.filter { $0.value.made ?? 0 > 0 }.keys.sorted() }
+    package func queuesWithParkedTasks() async throws -> [String] {
+        try await perform { state, _ in state.holdingQueues.filter { $0.value.made ?? 0 > 0 }.keys.sorted() }
     }
 
-    package func madeRooms(of queues: [String]) async throws -> [Int?] {
-        try await perform { state, _ in queues.map { state.rooms[$0]?.made } }
+    package func holdingQueueCounts(of queues: [String]) async throws -> [Int?] {
+        try await perform { state, _ in queues.map { state.holdingQueues[$0]?.made } }
     }
 
-    package func open(_ queue: String, rooms count: Int, filled: [Int], hasForgotten: Bool) async throws {
+    package func open(_ queue: String, holdingQueues count: Int, filled: [Int], hasLostData: Bool) async throws {
         try await perform { state, now in
-            if hasForgotten { state.quietUntil = now + 4000 }
-            var rooms = state.rooms[queue] ?? State.Rooms()
-            for room in filled { rooms.byLine[.stray(room)] = room }
-            rooms.made = rooms.made ?? count
-            state.rooms[queue] = rooms
+            if hasLostData { state.quietUntil = now + 4000 }
+            var holdingQueues = state.holdingQueues[queue] ?? State.HoldingQueueTable()
+            for holdingQueue in filled { holdingQueues.byLine[.stray(holdingQueue)] = holdingQueue }
+            holdingQueues.made = holdingQueues.made ?? count
+            state.holdingQueues[queue] = holdingQueues
         }
     }
 
@@ -171,16 +175,17 @@ package struct MemoryHolds: HoldStore {
         of queue: String,
         from cursor: inout Int,
         count: Int
-    ) async throws -> [(line: FlowLine, room: Int)] {
+    ) async throws -> [(line: FlowLine, holdingQueue: Int)] {
         cursor = 0
-        return try await rooms(of: queue) { rooms, _ in rooms.byLine.map { ($0.key, $0.value) } }
+        return try await holdingQueues(of: queue) { holdingQueues, _ in holdingQueues.byLine.map { ($0.key, $0.value) }
+        }
     }
 
-    private func rooms<Value: Sendable>(
+    private func holdingQueues<Value: Sendable>(
         of queue: String,
-        _ body: (inout State.Rooms, _ now: Int) -> Value
+        _ body: (inout State.HoldingQueueTable, _ now: Int) -> Value
     ) async throws -> Value {
-        try await perform { state, now in body(&state.rooms[queue, default: State.Rooms()], now) }
+        try await perform { state, now in body(&state.holdingQueues[queue, default: State.HoldingQueueTable()], now) }
     }
 
     package func lock(_ name: String, for owner: String, _ time: Duration) async throws -> Bool {

@@ -38,7 +38,7 @@ struct MemoryLeases: LeaseLedger {
         }
     }
 
-    func take(_ request: Lease.Request) async throws -> Lease.Taking {
+    func take(_ request: Lease.Request) async throws -> Lease.Acquisition {
         try await change(request.lease) { stored, hasSucceeded, now in
             var record = stored ?? Record(request: request)
             if record.phase == .held, record.request.token == request.token {

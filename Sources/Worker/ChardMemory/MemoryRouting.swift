@@ -33,7 +33,7 @@ package struct MemoryRouting: Sendable {
     }
 
     func require(_ queue: String) throws(BrokerError) {
-        guard queues[queue] == nil, !assumesWorkers || queue.hasPrefix(ParkedMessage.roomPrefix) else { return }
+        guard queues[queue] == nil, !assumesWorkers || queue.hasPrefix(ParkedMessage.holdingQueuePrefix) else { return }
         throw BrokerError(kind: .notFound, attempt: "looking for queue \(queue)", reason: "no queue '\(queue)'")
     }
 
@@ -62,6 +62,7 @@ package struct MemoryRouting: Sendable {
     private static func matches(_ pattern: ArraySlice<Substring>, _ words: ArraySlice<Substring>) -> Bool {
         guard let first = pattern.first else { return words.isEmpty }
         if first == "#" { return (0...words.count).contains { matches(pattern.dropFirst(), words.dropFirst($0)) } }
-        return !words.isEmpty && (first == "*" || first == words.first) && matches(pattern.dropFirst(), words.dropFirst())
+        return !words.isEmpty && (first == "*" || first == words.first)
+            && matches(pattern.dropFirst(), words.dropFirst())
     }
 }

@@ -1,13 +1,13 @@
 public import CeleryWorker
 
-/// What came of one try of a task.
+/// The outcome of one attempt of a task.
 public struct Attempt: Sendable {
     public enum Ending: Sendable, Hashable {
         /// The value as its sender gets it.
         case succeeded(CeleryValue)
         /// The exception that a Python client raises.
         case failed(ExceptionRecord)
-        /// It is to be tried again; the next try waits under the same id.
+        /// It will be retried. The next attempt is queued under the same ID.
         case retry(after: Duration, cause: ExceptionRecord?)
         case rejected(TaskRejected)
         /// It threw `TaskIgnored`.
@@ -18,7 +18,7 @@ public struct Attempt: Sendable {
         case interrupted
     }
 
-    /// A state of the task's own, and what it says (`TaskContext.progress`).
+    /// A custom state and its metadata (`TaskContext.progress`).
     public struct Progress: Sendable, Hashable {
         public var state: TaskState
         public var meta: CeleryValue
@@ -27,14 +27,14 @@ public struct Attempt: Sendable {
     public let id: String
     public let ending: Ending
     public let progress: [Progress]
-    /// What it has sent, and what follows it in a chain.
+    /// The tasks that it has sent, including the next one of its chain.
     public let sent: [SentTask]
-    /// What it kept last with `TaskContext.checkpoint`, as JSON or as the bytes that it gave.
+    /// Its last checkpoint (`TaskContext.checkpoint`), as JSON or raw bytes.
     public let checkpoint: [UInt8]?
 
     /// The value, if it succeeded.
     ///
-    /// - Throws: `TaskFailure` when it did not, or what is wrong with the value.
+    /// - Throws: `TaskFailure` if it did not, or a decoding error.
     public func value<Value: Decodable>(as type: Value.Type = Value.self) throws -> Value {
         switch ending {
         case .succeeded(let value): return try CeleryDecoder().decode(type, from: value)

@@ -12,7 +12,8 @@ final class MemoryWorker: Sendable {
         let accept = try AcceptContent(configuration.worker.acceptContent)
         let limits = DecodingLimits(maxBodyBytes: configuration.worker.maxBodySize)
         let envelopes = Envelopes(configuration)
-        let broker = MemoryQueues { (message) throws(BrokerError) in try Self.decode(message, envelopes, accept, limits) }
+        let broker = MemoryQueues { (message) throws(BrokerError) in try Self.decode(message, envelopes, accept, limits)
+        }
         servers = MemoryServers(clock: clock, broker: broker)
         var stores = MemoryLink(to: servers).stores(withHolds: flowControl)
         stores.state = MemoryState(clock: clock, sessionTTL: configuration.state.sessionTTL)
@@ -46,7 +47,9 @@ final class MemoryWorker: Sendable {
     /// The messages that a worker would get sooner or later, in the order in which they were sent.
     var waiting: [MemoryQueues.Entry] {
         servers.broker { $0.ready + $0.delayed }
-            .filter { $0.task?.header("x-chard-reason") == nil && !$0.queue.hasPrefix(ParkedMessage.roomPrefix) }
+            .filter {
+                $0.task?.header("x-chard-reason") == nil && !$0.queue.hasPrefix(ParkedMessage.holdingQueuePrefix)
+            }
             .sorted { $0.number < $1.number }
     }
 
@@ -65,13 +68,18 @@ final class MemoryWorker: Sendable {
     /// Lets the time pass that the message has to wait, and delivers it.
     ///
     /// - Throws: `CeleryError` if two tasks have one name, `ExceptionRecord` if this one is not registered.
-    func deliver(_ entry: MemoryQueues.Entry) throws -> TaskTrial {
+    func deliver(_ entry: MemoryQueues.Entry) throws -> TestDelivery {
         servers.broker { $0.remove(entry) }
         if let name = entry.task?.task, !celery.knows(name) { throw ExceptionRecord.notRegistered(name) }
         clock.advance(to: max(entry.due, entry.task?.eta?.microsecondsSince1970 ?? 0))
         let name = String(entry.queue.trimmingPrefix(ParkedMessage.turns(of: "")))
         let queue = celery.configuration.consumedQueues.first { $0.name == name }
-        return try TaskTrial(entry, celery, queue: queue ?? celery.configuration.catalogue.queue(named: name), servers)
+        return try TestDelivery(
+            entry,
+            celery,
+            queue: queue ?? celery.configuration.catalogue.queue(named: name),
+            servers
+        )
     }
 
     func finalState(of id: String) -> ResultDocument? {

@@ -2,9 +2,9 @@ import CeleryWorker
 import ChardMemory
 import Synchronization
 
-/// A task that runs in a test. Its time limits go by a clock of its own, which stands still until `advance(by:)`.
+/// A task that runs in a test. Its time limits use a clock that only `advance(by:)` moves.
 public final class RunningAttempt: Sendable {
-    private let trial: TaskTrial
+    private let delivery: TestDelivery
     private let worker: MemoryWorker
     private let id: String
     /// How many progress reports earlier attempts have made.
@@ -14,13 +14,14 @@ public final class RunningAttempt: Sendable {
         let id = entry.task?.id ?? ""
         (self.id, self.worker) = (id, worker)
         former = worker.servers.results { $0.progress[id]?.count ?? 0 }
-        trial = try worker.deliver(entry)
+        delivery = try worker.deliver(entry)
     }
 
     /// Waits for its end.
     public var end: Attempt {
         get async throws {
-            let ending = try await trial.outcome.map(Attempt.Ending.init) ?? Attempt.Ending(worker.finalState(of: id))
+            let ending =
+                try await delivery.outcome.map(Attempt.Ending.init) ?? Attempt.Ending(worker.finalState(of: id))
             let (progress, checkpoint) = worker.servers.results { state in
                 if case .succeeded = ending { state.dropCheckpoint(of: id) }
                 return (state.progress[id] ?? [], state.checkpoints[id]?.bytes ?? state.droppedCheckpoints[id])
@@ -38,20 +39,20 @@ public final class RunningAttempt: Sendable {
     }
 
     /// Whether the task's body ran.
-    var hasRun: Bool { get async { await trial.outcome != nil } }
+    var hasRun: Bool { get async { await delivery.outcome != nil } }
 
     /// Lets time pass. Past the soft time limit the task is cancelled, past the hard one it has failed, as at a worker.
-    public func advance(by time: Duration) { trial.advance(by: time) }
+    public func advance(by time: Duration) { delivery.advance(by: time) }
 
-    /// Somebody asks the task to stop, which it sees by `TaskContext.isAborted`.
+    /// Aborts the task, which it sees through `TaskContext.isAborted`.
     public func abort() { worker.servers.results { _ = $0.aborted.insert(id) } }
 
-    /// The worker ends and does not wait for the task.
-    public func shutDown() { trial.shutDown() }
+    /// Shuts the worker down without waiting for the task.
+    public func shutDown() { delivery.shutDown() }
 }
 
 extension Attempt.Ending {
-    /// Of a task that did not run: it has ended with this state, or it waits.
+    /// For a task that did not run: it has this final state, or is still waiting.
     init(_ state: ResultDocument?) throws {
         guard let state else {
             self = .interrupted

@@ -1,7 +1,7 @@
 public import CeleryWorker
 import ChardMemory
 
-/// A task that was sent, as its message says it.
+/// A task that was sent.
 public struct SentTask: Sendable {
     public let message: TaskMessage
     /// The queue that it went to.
@@ -17,7 +17,7 @@ public struct SentTask: Sendable {
     }
 
     public var id: String { message.id }
-    /// What the task is called on the wire.
+    /// The task's name.
     public var name: String { message.task }
 
     /// The task with its arguments.

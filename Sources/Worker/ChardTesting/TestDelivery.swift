@@ -3,15 +3,15 @@ import ChardMemory
 import Synchronization
 
 /// One delivery of a message to a worker of its own.
-final class TaskTrial: Sendable {
+final class TestDelivery: Sendable {
     /// What the test has done to the task, which applies as soon as the task has started.
-    private struct Wishes {
+    private struct Controls {
         var elapsed = Duration.zero
         var isShutDown = false
     }
 
     private let engine: Engine
-    private let wishes = Mutex(Wishes())
+    private let controls = Mutex(Controls())
     private let ending: Task<Outcome?, Never>
 
     init(_ entry: MemoryQueues.Entry, _ celery: Celery, queue: QueueSettings, _ servers: MemoryServers) throws {
@@ -38,23 +38,23 @@ final class TaskTrial: Sendable {
             Self.apply(engine.takeOutput(), of: entry, servers)
             return outcome
         }
-        Task { for await _ in started { self.applyWishes { _ in } } }
+        Task { for await _ in started { self.applyControls { _ in } } }
     }
 
     /// Nil if the task did not run.
     var outcome: Outcome? { get async { await ending.value } }
 
-    func shutDown() { applyWishes { $0.isShutDown = true } }
+    func shutDown() { applyControls { $0.isShutDown = true } }
 
-    func advance(by time: Duration) { applyWishes { $0.elapsed += time } }
+    func advance(by time: Duration) { applyControls { $0.elapsed += time } }
 
-    private func applyWishes(_ change: (inout Wishes) -> Void) {
-        let wishes = wishes.withLock { wishes in
-            change(&wishes)
-            return wishes
+    private func applyControls(_ change: (inout Controls) -> Void) {
+        let controls = controls.withLock { controls in
+            change(&controls)
+            return controls
         }
-        if wishes.elapsed > .zero { engine.checkTimeLimits(elapsed: wishes.elapsed) }
-        if wishes.isShutDown { engine.interrupt() }
+        if controls.elapsed > .zero { engine.checkTimeLimits(elapsed: controls.elapsed) }
+        if controls.isShutDown { engine.interrupt() }
     }
 
     private static func waitUntilIdle(_ engine: Engine) async {

@@ -6,14 +6,14 @@ import ChardMemory
 ///     let worker = try TestWorker { celery in celery.register(Add.self) }
 ///     #expect(try await worker.run(Add(x: 1, y: 2)) == 3)
 ///
-/// Arguments, results, errors, retries and what tasks send are written to messages and read from them, as on the wire.
-/// Nothing waits: a task that is to come later, or to be tried again, is there at once.
+/// Arguments, results, errors, retries and child tasks are encoded and decoded as on the wire. Countdowns and retry delays take no
+/// time.
 public final class TestWorker: Sendable {
     private let worker: MemoryWorker
 
     /// - Parameters:
-    ///   - configuration: What `queues.yaml` says, where that matters; nothing of it is connected to.
-    ///   - logger: Gets what a worker logs; by default nobody does.
+    ///   - configuration: The settings. No server is contacted.
+    ///   - logger: Gets the worker's log, which is discarded by default.
     ///   - flowControl: Whether concurrency limits, unique tasks, debouncing and pauses apply.
     ///   - register: Registers the tasks; the same function serves your program.
     public init(
@@ -26,13 +26,13 @@ public final class TestWorker: Sendable {
         try register(worker.celery)
     }
 
-    /// Sends to this worker; what it has sent is in `waiting`.
+    /// A client that sends to this worker. Its tasks appear in `waiting`.
     public var celery: Celery { worker.celery }
 
-    /// What was sent and has not run, the oldest first: by tasks, by `celery`, and the next tries of tasks.
+    /// The tasks that were sent and have not run, including retries, oldest first.
     public var waiting: [SentTask] { worker.waiting.compactMap(SentTask.init) }
 
-    // MARK: To the end
+    // MARK: With retries
 
     /// Runs a task with all its retries, and returns what its sender gets.
     ///
@@ -125,11 +125,11 @@ public final class TestWorker: Sendable {
         }
     }
 
-    // MARK: One try
+    // MARK: One attempt
 
-    /// Runs a task once, as one that was tried `retries` times before, and tells all that came of it.
+    /// Runs one attempt of a task, as if it had been retried `retries` times.
     ///
-    /// - Throws: What keeps it from being sent, or from being run at all: nobody has registered it, two tasks have its name.
+    /// - Throws: An error if it cannot be sent, is not registered, or shares its name with another task.
     public func attempt<T: CeleryTask>(
         _ task: T,
         _ options: SendOptions = SendOptions(),
@@ -150,10 +150,10 @@ public final class TestWorker: Sendable {
         return try await begin(id).end
     }
 
-    /// Runs what waits under this id once: a task that was sent, or the next try of one.
+    /// Runs one attempt of the waiting task or retry with this ID.
     public func attempt(id: String) async throws -> Attempt { try await begin(id).end }
 
-    /// Begins to run a task once; what is returned lets time pass for it.
+    /// Starts one attempt of a task. Use the result to advance its clock.
     public func begin<T: CeleryTask>(
         _ task: T,
         _ options: SendOptions = SendOptions(),

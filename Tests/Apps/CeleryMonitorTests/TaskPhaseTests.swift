@@ -16,8 +16,8 @@ import Testing
     private static let now = Fixture.now
     private static let later = CeleryValue.string(Timestamp(microsecondsSince1970: Int64(now + 600) * 1_000_000).iso)
 
-    private static func line(_ task: String?, _ key: String, room: Int) -> FlowControl.Line {
-        FlowControl.Line(queue: "q", room: "chard.waiting.q.\(room)", task: task, key: key, running: 1)
+    private static func line(_ task: String?, _ key: String, holdingQueue: Int) -> FlowControl.Line {
+        FlowControl.Line(queue: "q", holdingQueue: "chard.waiting.q.\(holdingQueue)", task: task, key: key, running: 1)
     }
 
     private static func held(_ more: [Pause] = []) async -> HeldCounts {
@@ -26,8 +26,9 @@ import Testing
             "q": 7, "chard.waiting.q.0": 5, "chard.waiting.q.1": 3, "chard.waiting.q.2": 2, "chard.turn.q": 1,
         ]
         let lines = [
-            line("report", "customer=1", room: 1), line("report", "api_key=a,b", room: 1), line(nil, pause.id, room: 0),
-            line(nil, "ended", room: 2),
+            line("report", "customer=1", holdingQueue: 1), line("report", "api_key=a,b", holdingQueue: 1),
+            line(nil, pause.id, holdingQueue: 0),
+            line(nil, "ended", holdingQueue: 2),
         ]
         return await HeldCounts(pauses: [pause] + more, lines: lines) { depths[$0] ?? 0 }.following(.init(), at: now)
     }

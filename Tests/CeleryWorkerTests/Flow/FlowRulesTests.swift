@@ -49,14 +49,14 @@ struct FlowRulesTests {
         let configured = FlowRules(options, settings?.flow)
         #expect(configured.concurrency?.limit == 3)
         #expect(configured.unique == nil)
-        let book = FlowBook([
+        let overrides = FlowOverrides([
             "task mail.*": "{concurrency: none, unique: true}", "task mail.send": "concurrency: 5", "task x": "{",
         ])
-        #expect(book.rules(of: "mail.send", configured).concurrency?.limit == 5, "a name goes before a pattern")
-        #expect(book.rules(of: "mail.fetch", configured).concurrency == nil)
-        #expect(book.rules(of: "mail.fetch", configured).unique != nil)
-        #expect(book.rules(of: "sms.send", configured) == configured)
-        #expect(book.rules(of: "sms.send", nil).isEmpty)
+        #expect(overrides.rules(of: "mail.send", configured).concurrency?.limit == 5, "a name goes before a pattern")
+        #expect(overrides.rules(of: "mail.fetch", configured).concurrency == nil)
+        #expect(overrides.rules(of: "mail.fetch", configured).unique != nil)
+        #expect(overrides.rules(of: "sms.send", configured) == configured)
+        #expect(overrides.rules(of: "sms.send", nil).isEmpty)
     }
 }
 
@@ -95,8 +95,8 @@ struct FlowArgumentsTests {
 }
 
 struct PauseTests {
-    private static func book(_ pauses: Pause...) -> FlowBook {
-        FlowBook(
+    private static func overrides(_ pauses: Pause...) -> FlowOverrides {
+        FlowOverrides(
             Dictionary(
                 uniqueKeysWithValues: pauses.map {
                     ("pause \($0.id)", String(decoding: JSONWriter.bytes($0.value), as: UTF8.self))
@@ -106,39 +106,39 @@ struct PauseTests {
     }
 
     private static func isPaused(
-        _ book: FlowBook,
+        _ overrides: FlowOverrides,
         _ task: String,
         queue: String = "q",
         now: Int64 = 0,
         _ kwargs: CeleryMap = [:]
     ) -> Bool {
-        book.pause(of: task, in: queue, at: now) { FlowArguments(args: [], kwargs: kwargs, parameters: []) } != nil
+        overrides.pause(of: task, in: queue, at: now) { FlowArguments(args: [], kwargs: kwargs, parameters: []) } != nil
     }
 
     @Test func aPauseHoldsWhatMeetsAllOfItsConditions() {
-        let book = Self.book(Pause(queue: "q", task: "mail.*", arguments: ["customer": "42"]))
-        #expect(Self.isPaused(book, "mail.send", ["customer": 42]))
-        #expect(Self.isPaused(book, "mail.send", ["customer": "42"]))
-        #expect(!Self.isPaused(book, "mail.send", ["customer": 43]))
-        #expect(!Self.isPaused(book, "mail.send"))
-        #expect(!Self.isPaused(book, "sms.send", ["customer": 42]))
-        #expect(!Self.isPaused(book, "mail.send", queue: "other", ["customer": 42]))
+        let overrides = Self.overrides(Pause(queue: "q", task: "mail.*", arguments: ["customer": "42"]))
+        #expect(Self.isPaused(overrides, "mail.send", ["customer": 42]))
+        #expect(Self.isPaused(overrides, "mail.send", ["customer": "42"]))
+        #expect(!Self.isPaused(overrides, "mail.send", ["customer": 43]))
+        #expect(!Self.isPaused(overrides, "mail.send"))
+        #expect(!Self.isPaused(overrides, "sms.send", ["customer": 42]))
+        #expect(!Self.isPaused(overrides, "mail.send", queue: "other", ["customer": 42]))
     }
 
     @Test func aPauseEnds() {
         let pause = Pause(task: "a", until: Timestamp(microsecondsSince1970: 1000))
-        #expect(Self.isPaused(Self.book(pause), "a", now: 999))
-        #expect(!Self.isPaused(Self.book(pause), "a", now: 1000))
-        #expect(Self.book(pause).holds(pause: pause.id, at: 999))
-        #expect(!Self.book(pause).holds(pause: pause.id, at: 1000))
+        #expect(Self.isPaused(Self.overrides(pause), "a", now: 999))
+        #expect(!Self.isPaused(Self.overrides(pause), "a", now: 1000))
+        #expect(Self.overrides(pause).holds(pause: pause.id, at: 999))
+        #expect(!Self.overrides(pause).holds(pause: pause.id, at: 1000))
     }
 
     @Test func aWholeQueueIsNotPausedByMessage() {
-        let book = Self.book(Pause(queue: "q", reason: "\"quoted\"\n", who: "anna"))
-        #expect(book.isPaused(queue: "q", at: 0))
-        #expect(!book.isPaused(queue: "r", at: 0))
-        #expect(!Self.isPaused(book, "a"))
-        #expect(book.pauses.first?.reason == "\"quoted\"\n")
+        let overrides = Self.overrides(Pause(queue: "q", reason: "\"quoted\"\n", who: "anna"))
+        #expect(overrides.isPaused(queue: "q", at: 0))
+        #expect(!overrides.isPaused(queue: "r", at: 0))
+        #expect(!Self.isPaused(overrides, "a"))
+        #expect(overrides.pauses.first?.reason == "\"quoted\"\n")
     }
 }
 

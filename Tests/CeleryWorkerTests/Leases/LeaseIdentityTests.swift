@@ -13,7 +13,7 @@ struct LeaseIdentityTests {
         let results: any ResultStore
         let lease: Lease
 
-        func take(_ digest: UInt64, _ origin: Lease.Origin) async throws -> Lease.Taking {
+        func take(_ digest: UInt64, _ origin: Lease.Origin) async throws -> Lease.Acquisition {
             var request = Lease.Request(
                 lease,
                 token: TaskID.make(),

@@ -44,7 +44,7 @@ struct LeaseStoreTests {
         copy: LeaseHeader? = nil,
         origin: Lease.Origin = .new,
         most: Int = 5
-    ) async throws -> Lease.Taking {
+    ) async throws -> Lease.Acquisition {
         var request = request(hold)
         request.origin = copy.map { .copy(fence: $0.fence, starts: $0.starts) } ?? origin
         request.mostStarts = most

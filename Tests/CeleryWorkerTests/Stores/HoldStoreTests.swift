@@ -12,16 +12,16 @@ struct HoldStoreTests {
     ) async throws {
         try await kind.use { (store, _, queue) async throws in
             let line = FlowLine.limit(task: queue, key: "")
-            func take(_ token: String, turn: String? = nil) async throws -> SlotTaking {
+            func take(_ token: String, turn: String? = nil) async throws -> SlotAcquisition {
                 try await store.take(token, line, of: queue, limit: 1, turn: turn)
             }
             #expect(try await take("a") == .unknown)
-            try await store.open(queue, rooms: 0, filled: [], hasForgotten: false)
+            try await store.open(queue, holdingQueues: 0, filled: [], hasLostData: false)
             #expect(try await take("a") == .taken)
             #expect(try await take("b") == .full)
-            let room = try await store.room(of: line, in: queue)
-            #expect(try await store.queuesWithRooms().contains(queue))
-            #expect(try await store.free("a", line, of: queue, limit: 1, next: "turn") == .room(room))
+            let holdingQueue = try await store.holdingQueue(of: line, in: queue)
+            #expect(try await store.queuesWithParkedTasks().contains(queue))
+            #expect(try await store.free("a", line, of: queue, limit: 1, next: "turn") == .holdingQueue(holdingQueue))
             #expect(try await take("newcomer") == .full)
             #expect(try await take("b", turn: "turn") == .taken)
             #expect(try await take("copy of b", turn: "turn") == .full)
@@ -35,15 +35,15 @@ struct HoldStoreTests {
                 try await store.free("turn", line, of: queue, limit: limit, next: "turn")
             }
             for queue in [first, second] {
-                _ = try await store.room(of: line, in: queue)
+                _ = try await store.holdingQueue(of: line, in: queue)
                 #expect(try await free(queue, limit: 0) == .none)
             }
-            #expect(try await free(first) == .room(0))
+            #expect(try await free(first) == .holdingQueue(0))
             #expect(try await free(first) == .queue(second))
-            #expect(try await free(second) == .room(0))
-            #expect(try await free(first) == .room(0))
+            #expect(try await free(second) == .holdingQueue(0))
+            #expect(try await free(first) == .holdingQueue(0))
             try await store.skip(second, in: line)
-            #expect(try await free(first) == .room(0))
+            #expect(try await free(first) == .holdingQueue(0))
         }
     }
 
@@ -204,17 +204,17 @@ struct HoldStoreTests {
             return values[Int(state >> 33) % values.count]
         }
         var replies: [String] = []
-        for queue in ["q", "r"] { try await store.open(name + queue, rooms: 2, filled: [], hasForgotten: false) }
+        for queue in ["q", "r"] { try await store.open(name + queue, holdingQueues: 2, filled: [], hasLostData: false) }
         for step in 0..<120 {
             let (who, other, queue) = (name + pick("a", "b", "c"), name + pick("a", "b", "c"), name + pick("q", "r"))
-            let (line, limit, room) = (FlowLine.limit(task: name, key: pick("x", "y")), pick(1, 2), pick(0, 1))
+            let (line, limit, holdingQueue) = (FlowLine.limit(task: name, key: pick("x", "y")), pick(1, 2), pick(0, 1))
             func claim() -> Claim { Claim(id: who, token: pick("1", "2"), state: pick(.waiting, .running, .succeeded)) }
             let reply: Any
             switch pick(0, 0, 1, 1, 2, 3, 4, 5, 5, 5, 6, 7, 8, 9) {
             case 0: reply = try await store.take(who, line, of: queue, limit: limit, turn: pick(nil, other))
             case 1: reply = try await store.free(who, line, of: queue, limit: limit, next: other)
-            case 2: reply = try await store.parked(in: room, line, of: queue)
-            case 3: reply = try await store.left(room, line, of: queue, token: who)
+            case 2: reply = try await store.parked(in: holdingQueue, line, of: queue)
+            case 3: reply = try await store.left(holdingQueue, line, of: queue, token: who)
             case 4:
                 reply =
                     try await store.swapClaim(

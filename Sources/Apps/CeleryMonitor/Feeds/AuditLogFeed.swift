@@ -10,7 +10,7 @@ struct AuditLogFeed: Sendable {
     func run() async {
         while !Task.isCancelled {
             do {
-                for log in Deed.Log.allCases { try await take(log) }
+                for log in AuditRecord.Log.allCases { try await take(log) }
             } catch {
                 monitor.logger.debug("monitor: cannot read command-line actions for the audit log: \(error)")
             }
@@ -18,8 +18,8 @@ struct AuditLogFeed: Sendable {
         }
     }
 
-    private func take(_ log: Deed.Log) async throws {
-        while case let deeds = try await monitor.celery.deeds(
+    private func take(_ log: AuditRecord.Log) async throws {
+        while case let deeds = try await monitor.celery.auditRecords(
             in: log,
             after: try await monitor.history.deedPlace(in: log)
         ),

@@ -26,7 +26,7 @@ enum CheckBroker {
             let version = admin.brokerVersion
             var findings = [Finding(.ok, "broker", "\(url): RabbitMQ \(version), login and virtual host accepted")]
             if isFirst {
-                findings += SettingsCheck.rights(try await admin.missingRights(for: configuration), url: url)
+                findings += SettingsCheck.brokerPermissions(try await admin.missingPermissions(for: configuration), url: url)
                 findings += await queues(configuration, admin, url)
             }
             await admin.close()

@@ -34,8 +34,8 @@ enum CheckResultBackend {
                 let name = url.isCluster ? "\(subject), \(server.servers.first?.description ?? "")" : subject
                 findings += SettingsCheck.redis(info: text, expires: settings.expires, subject: name)
             }
-            let missing = try await RedisRights.missing(for: configuration, client: client, timeout: timeout)
-            return findings + SettingsCheck.redisRights(missing, user: url.user)
+            let missing = try await RedisPermissions.missing(for: configuration, client: client, timeout: timeout)
+            return findings + SettingsCheck.redisPermissions(missing, user: url.user)
         } catch {
             return [.init(.problem, subject, "\(url): \(error)")]
         }

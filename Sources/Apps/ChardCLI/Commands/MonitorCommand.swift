@@ -79,7 +79,7 @@ struct MonitorCommand: AsyncParsableCommand {
         let trapped = await UnixSignalsSequence(trapping: .sigterm, .sigint)
         let signals = Task {
             for await _ in trapped {
-                ProcessEnd.want()
+                ShutdownRequest.make()
                 await services.triggerGracefulShutdown()
             }
         }

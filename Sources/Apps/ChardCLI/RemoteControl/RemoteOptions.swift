@@ -48,7 +48,7 @@ struct RemoteOptions: ParsableArguments {
         if changes {
             let outcome = replies.isEmpty ? "no replies" : "\(replies.map(\.node).joined(separator: ", ")) replied"
             let subject = nodes?.joined(separator: ", ") ?? "all workers"
-            let deed = Deed(
+            let deed = AuditRecord(
                 who: Celery.user,
                 action: "control-\(command)",
                 subject: subject,

@@ -8,7 +8,7 @@ final class DenialLog: Sendable {
 
     private let celery: Celery
     private let tally = Mutex(DenialTally())
-    private let unsent = Mutex<[Deed]>([])
+    private let unsent = Mutex<[AuditRecord]>([])
 
     init(_ celery: Celery) { self.celery = celery }
 
@@ -33,7 +33,7 @@ final class DenialLog: Sendable {
         var entries = unsent.withLock { ($0 + new).suffix(Self.maxUnsent) }
         defer { unsent.withLock { $0 = Array(entries) } }
         while let deed = entries.first {
-            try await celery.tell(deed, in: .denials)
+            try await celery.audit(deed, in: .denials)
             entries.removeFirst()
         }
     }

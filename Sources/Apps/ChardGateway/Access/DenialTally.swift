@@ -20,7 +20,7 @@ struct DenialTally {
 
     private var repeats: [Denial: Int] = [:]
     private var kinds: [String?: Int] = [:]
-    private var due: [Deed] = []
+    private var due: [AuditRecord] = []
     private var windowEnd: Double?
 
     mutating func add(_ denial: Denial, now: Double) {
@@ -44,7 +44,7 @@ struct DenialTally {
     }
 
     /// Removes and returns the entries that are due. With `isFinal`, all are due.
-    mutating func take(now: Double, isFinal: Bool = false) -> [Deed] {
+    mutating func take(now: Double, isFinal: Bool = false) -> [AuditRecord] {
         var entries = due
         due = []
         guard let end = windowEnd, isFinal || now >= end else { return entries }
@@ -55,10 +55,10 @@ struct DenialTally {
         return entries
     }
 
-    private static func entry(_ denial: Denial, details: String, now: Double) -> Deed {
-        var deed = Deed(
+    private static func entry(_ denial: Denial, details: String, now: Double) -> AuditRecord {
+        var deed = AuditRecord(
             who: denial.client ?? "unauthenticated",
-            action: Deed.denialAction,
+            action: AuditRecord.denialAction,
             subject: denial.request,
             details: details,
             outcome: "\(denial.status): \(denial.detail)",

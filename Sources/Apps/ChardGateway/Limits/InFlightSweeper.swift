@@ -96,7 +96,7 @@ actor InFlightSweeper {
             tasks.map { RedisCommand("GETRANGE", key: results.commands.key(of: $0.id), 0, 31) }
         )
         let known = heads.map { progress(head: $0.bytes ?? []) }
-        let ends = try await celery.storedEnds(of: zip(tasks, known).filter { $1 == nil }.map { $0.0.id })
+        let ends = try await celery.finalStates(of: zip(tasks, known).filter { $1 == nil }.map { $0.0.id })
         return zip(tasks, known).map { $1 ?? (ends[$0.id] == nil ? .running : .ended) }
     }
 

@@ -9,7 +9,7 @@ struct WebhookWatch: Sendable {
     let client: GatewayClient
     let queue: WebhookQueue
     let gateway: Gateway
-    let troubles: Troubles
+    let troubles: FailureTracker
 
     private static let batch = 200
     private static let maxBodyBytes = 1 << 20

@@ -44,7 +44,7 @@ final class Webhooks: GatewayPart {
 
     func run(in gateway: Gateway) async {
         // Apart from the health check: a replica that cannot read one database still accepts tasks.
-        let troubles = Troubles(logger: site.logger)
+        let troubles = FailureTracker(logger: site.logger)
         await withDiscardingTaskGroup { group in
             for client in site.settings.access.clients.values {
                 guard let policy = client.webhooks else { continue }

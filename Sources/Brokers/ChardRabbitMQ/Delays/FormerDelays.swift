@@ -3,13 +3,13 @@ import ChardAMQP
 import Logging
 import Synchronization
 
-/// The queues in which versions before kept what waits for its time: `chard.delay.<n>` lose what expires while its target is
-/// not up, and `chard.delay.quorum.<n>` stand still behind a target that is missing.
+/// The delay queues of earlier versions. `chard.delay.<n>` loses messages that expire while their target is down, and
+/// `chard.delay.quorum.<n>` is blocked by a missing target.
 ///
-/// What waits there is sent on to where it belongs; a worker that gets it before its time puts it off again. The queues stay,
-/// for a worker of such a version may still run.
+/// Their messages are forwarded to their targets, and a worker delays them again if they are early. The queues are kept, because an
+/// older worker may still be running.
 package enum FormerDelays {
-    /// An exchange that is there once they were emptied.
+    /// This exchange exists once they have been emptied.
     package static let mark = "chard.delay.level"
     private static let batch = 100
     private static let batchBytes = 8 << 20
@@ -20,9 +20,9 @@ package enum FormerDelays {
         }
     }
 
-    /// Sends on what a queue holds, some of it; returns how much that was.
+    /// Forwards a batch of a queue's messages, and returns their number.
     ///
-    /// - Parameter channel: Is closed by the caller; what was not acknowledged then goes back.
+    /// - Parameter channel: The caller closes it, which requeues unacknowledged messages.
     package static func move(_ queue: String, _ connection: AMQPConnection, channel: UInt16) throws(AMQPError) -> Int {
         _ = try connection.declareQueue(queue, passive: true, channel: channel)
         var messages: [BrokerMessage] = []

@@ -3,8 +3,12 @@ import ChardAMQP
 import Logging
 
 extension WorkerTopology {
-    /// Begins to move what waits in the former queues, once for each virtual host.
-    func moveFormerDelays(_ worker: ConsumerSetup, unlessDone connection: AMQPConnection, channel: UInt16) throws(AMQPError) {
+    /// Starts moving the messages of the legacy delay queues, once for each virtual host.
+    func moveFormerDelays(
+        _ worker: ConsumerSetup,
+        unlessDone connection: AMQPConnection,
+        channel: UInt16
+    ) throws(AMQPError) {
         do throws(AMQPError) {
             try connection.declareExchange(FormerDelays.mark, passive: true, channel: channel)
         } catch  where error.code == .channelClosed(404) {

@@ -20,7 +20,7 @@ extension AMQPConnection {
         try bindQueue(queue.name, exchange: queue.exchange, routingKey: "", channel: channel)
     }
 
-    /// Workers that share a new queue at somebody's fanout exchange would each get a part of what is for all of them.
+    /// Throws for an existing fanout exchange: workers that shared a queue on it would each get only some broadcasts.
     func ensureNoFanout(_ queue: QueueSettings, channel: UInt16) throws(AMQPError) {
         do throws(AMQPError) {
             try declareExchange(queue.exchange, type: queue.exchangeType.rawValue, channel: channel)
@@ -39,7 +39,7 @@ extension AMQPConnection {
         }
     }
 
-    /// Whether a queue that workers once shared still takes copies that nobody fetches.
+    /// Whether a formerly shared queue still exists without consumers.
     package func hasForgottenQueue(_ name: String, channel: UInt16) throws(AMQPError) -> Bool {
         do throws(AMQPError) {
             return try declareQueue(name, passive: true, channel: channel).consumers == 0

@@ -2,7 +2,7 @@ import CeleryProtocol
 import ChardAMQP
 import Logging
 
-/// Declares what a worker needs at the broker, on channels of its own, beside those that it consumes from.
+/// Declares a worker's queues and exchanges, on other channels than those of its consumers.
 final class WorkerTopology: Sendable {
     let broker: RabbitMQBroker
     let logger: Logger
@@ -16,7 +16,7 @@ final class WorkerTopology: Sendable {
         nativeDelayedDelivery = NativeDelayedDelivery(broker.configuration.worker.nativeDelayedDelivery, logger: logger)
     }
 
-    /// Makes what all queues need, before any of them is declared.
+    /// Declares what all queues need. Call it before declaring any of them.
     func prepare(_ worker: ConsumerSetup, on connection: AMQPConnection) throws(AMQPError) {
         try prepareDelays(worker, on: connection)
         try declareMissing(worker.partitions, on: connection)
@@ -54,22 +54,22 @@ final class WorkerTopology: Sendable {
             try declareDelaysAhead(on: connection, channel: channel)
             try moveFormerDelays(worker, unlessDone: connection, channel: channel)
         } catch  where !error.endsConnection {
-            // Tasks for later are kept here then, as Celery does.
+            // Delayed tasks then wait in memory, as under Celery.
             worker.report("declaring the delay queues", error)
         }
     }
 
     private func declareDelaysAhead(on connection: AMQPConnection, channel: UInt16) throws(AMQPError) {
         let ahead = DelaysAhead(of: configuration.consumedQueues, RabbitMQVersion(connection.brokerVersion))
-        // Nobody waits for twelve days and nothing else: where that queue is, all are.
+        // The longest delay is never used alone, so if its queue exists, all do.
         if let longest = ahead.levels.last, try connection.ensure(longest, channel: channel) {
             for delay in ahead.levels.dropLast() { try connection.ensure(delay, channel: channel) }
         }
         for gate in ahead.gates { try connection.ensure(gate, channel: channel) }
     }
 
-    /// Makes the queues of all partitions that are not there, also those that others will own: RabbitMQ drops what a
-    /// client publishes to a partition that has no queue.
+    /// Declares the missing queues of all partitions, including those of other workers: RabbitMQ drops messages for a partition
+    /// that has no queue.
     private func declareMissing(_ partitions: [QueueSettings], on connection: AMQPConnection) throws(AMQPError) {
         guard !partitions.isEmpty else { return }
         let channel: UInt16 = 6
@@ -85,8 +85,8 @@ final class WorkerTopology: Sendable {
         }
     }
 
-    /// Says so when the queue of a partition exists with other arguments, which only a declaration in full can tell: the
-    /// order of its messages may then depend on the workers' agreement alone.
+    /// Warns if a partition's queue exists with other arguments, which only a full declaration reveals. The order of its messages
+    /// may then depend on the workers' coordination alone.
     private func checkPartition(
         _ queue: QueueSettings,
         on connection: AMQPConnection,

@@ -5,7 +5,7 @@ extension Celery {
     /// Why the broker did not take a message.
     package struct Undelivered: Sendable, CustomStringConvertible {
         package let description: String
-        /// Whether it will never take it.
+        /// Whether a retry would fail too.
         package let isFinal: Bool
 
         package init(description: String, isFinal: Bool) { (self.description, self.isFinal) = (description, isFinal) }
@@ -14,12 +14,12 @@ extension Celery {
     /// Whether this program runs only to carry out tasks of a worker's process pool.
     package var isPoolChild: Bool { PoolMembership.current != nil }
 
-    /// Sends the tasks of signatures with one wait for the broker; what can't be sent holds up none of the others.
+    /// Sends signatures with one wait for the broker. A failure of one does not affect the others.
     ///
     /// - Parameters:
-    ///   - signatures: Of single tasks.
-    ///   - mayRepeat: Whether they may have been sent before, so that their workers look whether they have run.
-    /// - Returns: By its place among them why one was not taken.
+    ///   - signatures: Single tasks, not workflows.
+    ///   - mayRepeat: Whether they may have been sent before, so that workers check for an earlier run.
+    /// - Returns: The failures, by index.
     package func deliver(_ signatures: [Signature], mayRepeat: Bool = false) async -> [Int: Undelivered] {
         let now = Timestamp(microsecondsSince1970: now)
         var undelivered: [Int: Undelivered] = [:]
@@ -34,7 +34,7 @@ extension Celery {
                 undelivered[place] = Undelivered(description: UnsendableSignature(error).description, isFinal: true)
             }
         }
-        // Queues that nobody has made yet are made, once.
+        // Missing queues are declared, once.
         for attempt in 0...1 {
             let timeout = configuration.broker.publishTimeout
             let failures = await publisher.failures(of: messages.map(\.message), timeout: timeout)
@@ -60,8 +60,8 @@ extension Celery {
         return undelivered
     }
 
-    /// Stores how something ended that a client takes for a task: whoever waits for the result under that id gets it.
-    package func storeEnd(of id: String, _ result: Result<CeleryValue, ExceptionRecord>) async throws {
+    /// Stores a final state under an ID, for work that clients treat as a task.
+    package func storeFinalState(of id: String, _ result: Result<CeleryValue, ExceptionRecord>) async throws {
         let (status, value): (TaskState, CeleryValue) =
             switch result {
             case .success(let value): (.success, value)

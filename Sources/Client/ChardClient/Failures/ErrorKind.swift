@@ -1,58 +1,58 @@
 import ChardRedis
 
-/// What is to be done about an error of a server. It is decided here, for all who meet one.
+/// Classifies the errors of servers, in one place.
 package enum ErrorKind: Sendable, Hashable {
-    /// It passes by itself: tried again.
-    case passing
-    /// Somebody must mend it, and then it works: tried again, and health says how.
-    case mending(remedy: String)
-    /// It is final for what was attempted.
+    /// It is retried with backoff.
+    case transient
+    /// It is retried, and health reports the fix.
+    case operatorAction(remedy: String)
+    /// A retry would fail too.
     case final
 
     package init(_ error: any Error) {
         switch error {
         case let error as BrokerError: self.init(error)
         case let error as RedisError: self.init(error)
-        case let error as any ErrorWithRemedy: self = error.remedy.map { .mending(remedy: $0) } ?? .passing
-        default: self = .passing
+        case let error as any ErrorWithRemedy: self = error.remedy.map { .operatorAction(remedy: $0) } ?? .transient
+        default: self = .transient
         }
     }
 
     private init(_ error: BrokerError) {
         self =
             switch error.kind {
-            case .loginRefused: .mending(remedy: "check the user and the password in the broker's URL")
+            case .loginRefused: .operatorAction(remedy: "check the user and the password in the broker's URL")
             // The error itself says what to do.
-            case .blocked: .mending(remedy: "")
-            case _ where !error.isRefusal: .passing
+            case .blocked: .operatorAction(remedy: "")
+            case _ where !error.isRefusal: .transient
             case .denied:
-                .mending(remedy: "grant the broker user the missing permission, see `chard check`")
-            // Only a message that names an exchange of its sender's choice misses one.
+                .operatorAction(remedy: "grant the broker user the missing permission, see `chard check`")
+            // Only an exchange that the sender chose can be missing.
             case .notFound where error.isMissingExchange: .final
             case .notFound, .unroutable:
-                .mending(remedy: "run `chard topology apply` to create missing queues and exchanges")
+                .operatorAction(remedy: "run `chard topology apply` to create missing queues and exchanges")
             default: .final
             }
     }
 
     private init(_ error: RedisError) {
         switch error {
-        case .authenticationRefused: self = .mending(remedy: "")
+        case .authenticationRefused: self = .operatorAction(remedy: "")
         case .server(let error):
             switch error.code {
-            case "OOM": self = .mending(remedy: "free memory in Redis or raise its maxmemory")
-            case "MISCONF": self = .mending(remedy: "Redis can't save to disk, check its log")
-            case "READONLY": self = .mending(remedy: "the result backend's URL must point to the primary")
+            case "OOM": self = .operatorAction(remedy: "free memory in Redis or raise its maxmemory")
+            case "MISCONF": self = .operatorAction(remedy: "Redis can't save to disk, check its log")
+            case "READONLY": self = .operatorAction(remedy: "the result backend's URL must point to the primary")
             case _ where error.isRefusal:
-                self = .mending(remedy: "grant the Redis user the missing permission, see `chard check`")
-            default: self = .passing
+                self = .operatorAction(remedy: "grant the Redis user the missing permission, see `chard check`")
+            default: self = .transient
             }
-        default: self = .passing
+        default: self = .transient
         }
     }
 
     /// False for an error in the data, such as a result that cannot be decoded.
     package static func isOfServer(_ error: any Error) -> Bool { error is BrokerError || error is RedisError }
 
-    package var isMending: Bool { if case .mending = self { true } else { false } }
+    package var needsOperator: Bool { if case .operatorAction = self { true } else { false } }
 }

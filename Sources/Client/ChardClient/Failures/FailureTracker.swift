@@ -2,14 +2,14 @@ import ChardIO
 import Logging
 import Synchronization
 
-/// What keeps a process from doing its work, as its health tells it, and as its log does: at the start, now and then, and at
-/// the end.
+/// The current failures of a process, for its health check and its log. Each is logged when it starts, periodically, and when it
+/// ends.
 ///
-/// Whoever tries again tells of each failure. A trouble that nobody has told of for a while is over.
-package final class Troubles: Sendable {
-    private struct Trouble {
+/// Callers report every failed attempt. A failure that is no longer reported counts as resolved.
+package final class FailureTracker: Sendable {
+    private struct Failure {
         var text: String
-        var isMending: Bool
+        var needsOperator: Bool
         var isBypassed: Bool
         var began: MonotonicTime
         var last: MonotonicTime
@@ -18,46 +18,46 @@ package final class Troubles: Sendable {
     }
 
     /// Longer than the longest pause between two attempts.
-    private static let memory: Int64 = 15_000_000_000
-    /// What passes by itself takes no longer, usually.
-    private static let patience: Int64 = 10_000_000_000
-    private static let most = 20
+    private static let expiry: Int64 = 15_000_000_000
+    /// Most transient errors end within this time.
+    private static let gracePeriod: Int64 = 10_000_000_000
+    private static let maxCount = 20
 
     private let logger: Logger
-    private let state = Mutex<[String: Trouble]>([:])
+    private let state = Mutex<[String: Failure]>([:])
 
     package init(logger: Logger) { self.logger = logger }
 
-    /// Something failed and is tried again.
+    /// Records a failed attempt that will be retried.
     ///
     /// - Parameters:
-    ///   - what: Was attempted; for the log.
-    ///   - error: Its text tells one trouble from another.
-    ///   - isBypassed: The work is done in another way meanwhile, which is not as good.
+    ///   - what: The operation, for the log.
+    ///   - error: Its description identifies the failure.
+    ///   - isBypassed: Whether a fallback does the work meanwhile.
     package func note(_ what: @autoclosure () -> String, _ error: any Error, isBypassed: Bool = false) {
         let now = MonotonicTime.now
         let text = "\(error)"
-        let line = state.withLock { troubles -> String? in
-            if var trouble = troubles[text] {
-                trouble.last = now
-                defer { troubles[text] = trouble }
-                guard now >= trouble.nextLine else { return nil }
-                trouble.nextLine = now.advanced(by: trouble.pause)
-                trouble.pause = min(trouble.pause * 2, .seconds(600))
+        let line = state.withLock { failures -> String? in
+            if var failure = failures[text] {
+                failure.last = now
+                defer { failures[text] = failure }
+                guard now >= failure.nextLine else { return nil }
+                failure.nextLine = now.advanced(by: failure.pause)
+                failure.pause = min(failure.pause * 2, .seconds(600))
                 return
                     """
-                    \(what()): \(trouble.text); still failing after \
-                    \(now.nanoseconds(since: trouble.began) / 1_000_000_000) s
+                    \(what()): \(failure.text); still failing after \
+                    \(now.nanoseconds(since: failure.began) / 1_000_000_000) s
                     """
             }
-            // Errors that name a message each would have no end.
-            guard troubles.count < Self.most else { return nil }
+            // Errors that name a message would grow the table without bound.
+            guard failures.count < Self.maxCount else { return nil }
             var remedy = ""
             let kind = ErrorKind(error)
-            if case .mending(let how) = kind, !how.isEmpty { remedy = "; \(how)" }
-            troubles[text] = Trouble(
+            if case .operatorAction(let how) = kind, !how.isEmpty { remedy = "; \(how)" }
+            failures[text] = Failure(
                 text: text + remedy,
-                isMending: kind.isMending,
+                needsOperator: kind.needsOperator,
                 isBypassed: isBypassed,
                 began: now,
                 last: now,
@@ -68,27 +68,27 @@ package final class Troubles: Sendable {
         if let line { logger.error("\(line)") }
     }
 
-    /// Says what is over; to be called every few seconds.
+    /// Logs the failures that have ended. Call it every few seconds.
     package func review() {
         let now = MonotonicTime.now
-        let over = state.withLock { troubles in
-            let over = troubles.filter { now.nanoseconds(since: $0.value.last) > Self.memory }
-            for text in over.keys { troubles[text] = nil }
+        let over = state.withLock { failures in
+            let over = failures.filter { now.nanoseconds(since: $0.value.last) > Self.expiry }
+            for text in over.keys { failures[text] = nil }
             return over
         }
-        for trouble in over.values {
-            let seconds = trouble.last.nanoseconds(since: trouble.began) / 1_000_000_000
-            logger.notice("recovered after \(seconds) s: \(trouble.text)")
+        for failure in over.values {
+            let seconds = failure.last.nanoseconds(since: failure.began) / 1_000_000_000
+            logger.notice("recovered after \(seconds) s: \(failure.text)")
         }
     }
 
-    /// What somebody must mend fails at once, the rest after a while.
+    /// An error that needs an operator counts at once, and others only if they persist.
     package var verdict: ProcessHealth.Verdict {
         let now = MonotonicTime.now
-        let present = state.withLock { troubles in
-            troubles.values.filter { now.nanoseconds(since: $0.last) <= Self.memory }
+        let present = state.withLock { failures in
+            failures.values.filter { now.nanoseconds(since: $0.last) <= Self.expiry }
         }
-        let lasting = present.filter { $0.isMending || now.nanoseconds(since: $0.began) > Self.patience }
+        let lasting = present.filter { $0.needsOperator || now.nanoseconds(since: $0.began) > Self.gracePeriod }
         let first = lasting.min {
             ($0.isBypassed ? 1 : 0, $0.began.nanoseconds) < ($1.isBypassed ? 1 : 0, $1.began.nanoseconds)
         }

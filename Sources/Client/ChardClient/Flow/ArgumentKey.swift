@@ -2,7 +2,7 @@ import CeleryProtocol
 import ChardIO
 import OrderedCollections
 
-/// The arguments of a message, as far as a rule asks for them.
+/// The arguments of a message, for the keys of flow control.
 package struct FlowArguments: Sendable {
     /// Marks a task that is a duplicate of nothing: the next step of a workflow, or a run of a backfill.
     package static let stepHeader = "x-chard-step"
@@ -22,7 +22,7 @@ package struct FlowArguments: Sendable {
         (self.args, self.kwargs, self.parameters) = (args, kwargs, parameters)
     }
 
-    /// What can't be read has no arguments; its run says what is wrong with them.
+    /// An undecodable body counts as having no arguments. Its run reports the error.
     package init(_ message: TaskMessage, parameters: [String]) {
         let values = try? message.body.values()
         self.init(args: values?.args ?? [], kwargs: values?.kwargs ?? [:], parameters: parameters)
@@ -43,7 +43,7 @@ package struct FlowArguments: Sendable {
         return arguments
     }
 
-    /// - Parameter name: Of a keyword, a known parameter, a position or an owner's header, with the keys of maps inside behind dots.
+    /// - Parameter name: A keyword, a known parameter, a position or an owner's header. Dots select nested values.
     package subscript(name: String) -> CeleryValue? {
         if let value = argument(name) ?? owner[name] { return value }
         let parts = name.split(separator: ".").map(String.init)

@@ -1,22 +1,21 @@
 import CeleryProtocol
 import Synchronization
 
-/// Where messages wait that may not begin yet, for others and not for a time: queues of the broker, `chard.waiting.<queue>.<n>`, one
-/// for each line as long as there are few. Whoever has a slot for the next of a line moves it to `chard.turn.<queue>`, which all
-/// workers of the queue consume beside it, so that it need not stand behind the backlog a second time.
-package final class WaitingRooms: Sendable {
+/// The holding queues `chard.waiting.<queue>.<n>`, one for each line up to a maximum. A worker with a free slot moves a line's next
+/// message to `chard.turn.<queue>`. All workers of the queue consume that too, so the message skips the backlog.
+package final class BrokerHoldingQueues: Sendable {
     private static let perStep = 200
 
     private let celery: Celery
     private let moverBox = Mutex<(any BrokerClient)?>(nil)
-    /// Rooms that were there.
+    /// Holding queues that are known to exist.
     private let known = Mutex<Set<String>>([])
 
     package init(_ celery: Celery) { self.celery = celery }
 
     package func close() { moverBox.withLock { $0?.stop() } }
 
-    /// Moving waits for the broker's answers, and results and retries must not wait for that.
+    /// A separate connection, so that results and retries do not wait behind moves.
     private var mover: any BrokerClient {
         moverBox.withLock { box in
             if let box { return box }
@@ -26,7 +25,9 @@ package final class WaitingRooms: Sendable {
         }
     }
 
-    private func connection() -> any BrokerClient { celery.broker.client(name: "chard waiting rooms", logger: celery.logger) }
+    private func connection() -> any BrokerClient {
+        celery.broker.client(name: "chard waiting rooms", logger: celery.logger)
+    }
 
     /// Publishes copies of messages to the holding queues that their routing keys name, and returns those that failed.
     package func put(_ all: [(BrokerMessage, QueueSettings)]) async throws -> PublishConfirms.Failures {
@@ -41,7 +42,7 @@ package final class WaitingRooms: Sendable {
             of: messages,
             timeout: celery.configuration.broker.publishTimeout
         )
-        // Somebody may have deleted them.
+        // The queues may have been deleted.
         known.withLock { for failure in failures { $0.remove(messages[failure.index].routingKey) } }
         return failures
     }
@@ -50,11 +51,11 @@ package final class WaitingRooms: Sendable {
     /// before it go back to their queue.
     package func call(
         _ line: FlowLine,
-        from room: Int,
+        from holdingQueue: Int,
         of queue: QueueSettings,
         token: String
     ) async throws(BrokerError) -> Bool {
-        let source = ParkedMessage.room(room, of: queue.name)
+        let source = ParkedMessage.holdingQueue(holdingQueue, of: queue.name)
         return try await mover.perform { (queues) throws(BrokerError) in
             while let batch = try queues.take(from: source) {
                 let message = ParkedMessage(batch)
@@ -75,8 +76,8 @@ package final class WaitingRooms: Sendable {
     }
 
     /// Moves some messages back to their queue, in order, and returns how many.
-    package func empty(_ room: Int, of queue: String) async throws(BrokerError) -> Int {
-        try await step(ParkedMessage.room(room, of: queue), to: queue) { _ in false }.taken
+    package func empty(_ holdingQueue: Int, of queue: String) async throws(BrokerError) -> Int {
+        try await step(ParkedMessage.holdingQueue(holdingQueue, of: queue), to: queue) { _ in false }.taken
     }
 
     /// Deletes the messages of a holding queue or a turn queue.
@@ -142,14 +143,16 @@ package final class WaitingRooms: Sendable {
         defer { client.stop() }
         return try await client.perform { (queues) throws(BrokerError) in
             var filled: [Int] = []
-            for number in 0..<HoldLimits.rooms {
+            for number in 0..<HoldLimits.holdingQueues {
                 do throws(BrokerError) {
-                    if try queues.status(of: ParkedMessage.room(number, of: queue)).messages > 0 { filled.append(number) }
+                    if try queues.status(of: ParkedMessage.holdingQueue(number, of: queue)).messages > 0 {
+                        filled.append(number)
+                    }
                 } catch  where error.kind == .notFound {
                     return (number, filled)
                 }
             }
-            return (HoldLimits.rooms, filled)
+            return (HoldLimits.holdingQueues, filled)
         }
     }
 }

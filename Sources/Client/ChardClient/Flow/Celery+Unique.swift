@@ -12,7 +12,7 @@ extension Celery {
         var (drafts, ids) = (drafts, drafts.map(\.id))
         var claims: [String: String] = [:]
         var new: [Int] = []
-        var book: FlowBook?
+        var overrides: FlowOverrides?
         let store = holdStore
         for index in drafts.indices {
             if let store, let (key, rule) = claim(of: drafts[index]) {
@@ -20,9 +20,9 @@ extension Celery {
                 var holder = claims[key]
                 if holder == nil { holder = try? await self.holder(of: key, rule, draft, queues[index], store) }
                 if let holder {
-                    if book == nil { book = (try? await store.entries()).map { FlowBook($0) } }
+                    if overrides == nil { overrides = (try? await store.entries()).map { FlowOverrides($0) } }
                     // A rule that was set at run time may say that these are no duplicates.
-                    if book?.rules(of: draft.task, FlowRules(TaskOptions(unique: rule), nil)).unique == rule {
+                    if overrides?.rules(of: draft.task, FlowRules(TaskOptions(unique: rule), nil)).unique == rule {
                         ids[index] = holder
                         continue
                     }
@@ -84,7 +84,7 @@ extension Celery {
                 // Only a worker can give a caller the result of a task that stores none.
                 return found.ignoresResult && !own.ignoresResult ? nil : found.id
             }
-            // The worker that gets this message tells it that the result of the period is gone.
+            // The worker that gets this message reports that the period's result has expired.
             if let found, found.standing(under: rule) == .heldIfStored { return nil }
             expected = found
         }
@@ -98,7 +98,8 @@ extension Celery {
         case .held: return true
         case .heldIfStored: return claim.ignoresResult ? true : try await hasEnded()
         case .heldIfUnfinished: return try await !hasEnded()
-        case .heldIfQueued: return try await hasEnded() ? false : try await publisher.status(of: claim.queue)?.messages ?? 0 > 0
+        case .heldIfQueued:
+            return try await hasEnded() ? false : try await publisher.status(of: claim.queue)?.messages ?? 0 > 0
         }
     }
 

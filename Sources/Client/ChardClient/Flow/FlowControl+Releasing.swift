@@ -58,13 +58,13 @@ extension FlowControl {
     ///
     /// - Returns: The number of deleted messages.
     public func purgeParked(of queue: String) async throws -> Int {
-        let rooms = WaitingRooms(celery)
-        defer { rooms.close() }
+        let holdingQueues = BrokerHoldingQueues(celery)
+        defer { holdingQueues.close() }
         var (count, turns) = (0, [ParkedMessage.Turn]())
         // The turn queue is last, because a worker may be moving a message there.
-        let sources = try await rooms.survey(queue).filled.map { ParkedMessage.room($0, of: queue) }
+        let sources = try await holdingQueues.survey(queue).filled.map { ParkedMessage.holdingQueue($0, of: queue) }
         for source in sources + [ParkedMessage.turns(of: queue)] {
-            let discarded = try await rooms.discard(from: source, of: queue, only: nil)
+            let discarded = try await holdingQueues.discard(from: source, of: queue, only: nil)
             count += discarded.count
             turns += discarded.turns
         }
@@ -84,11 +84,11 @@ extension FlowControl {
     ///
     /// - Returns: The number of deleted messages.
     public func purgeParked(byPause id: String) async throws -> Int {
-        let rooms = WaitingRooms(celery)
-        defer { rooms.close() }
+        let holdingQueues = BrokerHoldingQueues(celery)
+        defer { holdingQueues.close() }
         var count = 0
         for line in try await lines(limit: .max) where line.task == nil && line.key == id {
-            count += try await rooms.discard(from: line.room, of: line.queue, only: .pause(id)).count
+            count += try await holdingQueues.discard(from: line.holdingQueue, of: line.queue, only: .pause(id)).count
         }
         return count
     }

@@ -1,22 +1,22 @@
 import CeleryProtocol
 import ChardIO
 
-/// Steers which tasks begin, on all workers that share the Redis, over their restarts: pauses, and the rules `concurrency`, `unique` and
-/// `debounce` of a task.
+/// Sets pauses and the rules `concurrency`, `unique` and `debounce` at run time. They apply to all workers that share the Redis,
+/// and survive restarts.
 public struct FlowControl: Sendable {
-    /// Rules of a task, or of all that a pattern matches, that were set while workers run.
+    /// The runtime rules of a task, or of all tasks that match a pattern.
     public struct Rule: Sendable, Hashable {
         public var task: String
-        /// YAML, as it would stand below `tasks:` of queues.yaml.
+        /// YAML, as under `tasks:` in queues.yaml.
         public var definition: String
     }
 
-    /// Tasks that wait for the same: for a slot of their kind and key, or for the end of a pause.
+    /// Tasks that wait for the same concurrency limit and key, or for the same pause.
     package struct Line: Sendable {
         package var queue: String
-        /// The queue of the broker in which they wait.
-        package var room: String
-        /// Nil for those of a pause.
+        /// Their holding queue.
+        package var holdingQueue: String
+        /// Nil for a pause.
         package var task: String?
         /// Arguments and values, or the id of the pause.
         package var key: String
@@ -26,7 +26,7 @@ public struct FlowControl: Sendable {
     let celery: Celery
     let store: any HoldStore
 
-    /// - Parameter celery: Whose Redis the workers share.
+    /// - Parameter celery: A client of the workers' Redis.
     /// - Throws: `CeleryError` without one.
     public init(_ celery: Celery) throws {
         guard let store = celery.holdStore else {
@@ -38,91 +38,91 @@ public struct FlowControl: Sendable {
 
     // MARK: Pauses
 
-    /// Lets nothing of that begin any more, within a second. What runs goes on; what is paused waits in the broker, in its order, and holds
-    /// up nothing else.
+    /// Stops matching tasks from starting, within a second. Running tasks continue. Paused tasks wait in the broker, in order, and
+    /// block no others.
     ///
-    /// Of a whole queue, workers of other makes go on consuming; the monitor and `chard pause` take it from these as well.
+    /// Celery workers keep consuming a paused queue. The monitor and `chard pause` also cancel their consumers.
     ///
     /// - Parameter pause: What, why and until when.
-    /// - Throws: `CeleryError` for a pause of nothing; what Redis says.
+    /// - Throws: `CeleryError` for a pause without conditions, and errors of Redis.
     public func pause(_ pause: Pause) async throws {
         guard pause.queue != nil || pause.task != nil || !pause.arguments.isEmpty else {
             throw CeleryError.notRunning("a pause needs a queue, a task or an argument value")
         }
         let text = String(decoding: JSONWriter.bytes(pause.value), as: UTF8.self)
-        try await set(text, FlowBook.pausePrefix + pause.id)
+        try await set(text, FlowOverrides.pausePrefix + pause.id)
     }
 
-    /// Lets it go on.
+    /// Ends a pause.
     ///
-    /// - Parameter id: Of the pause.
+    /// - Parameter id: The pause's ID.
     /// - Returns: Whether there was one.
     @discardableResult
     public func resume(_ id: String) async throws -> Bool {
         guard try await pauses().contains(where: { $0.id == id }) else { return false }
-        try await set(nil, FlowBook.pausePrefix + id)
+        try await set(nil, FlowOverrides.pausePrefix + id)
         return true
     }
 
     /// What is paused now, the oldest first.
     public func pauses() async throws -> [Pause] {
         let now = celery.now
-        return FlowBook(try await store.entries()).pauses.filter { !$0.isOver(at: now) }
+        return FlowOverrides(try await store.entries()).pauses.filter { !$0.isOver(at: now) }
     }
 
     // MARK: Rules
 
-    /// Sets rules of a task, which go before those of queues.yaml and of its type.
+    /// Sets a task's rules, which override those of queues.yaml and of its type.
     ///
     /// - Parameters:
     ///   - task: Its name, or a pattern such as `mail.*`.
-    ///   - definition: YAML: `concurrency: {limit: 3, key: customer_id}`. `none` takes a rule away.
-    /// - Throws: `ConfigurationError` with everything that is wrong; what Redis says.
+    ///   - definition: YAML, such as `concurrency: {limit: 3, key: customer_id}`. `none` disables a rule.
+    /// - Throws: `ConfigurationError` with all problems, and errors of Redis.
     public func set(_ task: String, to definition: String) async throws {
-        guard !(try FlowBook.settings(definition, of: task)).isEmpty else {
+        guard !(try FlowOverrides.settings(definition, of: task)).isEmpty else {
             throw CeleryError.notRunning("the rules of \(task) must include concurrency, unique or debounce")
         }
-        try await set(definition, FlowBook.taskPrefix + task)
+        try await set(definition, FlowOverrides.taskPrefix + task)
     }
 
-    /// Makes what queues.yaml and the task's type say hold again.
+    /// Restores the rules of queues.yaml and of the task's type.
     ///
     /// - Returns: Whether anything was set.
     @discardableResult
     public func reset(_ task: String) async throws -> Bool {
         guard try await rules().contains(where: { $0.task == task }) else { return false }
-        try await set(nil, FlowBook.taskPrefix + task)
+        try await set(nil, FlowOverrides.taskPrefix + task)
         return true
     }
 
-    /// What was set, in the order in which it is looked at.
+    /// The runtime rules, in order of precedence.
     public func rules() async throws -> [Rule] {
-        FlowBook(try await store.entries()).rules.map { Rule(task: $0.pattern.text, definition: $0.definition) }
+        FlowOverrides(try await store.entries()).rules.map { Rule(task: $0.pattern.text, definition: $0.definition) }
     }
 
     private func set(_ text: String?, _ name: String) async throws {
         try await store.setEntry(text, named: name)
     }
 
-    // MARK: Who waits
+    // MARK: Parked tasks
 
     /// At most `limit` lines of each queue.
     package func lines(limit: Int = 500) async throws -> [Line] {
         var all: [Line] = []
-        for queue in Set(celery.configuration.catalogue.queues.map(\.name) + (try await store.queuesWithRooms()))
+        for queue in Set(celery.configuration.catalogue.queues.map(\.name) + (try await store.queuesWithParkedTasks()))
             .sorted()
         {
-            var (cursor, lines) = (0, [(line: FlowLine, room: Int)]())
+            var (cursor, lines) = (0, [(line: FlowLine, holdingQueue: Int)]())
             repeat {
                 lines += try await store.lines(of: queue, from: &cursor, count: min(limit, 500))
             } while cursor != 0 && lines.count < limit
-            for (line, room) in lines.prefix(limit) {
-                let place = ParkedMessage.room(room, of: queue)
+            for (line, holdingQueue) in lines.prefix(limit) {
+                let place = ParkedMessage.holdingQueue(holdingQueue, of: queue)
                 switch line {
                 case .limit(let task, let key):
                     let running = try await store.taken(line)
-                    all.append(Line(queue: queue, room: place, task: task, key: key, running: running))
-                case .pause(let id): all.append(Line(queue: queue, room: place, task: nil, key: id, running: 0))
+                    all.append(Line(queue: queue, holdingQueue: place, task: task, key: key, running: running))
+                case .pause(let id): all.append(Line(queue: queue, holdingQueue: place, task: nil, key: id, running: 0))
                 case .stray: break
                 }
             }

@@ -1,16 +1,16 @@
-/// Who waits for one and the same thing: tasks of one kind and key for one of their slots, or what a pause holds back.
+/// A line of parked tasks: those that wait for the same concurrency limit and key, or for the same pause.
 package enum FlowLine: Sendable, Hashable {
     case limit(task: String, key: String)
     case pause(String)
-    /// What lies in a waiting room of that number although nobody knows why: it goes back to its queue.
+    /// The messages of a holding queue that no line is recorded for. They are requeued.
     case stray(Int)
 
-    /// As Redis and the header of a waiting message have it.
+    /// Its form in Redis and in a parked message's header.
     package var text: String {
         switch self {
         case .limit(let task, let key): "limit\t\(task)\t\(key)"
         case .pause(let id): "pause\t\(id)"
-        case .stray(let room): "stray\t\(room)"
+        case .stray(let holdingQueue): "stray\t\(holdingQueue)"
         }
     }
 
@@ -20,8 +20,8 @@ package enum FlowLine: Sendable, Hashable {
         case ("limit", 3): self = .limit(task: parts[1], key: parts[2])
         case ("pause", 2): self = .pause(parts[1])
         case ("stray", 2):
-            guard let room = Int(parts[1]) else { return nil }
-            self = .stray(room)
+            guard let holdingQueue = Int(parts[1]) else { return nil }
+            self = .stray(holdingQueue)
         default: return nil
         }
     }

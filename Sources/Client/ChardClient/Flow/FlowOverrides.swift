@@ -1,7 +1,7 @@
 import CeleryProtocol
 
-/// What was said about the flow of tasks while workers run: pauses, and rules that go before those of queues.yaml.
-package struct FlowBook: Sendable {
+/// The pauses and rules that were set at run time. These rules override those of queues.yaml.
+package struct FlowOverrides: Sendable {
     struct Rule: Sendable {
         var pattern: GlobPattern
         /// As it was written.
@@ -11,12 +11,12 @@ package struct FlowBook: Sendable {
 
     package private(set) var pauses: [Pause] = []
     private(set) var rules: [Rule] = []
-    /// Of the pauses, in their order.
+    /// The task pattern of each pause.
     private var patterns: [GlobPattern?] = []
 
     package init() {}
 
-    /// - Parameter texts: By `pause ID` and `task PATTERN`. What can't be read is left out.
+    /// - Parameter texts: Keyed by `pause ID` and `task PATTERN`. Invalid entries are skipped.
     package init(_ texts: [String: String]) {
         for (name, text) in texts.sorted(by: { $0.key < $1.key }) {
             if let id = name.after(Self.pausePrefix) {
@@ -28,7 +28,7 @@ package struct FlowBook: Sendable {
                 rules.append(Rule(pattern: GlobPattern(task), definition: text, settings: settings))
             }
         }
-        // A name goes before a pattern.
+        // An exact name takes precedence over a pattern.
         rules.sort { $0.pattern.isExact && !$1.pattern.isExact }
         pauses.sort { $0.since < $1.since }
         patterns = pauses.map { pause in pause.task.map { GlobPattern($0) } }
@@ -68,7 +68,7 @@ package struct FlowBook: Sendable {
         return all
     }
 
-    /// Why a task is not to begin now.
+    /// The pause that applies to a task now.
     package func pause(of task: String, in queue: String, at now: Int64, _ arguments: () -> FlowArguments) -> Pause? {
         for (index, pause) in pauses.enumerated() where !pause.isOfWholeQueue && !pause.isOver(at: now) {
             if let only = pause.queue, only != queue { continue }
@@ -85,7 +85,7 @@ package struct FlowBook: Sendable {
         pauses.contains { $0.isOf(queue: queue) && !$0.isOver(at: now) }
     }
 
-    /// Whether what was put aside for a pause is to stay there.
+    /// Whether the pause is still in effect.
     package func holds(pause id: String, at now: Int64) -> Bool {
         pauses.contains { $0.id == id && !$0.isOver(at: now) }
     }

@@ -1,8 +1,8 @@
 import ChardRedis
 
-/// What workers agree upon in Redis; all keys are in one slot of a cluster.
+/// The Redis scripts of flow control. All keys are in one cluster slot.
 enum FlowScripts {
-    static let all = [take, keep, free, room, parked, left, lock, unlock] + DuplicateScripts.all
+    static let all = [take, keep, free, holdingQueue, parked, left, lock, unlock] + DuplicateScripts.all
 
     static let clock = """
         local t = redis.call('TIME')
@@ -10,11 +10,11 @@ enum FlowScripts {
 
         """
 
-    /// Takes a slot, or keeps it for longer.
+    /// Takes or renews a slot.
     ///
-    /// Keys: the line's slots, by token when they expire; the queue's rooms; how many rooms were made; whether nothing may
-    /// be taken now. Arguments: line, token, limit, milliseconds, the token of a reserved slot. Answers 1, 0 when it must
-    /// wait, -1 when Redis knows nothing of the queue, -2 when it has forgotten all a moment ago.
+    /// Keys: the line's slots, scored by expiry; the queue's holding queues; their number; the mark that blocks new slots.
+    /// Arguments: line, token, limit, milliseconds, the token of a reserved slot. Returns 1, 0 if the task must wait, -1 for an
+    /// unknown queue, or -2 if Redis has just lost its data.
     static let take = RedisScript(
         clock + """
             if redis.call('EXISTS', KEYS[3]) == 0 then return -1 end
@@ -30,7 +30,7 @@ enum FlowScripts {
             """
     )
 
-    /// Keeps a slot that is in use, also where Redis has forgotten it.
+    /// Renews a slot, even if Redis has lost it.
     ///
     /// Keys: the line's slots. Arguments: token, milliseconds.
     static let keep = RedisScript(
@@ -42,8 +42,8 @@ enum FlowScripts {
 
     /// Frees a slot, and reserves one for the next message of the line. Queues take turns.
     ///
-    /// Keys: the line's slots, the queue's rooms, the line's queues by their last turn. Arguments: line, token, limit,
-    /// milliseconds, the next token, queue. Returns the room, or a list with the queue whose turn it is.
+    /// Keys: the line's slots, the queue's holding queues, the line's queues by their last turn. Arguments: line, token, limit,
+    /// milliseconds, the next token, queue. Returns the holding queue, or a list with the queue whose turn it is.
     static let free = RedisScript(
         clock + """
             redis.call('ZREM', KEYS[1], ARGV[2])
@@ -66,11 +66,11 @@ enum FlowScripts {
             """
     )
 
-    /// The room in which a line waits; one of its own as long as there are few.
+    /// The number of a line's holding queue. Lines share them only above the maximum.
     ///
-    /// Keys: rooms by line, free rooms, how many were made, when somebody went there last, all queues with rooms.
-    /// Arguments: line, most rooms, queue.
-    static let room = RedisScript(
+    /// Keys: holding queues by line, the free ones, their number, each line's last arrival, all queues that have some. Arguments:
+    /// line, the maximum, queue.
+    static let holdingQueue = RedisScript(
         clock + """
             redis.call('HSET', KEYS[4], ARGV[1], now)
             local room = redis.call('HGET', KEYS[1], ARGV[1])
@@ -91,9 +91,9 @@ enum FlowScripts {
             """
     )
 
-    /// A message is in its room: whoever has closed that meanwhile is to look again.
+    /// Records that a message was parked, and reopens its holding queue if that was closed meanwhile.
     ///
-    /// Keys: rooms by line, free rooms. Arguments: line, room.
+    /// Keys: holding queues by line, the free ones. Arguments: line, holding queue.
     static let parked = RedisScript(
         """
         local room = redis.call('HGET', KEYS[1], ARGV[1])
@@ -104,10 +104,10 @@ enum FlowScripts {
         """
     )
 
-    /// Nobody of the line was in its room, which is closed unless somebody may be on the way there: he would find it another's.
+    /// Closes a line's empty holding queue, unless a message may be on its way there.
     ///
-    /// Keys: rooms by line, free rooms, the line's slots, when somebody went there last. Arguments: line, room, the token for the one
-    /// who was not there. Answers 1 when it is closed.
+    /// Keys: holding queues by line, the free ones, the line's slots, each line's last arrival. Arguments: line, holding queue, the
+    /// token of the unused slot. Returns 1 if it is closed.
     static let left = RedisScript(
         clock + """
             redis.call('ZREM', KEYS[3], ARGV[3])

@@ -2,14 +2,14 @@ import CeleryProtocol
 import ChardIO
 import ChardRedis
 
-/// Slots, waiting rooms and claims in Redis, under `chard-flow-`.
+/// Slots, holding queues and claims in Redis, under `chard-flow-`.
 struct FlowStore: HoldStore {
     let client: RedisClient
     let prefix: String
-    /// What was said while workers run.
+    /// Pauses and runtime rules.
     private let live: LiveEntries
 
-    /// - Parameter place: Of the queues, for Redis may serve several brokers.
+    /// - Parameter place: Identifies the virtual host, because several may share a Redis.
     fileprivate init(_ results: RedisResults, place: String) {
         client = results.client
         prefix = client.url.together("\(results.commands.globalPrefix)chard-flow-\(place)")
@@ -17,7 +17,7 @@ struct FlowStore: HoldStore {
     }
 
     private func slots(_ line: FlowLine) -> String { "\(prefix)slots:\(line.text)" }
-    private func rooms(_ queue: String) -> String { "\(prefix)rooms:\(queue)" }
+    private func holdingQueues(_ queue: String) -> String { "\(prefix)rooms:\(queue)" }
     private func free(_ queue: String) -> String { "\(prefix)free:\(queue)" }
     private func made(_ queue: String) -> String { "\(prefix)made:\(queue)" }
     private func came(_ queue: String) -> String { "\(prefix)came:\(queue)" }
@@ -33,11 +33,16 @@ struct FlowStore: HoldStore {
 
     // MARK: Slots
 
-    func take(_ token: String, _ line: FlowLine, of queue: String, limit: Int, turn: String?) async throws -> SlotTaking
-    {
+    func take(
+        _ token: String,
+        _ line: FlowLine,
+        of queue: String,
+        limit: Int,
+        turn: String?
+    ) async throws -> SlotAcquisition {
         let reply = try await client.evaluate(
             FlowScripts.take,
-            keys: [slots(line), rooms(queue), made(queue), quiet],
+            keys: [slots(line), holdingQueues(queue), made(queue), quiet],
             arguments: [line.text, token, limit, HoldLimits.lease.milliseconds, turn ?? ""]
         )
         switch reply.integer {
@@ -48,7 +53,7 @@ struct FlowStore: HoldStore {
         }
     }
 
-    /// Keeps a slot that is in use, also where Redis has forgotten it.
+    /// Renews a slot, even if Redis has lost it.
     func keep(_ token: String, _ line: FlowLine) async throws {
         let arguments: [any RedisArgument] = [token, HoldLimits.lease.milliseconds]
         _ = try await client.evaluate(FlowScripts.keep, keys: [slots(line)], arguments: arguments)
@@ -58,18 +63,18 @@ struct FlowStore: HoldStore {
     {
         let reply = try await client.evaluate(
             FlowScripts.free,
-            keys: [slots(line), rooms(queue), queues(line)],
+            keys: [slots(line), holdingQueues(queue), queues(line)],
             arguments: [line.text, token, limit, HoldLimits.turn.milliseconds, next, queue]
         )
         if let other = reply.array?.first?.text { return .queue(other) }
-        return reply.text.flatMap(Int.init).map(NextInLine.room) ?? .none
+        return reply.text.flatMap(Int.init).map(NextInLine.holdingQueue) ?? .none
     }
 
     func skip(_ queue: String, in line: FlowLine) async throws {
         _ = try await client.send(RedisCommand("ZREM", key: queues(line), queue))
     }
 
-    /// Nobody takes the slot.
+    /// Frees a slot and reserves none.
     func drop(_ token: String, _ line: FlowLine) async throws {
         _ = try await client.send(RedisCommand("ZREM", key: slots(line), token))
     }
@@ -79,72 +84,77 @@ struct FlowStore: HoldStore {
         try await client.send(RedisCommand("ZCARD", key: slots(line))).integer ?? 0
     }
 
-    // MARK: Rooms
+    // MARK: Holding queues
 
-    func room(of line: FlowLine, in queue: String) async throws -> Int {
+    func holdingQueue(of line: FlowLine, in queue: String) async throws -> Int {
         let reply = try await client.evaluate(
-            FlowScripts.room,
-            keys: [rooms(queue), free(queue), made(queue), came(queue), queuesKey],
-            arguments: [line.text, HoldLimits.rooms, queue]
+            FlowScripts.holdingQueue,
+            keys: [holdingQueues(queue), free(queue), made(queue), came(queue), queuesKey],
+            arguments: [line.text, HoldLimits.holdingQueues, queue]
         )
-        guard let room = reply.text.flatMap(Int.init) else {
+        guard let holdingQueue = reply.text.flatMap(Int.init) else {
             throw RedisError.protocolError(endpoint: "\(client.url)", reason: "the reply has no holding queue number")
         }
-        return room
+        return holdingQueue
     }
 
-    func parked(in room: Int, _ line: FlowLine, of queue: String) async throws {
+    func parked(in holdingQueue: Int, _ line: FlowLine, of queue: String) async throws {
         _ = try await client.evaluate(
             FlowScripts.parked,
-            keys: [rooms(queue), free(queue)],
-            arguments: [line.text, room]
+            keys: [holdingQueues(queue), free(queue)],
+            arguments: [line.text, holdingQueue]
         )
     }
 
-    /// Nobody was in a line's room.
+    /// Call it when a line's holding queue was empty.
     ///
-    /// - Returns: Whether the room is closed now.
-    func left(_ room: Int, _ line: FlowLine, of queue: String, token: String) async throws -> Bool {
+    /// - Returns: Whether the holding queue is now closed.
+    func left(_ holdingQueue: Int, _ line: FlowLine, of queue: String, token: String) async throws -> Bool {
         let reply = try await client.evaluate(
             FlowScripts.left,
-            keys: [rooms(queue), free(queue), slots(line), came(queue)],
-            arguments: [line.text, room, token]
+            keys: [holdingQueues(queue), free(queue), slots(line), came(queue)],
+            arguments: [line.text, holdingQueue, token]
         )
         return reply.integer == 1
     }
 
-    func queuesWithRooms() async throws -> [String] {
+    func queuesWithParkedTasks() async throws -> [String] {
         (try await client.send(RedisCommand("ZRANGE", key: queuesKey, 0, -1)).array ?? []).compactMap(\.text)
     }
 
-    /// How many rooms the queues have; nil for those of which Redis knows nothing.
-    func madeRooms(of queues: [String]) async throws -> [Int?] {
+    /// The number of holding queues of each queue; nil if it is not registered.
+    func holdingQueueCounts(of queues: [String]) async throws -> [Int?] {
         guard !queues.isEmpty else { return [] }
         let reply = try await client.send(RedisCommand("MGET", keys: queues.map(made)))
         return (reply.array ?? []).map { $0.text.flatMap(Int.init) }
     }
 
-    /// Writes down how many rooms a queue has, and those in which something lies.
+    /// Records how many holding queues a queue has, and which have messages.
     ///
-    /// - Parameter hasForgotten: Whether Redis has known it before: then others may hold slots of which it knows nothing.
-    func open(_ queue: String, rooms count: Int, filled: [Int], hasForgotten: Bool) async throws {
+    /// - Parameter hasForgotten: Whether Redis has lost its data, so that slots may be in use without a record.
+    func open(_ queue: String, holdingQueues count: Int, filled: [Int], hasLostData: Bool) async throws {
         var commands: [RedisCommand] = []
-        if hasForgotten { commands.append(RedisCommand("SET", key: quiet, "1", "PX", 4000)) }
-        commands += filled.map { RedisCommand("HSETNX", key: rooms(queue), FlowLine.stray($0).text, $0) }
+        if hasLostData { commands.append(RedisCommand("SET", key: quiet, "1", "PX", 4000)) }
+        commands += filled.map { RedisCommand("HSETNX", key: holdingQueues(queue), FlowLine.stray($0).text, $0) }
         commands.append(RedisCommand("SET", key: made(queue), count, "NX"))
         if let error = try await client.pipeline(commands).lazy.compactMap(\.firstError).first { throw error }
     }
 
-    /// Some of the lines that wait at a queue, with their rooms.
+    /// One page of a queue's lines, with their holding queues.
     ///
-    /// - Parameter cursor: Where to go on; 0 at first, and again after the last.
-    func lines(of queue: String, from cursor: inout Int, count: Int) async throws -> [(line: FlowLine, room: Int)] {
-        let reply = try await client.send(RedisCommand("HSCAN", key: rooms(queue), cursor, "COUNT", count)).array ?? []
+    /// - Parameter cursor: 0 at the start, and again after the last page.
+    func lines(
+        of queue: String,
+        from cursor: inout Int,
+        count: Int
+    ) async throws -> [(line: FlowLine, holdingQueue: Int)] {
+        let reply =
+            try await client.send(RedisCommand("HSCAN", key: holdingQueues(queue), cursor, "COUNT", count)).array ?? []
         cursor = reply.first?.text.flatMap(Int.init) ?? 0
         guard let pairs = reply.last else { return [] }
-        return pairs.pairs.compactMap { text, room in
-            guard let line = FlowLine(text), let room = Int(room) else { return nil }
-            return (line, room)
+        return pairs.pairs.compactMap { text, holdingQueue in
+            guard let line = FlowLine(text), let holdingQueue = Int(holdingQueue) else { return nil }
+            return (line, holdingQueue)
         }
     }
 
@@ -166,7 +176,7 @@ extension Celery {
     /// Nil without Redis.
     var flowStore: FlowStore? { results.map { FlowStore($0, place: place) } }
 
-    /// Tells the keys of one virtual host from those of another; nothing for the usual one.
+    /// Separates the keys of virtual hosts. Empty for the default one.
     var place: String {
         let host = configuration.broker.urls.first?.virtualHost ?? "/"
         return host == "/" ? "" : "\(host):"

@@ -2,11 +2,10 @@ import ChardCrypto
 import ChardRedis
 import Synchronization
 
-/// What was set while beats run, in Redis, and as this process knows it: read anew when it was changed, and written back when Redis
-/// has forgotten it.
+/// A cached Redis hash of runtime settings. It is reloaded after a change, and restored if Redis loses it.
 package final class LiveEntries: Sendable {
     private struct Known {
-        /// Another one after each change; nil: nobody has ever set anything.
+        /// Differs after each change; nil if nothing was ever set.
         var change: String?
         var texts: [String: String] = [:]
     }
@@ -16,7 +15,7 @@ package final class LiveEntries: Sendable {
     private let changeKey: String
     private let known = Mutex(Known())
 
-    /// - Parameter prefix: Of all of beat's keys.
+    /// - Parameter prefix: The prefix of its keys.
     package init(client: RedisClient, prefix: String) {
         self.client = client
         entriesKey = prefix + "entries"
@@ -47,8 +46,8 @@ package final class LiveEntries: Sendable {
     }
 
     /// - Parameters:
-    ///   - text: Nil: it is deleted.
-    ///   - change: Unlike any other.
+    ///   - text: Nil deletes the entry.
+    ///   - change: A unique ID of this change.
     package func set(_ text: String?, of name: String, change: String) async throws {
         let command =
             text.map { RedisCommand("HSET", key: entriesKey, name, $0) } ?? RedisCommand("HDEL", key: entriesKey, name)

@@ -19,7 +19,7 @@ package struct ParkedMessage {
     /// The line that a message waits in, so that lines can share a holding queue.
     package static let lineHeader = "x-chard-line"
     package static let turnHeader = "x-chard-turn"
-    package static let roomPrefix = "chard.waiting."
+    package static let holdingQueuePrefix = "chard.waiting."
 
     private let bytes: [UInt8]
     private let properties: BasicProperties?
@@ -33,8 +33,8 @@ package struct ParkedMessage {
         self.isRedelivered = isRedelivered
     }
 
-    package static func room(_ number: Int, of queue: String) -> String {
-        QueueNames.fitting(roomPrefix, "\(queue).\(number)")
+    package static func holdingQueue(_ number: Int, of queue: String) -> String {
+        QueueNames.fitting(holdingQueuePrefix, "\(queue).\(number)")
     }
 
     package static func turns(of queue: String) -> String { QueueNames.fitting("chard.turn.", queue) }

@@ -1,18 +1,17 @@
 public import CeleryProtocol
 import ChardIO
 
-/// What shall not begin anywhere until it is resumed: a queue, a kind of task, or what has an argument of this value. Of several
-/// conditions all must hold.
+/// Stops tasks from starting on all workers, by queue, task name or argument value. A task must match all given conditions.
 public struct Pause: Sendable, Hashable {
     /// Names it in ``FlowControl/resume(_:)``.
     public internal(set) var id: String
     public var queue: String?
     /// A name, or a pattern such as `mail.*`.
     public var task: String?
-    /// Values as text by the arguments' names.
+    /// Argument values as strings, by name.
     public var arguments: [String: String]
     public var reason: String
-    /// Nil: until somebody resumes it.
+    /// Nil lasts until it is resumed.
     public var until: Timestamp?
     public internal(set) var since: Timestamp
     /// Who has paused it.
@@ -22,9 +21,9 @@ public struct Pause: Sendable, Hashable {
     ///   - queue: Only this one.
     ///   - task: Only tasks of this name or pattern.
     ///   - arguments: Only tasks with these values, such as `["customer_id": "42"]`.
-    ///   - reason: For whoever finds it paused.
-    ///   - until: When it goes on by itself.
-    ///   - who: Has paused it.
+    ///   - reason: Shown to operators.
+    ///   - until: When it resumes automatically.
+    ///   - who: Who paused it.
     public init(
         queue: String? = nil,
         task: String? = nil,
@@ -39,7 +38,7 @@ public struct Pause: Sendable, Hashable {
         since = Timestamp(microsecondsSince1970: WallClock.microseconds)
     }
 
-    /// Whether the queue as a whole stands still, so that nothing is taken from it.
+    /// Whether the whole queue is paused, and so is not consumed.
     package var isOfWholeQueue: Bool { queue != nil && task == nil && arguments.isEmpty }
     package func isOf(queue name: String) -> Bool { queue == name && isOfWholeQueue }
 

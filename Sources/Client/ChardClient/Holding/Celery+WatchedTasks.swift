@@ -2,7 +2,7 @@ package import CeleryProtocol
 import ChardRedis
 
 /// A place where a task can be that neither its queue nor a worker shows.
-package enum HiddenPlace: String, Sendable {
+package enum WaitLocation: String, Sendable {
     case delayQueue = "delayed"
     /// The task was parked. It is not recorded when it leaves again.
     case holdingQueue = "parked"
@@ -16,7 +16,7 @@ extension Celery {
     package static let watchedHeader = "chard_watched"
 
     /// Records where a watched task is for the given time. A failure only makes beat lose track of the task.
-    package func note(_ message: TaskMessage, in place: HiddenPlace, for time: Duration) async {
+    package func note(_ message: TaskMessage, in place: WaitLocation, for time: Duration) async {
         guard let results, message.header(Self.watchedHeader) != nil else { return }
         // The margin covers the way back from a delay queue.
         let seconds = max(0, time.components.seconds) + 15
@@ -28,13 +28,13 @@ extension Celery {
         }
     }
 
-    package func hiddenPlace(of id: String) async throws -> HiddenPlace? {
+    package func waitLocation(of id: String) async throws -> WaitLocation? {
         guard let results else { return nil }
         let reply = try await results.client.send(RedisCommand("GET", key: Self.placeKey(id, results)))
-        return reply.text.flatMap(HiddenPlace.init)
+        return reply.text.flatMap(WaitLocation.init)
     }
 
-    package func forgetHiddenPlace(of id: String) async throws {
+    package func forgetWaitLocation(of id: String) async throws {
         guard let results else { return }
         _ = try await results.client.send(RedisCommand("DEL", key: Self.placeKey(id, results)))
     }

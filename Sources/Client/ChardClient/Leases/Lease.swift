@@ -43,7 +43,7 @@ package struct Lease: Sendable, Hashable {
         }
     }
 
-    package enum Taking: Sendable, Hashable {
+    package enum Acquisition: Sendable, Hashable {
         /// `isIDReused`: an earlier message has left a SUCCESS under the task's ID.
         case taken(fence: Int, starts: Int, isIDReused: Bool = false)
         case hasSucceeded

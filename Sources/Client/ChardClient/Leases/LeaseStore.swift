@@ -30,7 +30,7 @@ struct LeaseStore: LeaseLedger {
 
     private func key(_ lease: Lease) -> String { key(lease.taskID, lease.retries) }
 
-    func take(_ request: Lease.Request) async throws -> Lease.Taking {
+    func take(_ request: Lease.Request) async throws -> Lease.Acquisition {
         let lease = request.lease
         let (origin, fence, starts) =
             switch request.origin {
@@ -56,7 +56,7 @@ struct LeaseStore: LeaseLedger {
         case 0: return .hasSucceeded
         case -2 where numbers.count == 2: return .tooManyStarts(numbers[1])
         default:
-            // The holder may have died before he could note the lease.
+            // The holder may have died before it indexed the lease.
             if numbers.count == 2 { try await postpone(lease.with(fence: 0), until: numbers[1]) }
             return numbers.first == -1 ? .isDuplicate : .isBusy
         }

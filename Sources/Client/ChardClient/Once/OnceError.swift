@@ -1,10 +1,10 @@
 /// A step of `TaskContext.once` that can't be run.
 public enum OnceError: Error, Sendable, Hashable, CustomStringConvertible {
-    /// The run that had begun it died, or was cancelled in its middle: it may have taken place, or not.
+    /// Its run died or was cancelled during the step, which may or may not have taken effect.
     case inDoubt(String)
     /// There is no Redis to remember it.
     case notAvailable(String)
-    /// What is stored of it is no answer of this kind.
+    /// Its stored result does not decode as the expected type.
     case unreadable(String)
 
     public var description: String {

@@ -2,7 +2,7 @@ package import CeleryProtocol
 import ChardRedis
 
 /// The final state of a task, as the result backend holds it.
-package enum StoredEnd: Sendable {
+package enum StoredFinalState: Sendable {
     case readable(ResultMeta)
     /// The task has ended, but its result is too deep or has an unknown type. The text says which.
     case unreadable(String)
@@ -12,12 +12,12 @@ extension Celery {
     /// Reads many states from Redis in one round trip.
     ///
     /// - Returns: By ID, the tasks that have ended. Results that are not JSON are left out.
-    package func storedEnds(of ids: [String]) async throws -> [String: StoredEnd] {
+    package func finalStates(of ids: [String]) async throws -> [String: StoredFinalState] {
         guard let results, !ids.isEmpty else { return [:] }
         let replies = try await results.client.pipeline(
             ids.map { RedisCommand("GET", key: results.commands.key(of: $0)) }
         )
-        var ends: [String: StoredEnd] = [:]
+        var ends: [String: StoredFinalState] = [:]
         for (id, reply) in zip(ids, replies) {
             guard
                 let text = try? reply.bytes.map({ try StoredPayload.text($0, maxBytes: DecodingLimits().maxBodyBytes) })

@@ -10,7 +10,7 @@ enum StoredPayload {
     /// Before the compression's type, a zero byte and the compressed text. No serializer's output begins with a zero byte.
     private static let mark = Array("\0celery-compressed\0".utf8)
 
-    /// In a script, after `local stored = redis.call('GET', …)`: answers null where no script can read what is stored.
+    /// For a script, after `local stored = redis.call('GET', …)`: returns null if the stored value is compressed.
     static let scriptGuard = "if stored and string.byte(stored) == 0 then return false end"
 
     static func isCompressed(_ bytes: [UInt8]) -> Bool { bytes.starts(with: mark) }
@@ -63,8 +63,8 @@ extension RedisClient {
         return try await evaluate(script, keys: keys, arguments: arguments)
     }
 
-    /// Puts text in the place of a compressed state, where it is still there. One that can't be unpacked is dropped: whoever asks
-    /// is about to store another.
+    /// Replaces a compressed state with its text, unless it has changed. A corrupt one is deleted, because the caller is about to
+    /// store another.
     func storeAsText(_ key: String) async throws {
         let stored = try await send(RedisCommand("GET", key: key))
         guard let bytes = stored.bytes, StoredPayload.isCompressed(bytes) else { return }

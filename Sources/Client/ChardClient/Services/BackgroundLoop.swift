@@ -7,12 +7,12 @@ package struct BackgroundLoop: Sendable {
     /// Returns the time until the next round, or nil for the usual interval.
     package typealias Job = @Sendable (_ round: Int) async throws -> Duration?
 
-    /// Shorter than the time after which `Troubles` takes a failure to be over.
+    /// Shorter than the time after which `FailureTracker` considers a failure resolved.
     private static let longestBackoff = Duration.seconds(5)
 
     private let what: String
     private let interval: Duration
-    private let troubles: Troubles
+    private let troubles: FailureTracker
     private let clock: any EngineClock
     private let stopsWork: @Sendable (any Error) -> Bool
     private let job: Job

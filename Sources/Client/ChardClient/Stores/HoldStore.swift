@@ -11,7 +11,13 @@ package protocol HoldStore: Sendable {
     // MARK: Concurrency slots
 
     /// - Parameter turn: The token of the slot that was reserved for this message. It is exchanged for `token`.
-    func take(_ token: String, _ line: FlowLine, of queue: String, limit: Int, turn: String?) async throws -> SlotTaking
+    func take(
+        _ token: String,
+        _ line: FlowLine,
+        of queue: String,
+        limit: Int,
+        turn: String?
+    ) async throws -> SlotAcquisition
     /// Renews a slot, even if the store has lost it.
     func keep(_ token: String, _ line: FlowLine) async throws
     /// Frees a slot, and reserves one under the token `next` if a message of this queue is next in the line.
@@ -25,21 +31,25 @@ package protocol HoldStore: Sendable {
     // MARK: Holding queues
 
     /// The number of the holding queue for a line, which is assigned if the line has none.
-    func room(of line: FlowLine, in queue: String) async throws -> Int
+    func holdingQueue(of line: FlowLine, in queue: String) async throws -> Int
     /// A message has arrived there. Assigns it again if it was closed meanwhile.
-    func parked(in room: Int, _ line: FlowLine, of queue: String) async throws
+    func parked(in holdingQueue: Int, _ line: FlowLine, of queue: String) async throws
     /// The holding queue was empty. Frees the slot `token`, and returns whether the holding queue is now closed.
-    func left(_ room: Int, _ line: FlowLine, of queue: String, token: String) async throws -> Bool
+    func left(_ holdingQueue: Int, _ line: FlowLine, of queue: String, token: String) async throws -> Bool
     /// The queues that have had parked messages.
-    func queuesWithRooms() async throws -> [String]
+    func queuesWithParkedTasks() async throws -> [String]
     /// How many holding queues each queue has; nil if the store does not know the queue.
-    func madeRooms(of queues: [String]) async throws -> [Int?]
+    func holdingQueueCounts(of queues: [String]) async throws -> [Int?]
     /// Records the holding queues that exist in the broker.
     ///
     /// - Parameter hasForgotten: Whether the store has lost its data, so that slots may be in use without its knowledge.
-    func open(_ queue: String, rooms: Int, filled: [Int], hasForgotten: Bool) async throws
+    func open(_ queue: String, holdingQueues: Int, filled: [Int], hasLostData: Bool) async throws
     /// - Parameter cursor: 0 at the start, and again after the last page.
-    func lines(of queue: String, from cursor: inout Int, count: Int) async throws -> [(line: FlowLine, room: Int)]
+    func lines(
+        of queue: String,
+        from cursor: inout Int,
+        count: Int
+    ) async throws -> [(line: FlowLine, holdingQueue: Int)]
 
     /// Takes or renews a lock. Returns whether the owner has it.
     func lock(_ name: String, for owner: String, _ time: Duration) async throws -> Bool
@@ -103,10 +113,10 @@ package enum HoldLimits {
     /// How long a slot stays reserved for a message on its way to a worker.
     package static let turn = Duration.seconds(60)
     /// Holding queues per queue. Further lines share them.
-    package static let rooms = 1000
+    package static let holdingQueues = 1000
 }
 
-package enum SlotTaking: Sendable, Hashable {
+package enum SlotAcquisition: Sendable, Hashable {
     case taken
     case full
     /// The store does not know the queue.
@@ -119,7 +129,7 @@ package enum NextInLine: Sendable, Hashable {
     /// No slot is free, or no message waits.
     case none
     /// A slot is reserved for the first message of this holding queue.
-    case room(Int)
+    case holdingQueue(Int)
     /// Another queue has waited longer.
     case queue(String)
 }

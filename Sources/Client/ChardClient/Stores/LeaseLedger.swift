@@ -8,7 +8,7 @@ package protocol LeaseLedger: Sendable {
     var duration: Duration { get }
 
     func key(_ id: String, _ retries: Int) -> String
-    func take(_ request: Lease.Request) async throws -> Lease.Taking
+    func take(_ request: Lease.Request) async throws -> Lease.Acquisition
     /// The broker has the acknowledgement of the message that the lease has taken over.
     func confirm(_ lease: Lease, of message: MessageIdentity) async throws
     func renew(_ lease: Lease) async throws -> Lease.Renewal

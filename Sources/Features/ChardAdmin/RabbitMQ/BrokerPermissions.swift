@@ -2,12 +2,11 @@ import CeleryProtocol
 import ChardAMQP
 import ChardRabbitMQ
 
-/// What a worker's user may not do at the broker and must, found out without changing anything there.
+/// Finds the broker permissions that a worker lacks, without changing anything.
 ///
-/// RabbitMQ looks at the rights before anything else. So each trial is a call that it refuses afterwards, because of an
-/// argument that can't be, or that finds nothing to do.
-struct BrokerRights {
-    enum Trial: Sendable, Hashable {
+/// RabbitMQ checks permissions first. So each probe is a call that has an invalid argument, or no effect.
+struct BrokerPermissions {
+    enum Probe: Sendable, Hashable {
         case configureQueue(String)
         case configureExchange(String)
         /// Needs `write` on the queue and `read` on the exchange.
@@ -17,66 +16,66 @@ struct BrokerRights {
         case publish(exchange: String)
     }
 
-    /// Queues that a pattern of names covers need not all be asked for.
+    /// Permissions are patterns, so a sample of the queues is enough.
     private static let most = 50
     private static let impossible = QueueArgument.string("chard check")
 
-    static func trials(
+    static func probes(
         _ queues: [QueueSettings],
         _ exchanges: ControlExchanges,
         nodename: String,
         hasControl: Bool
-    ) -> [Trial] {
-        var trials: [Trial] = [.publish(exchange: "")]
+    ) -> [Probe] {
+        var probes: [Probe] = [.publish(exchange: "")]
         for queue in queues.prefix(most) {
-            trials += [
+            probes += [
                 .configureExchange(queue.exchange), .configureQueue(queue.name),
                 .bind(queue.name, exchange: queue.exchange), .consume(queue.name),
                 .configureQueue(DelayGate(target: queue.name).name),
             ]
-            if queue.deadLetter { trials.append(.configureQueue(queue.deadLetterQueue)) }
+            if queue.deadLetter { probes.append(.configureQueue(queue.deadLetterQueue)) }
         }
         let delay = DelayQueue(level: 0).name
-        trials += [
+        probes += [
             .configureExchange(delay), .configureQueue(delay), .bind(delay, exchange: delay), .publish(exchange: delay),
             .configureExchange(exchanges.events), .publish(exchange: exchanges.events),
         ]
         if hasControl {
             let mailbox = exchanges.mailbox(of: nodename)
-            trials += [
+            probes += [
                 .configureExchange(exchanges.requests), .configureQueue(mailbox),
                 .bind(mailbox, exchange: exchanges.requests), .consume(mailbox),
                 .publish(exchange: exchanges.replies),
             ]
         }
-        var seen: Set<Trial> = []
-        return trials.filter { seen.insert($0).inserted }
+        var seen: Set<Probe> = []
+        return probes.filter { seen.insert($0).inserted }
     }
 
-    /// What is missing for it, e.g. `configure queue mail`; nil when the broker allows it.
+    /// The missing permission, such as `configure queue mail`; nil if the broker allows it.
     static func missing(
-        for trial: Trial,
+        for probe: Probe,
         on connection: AMQPConnection,
         channel: UInt16
     ) throws(AMQPError) -> String? {
         do throws(AMQPError) {
-            try attempt(trial, on: connection, channel: channel)
+            try attempt(probe, on: connection, channel: channel)
             return nil
         } catch  where !error.endsConnection {
             if case .channelClosed(let code) = error.code {
                 try connection.openChannel(channel)
-                if code == 403 { return refused(trial, error.reason) }
+                if code == 403 { return refused(probe, error.reason) }
             }
             return nil
         }
     }
 
     private static func attempt(
-        _ trial: Trial,
+        _ probe: Probe,
         on connection: AMQPConnection,
         channel: UInt16
     ) throws(AMQPError) {
-        switch trial {
+        switch probe {
         case .configureQueue(let name):
             _ = try connection.declareQueue(name, arguments: ["x-message-ttl": impossible], channel: channel)
         case .configureExchange(let name):
@@ -100,8 +99,8 @@ struct BrokerRights {
         }
     }
 
-    private static func refused(_ trial: Trial, _ reason: String) -> String {
-        switch trial {
+    private static func refused(_ probe: Probe, _ reason: String) -> String {
+        switch probe {
         case .configureQueue(let name): "configure queue \(name)"
         case .configureExchange(let name): "configure exchange \(name)"
         case .bind(_, let exchange) where reason.contains("exchange '\(exchange)'"): "read exchange \(exchange)"
@@ -114,27 +113,27 @@ struct BrokerRights {
 
 extension AMQPBrokerAdmin {
     /// What the user lacks to run a worker with these settings, e.g. `configure queue chard.delay.level.0`.
-    package func missingRights(for configuration: WorkerConfiguration) async throws -> [String] {
-        let trials = BrokerRights.trials(
+    package func missingPermissions(for configuration: WorkerConfiguration) async throws -> [String] {
+        let probes = BrokerPermissions.probes(
             configuration.allConsumedQueues,
             configuration.exchanges,
             nodename: Hostname.nodename(configuration.worker.hostname),
             hasControl: configuration.worker.remoteControl
         )
         var missing: [String] = []
-        for trial in trials {
-            let right = try await perform { (connection, channel) throws(AMQPError) in
-                try BrokerRights.missing(for: trial, on: connection, channel: channel)
+        for probe in probes {
+            let permission = try await perform { (connection, channel) throws(AMQPError) in
+                try BrokerPermissions.missing(for: probe, on: connection, channel: channel)
             }
-            if let right, !missing.contains(right) { missing.append(right) }
+            if let permission, !missing.contains(permission) { missing.append(permission) }
         }
         return missing
     }
 }
 
 extension SettingsCheck {
-    /// Rights at the broker that a worker needs and its user lacks.
-    package static func rights(_ missing: [String], url: BrokerURL) -> [Finding] {
+    /// Reports missing broker permissions.
+    package static func brokerPermissions(_ missing: [String], url: BrokerURL) -> [Finding] {
         guard !missing.isEmpty else { return [] }
         let rest = missing.count > 6 ? ", and \(missing.count - 6) more" : ""
         let shown = missing.prefix(6).joined(separator: ", ") + rest

@@ -5,14 +5,14 @@ extension AMQPBrokerAdmin {
     /// Which of `configure`, `write` and `read` the user has on a queue that no setting names. Nothing is created.
     package func permissionsOnAnyQueue() async throws -> [String] {
         let name = "queue-of-another-application-\(UUID().uuidString)"
-        let trials: [(permission: String, trial: BrokerRights.Trial)] = [
+        let probes: [(permission: String, probe: BrokerPermissions.Probe)] = [
             ("configure", .configureQueue(name)), ("write", .bind(name, exchange: "\(name).x")),
             ("read", .consume(name)),
         ]
         var granted: [String] = []
-        for (permission, trial) in trials {
+        for (permission, probe) in probes {
             let missing = try await perform { (connection, channel) throws(AMQPError) in
-                try BrokerRights.missing(for: trial, on: connection, channel: channel)
+                try BrokerPermissions.missing(for: probe, on: connection, channel: channel)
             }
             if missing != "\(permission) queue \(name)" { granted.append(permission) }
         }

@@ -15,7 +15,7 @@ extension TopologyState {
 }
 
 extension TopologyPlan {
-    /// Sets it, unless somebody would be refused for it.
+    /// Sets the default, unless it would make a client's declaration fail.
     package static func setDefaultQueueType(
         _ type: QueueSettings.Kind,
         through management: RabbitMQManagement,

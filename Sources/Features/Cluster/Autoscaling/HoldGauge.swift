@@ -14,7 +14,9 @@ enum HoldGauge {
         func ready(_ name: String) -> Double { Double(all[name]?.ready ?? 0) }
         var (stopped, parked) = (0.0, 0.0)
         for name in names {
-            let rooms = (0..<HoldLimits.rooms).lazy.map { ParkedMessage.room($0, of: name) }.prefix { all[$0] != nil }
+            let rooms = (0..<HoldLimits.holdingQueues).lazy.map { ParkedMessage.holdingQueue($0, of: name) }.prefix {
+                all[$0] != nil
+            }
             let (held, turns) = (rooms.reduce(0) { $0 + ready($1) }, ready(ParkedMessage.turns(of: name)))
             if paused.contains(name) {
                 stopped += ready(name) + held + turns

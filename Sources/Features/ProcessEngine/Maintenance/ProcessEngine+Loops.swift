@@ -49,7 +49,7 @@ extension ProcessEngine {
             what,
             every: interval,
             for: celery,
-            stopsWork: { $0 is PostgresError && ErrorKind($0).isMending },
+            stopsWork: { $0 is PostgresError && ErrorKind($0).needsOperator },
             job: { [self] round in
                 try await prepare()
                 return try await job(round)

@@ -54,7 +54,7 @@ extension ProcessEngine {
         try await postpone(delays)
         let ids = Array(calls.keys)
         for start in stride(from: 0, to: ids.count, by: Self.pollSize) {
-            let ends = try await celery.storedEnds(of: Array(ids[start..<min(ids.count, start + Self.pollSize)]))
+            let ends = try await celery.finalStates(of: Array(ids[start..<min(ids.count, start + Self.pollSize)]))
             await withDiscardingTaskGroup { group in
                 for (id, end) in ends {
                     guard let call = calls[id], let report = Self.report(end, of: call) else { continue }
@@ -65,7 +65,7 @@ extension ProcessEngine {
         return rows.count == Self.pollSize ? min((ContinuousClock.now - began) * 9, .seconds(5)) : nil
     }
 
-    private static func report(_ end: StoredEnd, of open: OpenCall) -> ProcessCommand? {
+    private static func report(_ end: StoredFinalState, of open: OpenCall) -> ProcessCommand? {
         switch end {
         case .unreadable(let why): return .unexplained(call: open.call, "its result could not be read: \(why)")
         case .readable(let meta):

@@ -32,7 +32,7 @@ extension ProcessEngine {
         var pauses = [0.2, 1, 2, 4, 8][...]
         while true {
             do {
-                switch try await celery.storedEnds(of: [task])[task] {
+                switch try await celery.finalStates(of: [task])[task] {
                 case .readable(let meta): return ProcessCommand(call: call, meta)
                 case .unreadable(let why): return .unexplained(call: call, "its error could not be read: \(why)")
                 case nil:

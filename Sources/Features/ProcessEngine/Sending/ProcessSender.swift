@@ -105,7 +105,7 @@ final class ProcessSender: Sendable {
         await withTaskGroup(of: (Int, Celery.Undelivered?).self) { [celery] group in
             for (place, end) in ends.enumerated() {
                 group.addTask {
-                    do { try await celery.storeEnd(of: end.id, end.result) } catch {
+                    do { try await celery.storeFinalState(of: end.id, end.result) } catch {
                         return (place, Celery.Undelivered(reason: error))
                     }
                     return (place, nil)

@@ -1,5 +1,5 @@
 extension Celery {
-    /// Waits until the program should restart: queues.yaml has changed, or it is in trouble and a secret's file has changed.
+    /// Waits until the program should restart: queues.yaml has changed, or it is failing and a secret's file has changed.
     ///
     /// - Parameters:
     ///   - trouble: Describes `isTroubled` for the log.

@@ -201,7 +201,7 @@ public struct WorkerCommand: AsyncParsableCommand {
         _ decisions: Decisions,
         _ logger: Logger
     ) {
-        if signal != .hup { ProcessEnd.want() }
+        if signal != .hup { ShutdownRequest.make() }
         let (action, exitCode) = decisions.value.withLock { ($0.receive(signal), $0.exitCode) }
         if action == .warm || action == .cold {
             worker.core.python?.pool.beginShutdown(isCold: action == .cold, signal: number, exitCode: exitCode)

@@ -43,7 +43,7 @@ extension WorkerCore {
             logger.debug("remote control: \(reason)")
         } else {
             logger.warning("remote control: \(reason)")
-            site.audit.record(subject: "control command \(name)", reason: reason)
+            context.audit.record(subject: "control command \(name)", reason: reason)
         }
         return .error(reason)
     }

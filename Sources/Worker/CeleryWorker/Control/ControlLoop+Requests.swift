@@ -15,7 +15,7 @@ extension ControlLoop {
         do {
             (message, isSigned) = try screen.open(RawMessage(delivery, in: bytes))
         } catch {
-            core.site.audit.record(subject: "control command", reason: error.description)
+            core.context.audit.record(subject: "control command", reason: error.description)
             return core.logger.error("remote control: rejected a command: \(error)")
         }
         let request: ControlRequest
@@ -24,8 +24,8 @@ extension ControlLoop {
                 properties: message.properties,
                 body: message.body,
                 in: message.bytes,
-                accept: core.site.accept,
-                limits: core.site.limits
+                accept: core.context.accept,
+                limits: core.context.limits
             )
             core.control.clock.adjust(request.clock)
             guard try request.isMeant(for: core.nodename) else { return }

@@ -44,7 +44,7 @@ final class Gossip {
                 properties: message.properties,
                 body: message.body,
                 in: message.bytes,
-                limits: core.site.limits
+                limits: core.context.limits
             )
         } catch {
             return core.logger.error("gossip: cannot decode an event: \(error)")

@@ -73,8 +73,8 @@ final class Mingle {
                 properties: message.properties,
                 body: message.body,
                 in: message.bytes,
-                accept: core.site.accept,
-                limits: core.site.limits
+                accept: core.context.accept,
+                limits: core.context.limits
             )
         } catch {
             return core.logger.error("mingle: cannot decode a reply: \(error)")

@@ -1,7 +1,7 @@
 import Logging
 import Synchronization
 
-/// Why a worker does not start: what is meant for its name would reach one of the two at a time.
+/// Another worker has this name, so each control command would reach only one of the two.
 struct NodeNameTaken: Error, CustomStringConvertible {
     let nodename: String
 
@@ -14,23 +14,22 @@ struct NodeNameTaken: Error, CustomStringConvertible {
 }
 
 extension WorkerCore {
-    /// How long the first connection may take before the worker begins without an answer.
-    private static let patience = Duration.seconds(5)
+    /// How long the check waits for the first connection.
+    private static let timeout = Duration.seconds(5)
 
-    /// Refuses to start beside a living worker of the same name, as Celery does. To be called before anything is consumed.
+    /// Throws if a running worker has the same name, as Celery does. Call it before anything is consumed.
     ///
-    /// The broker also keeps the mailbox for a worker that has lost its machine or its network, for some heartbeats. That one does
-    /// not answer, and its successor must not wait for it.
+    /// The broker keeps a dead worker's mailbox for a few heartbeats. That worker does not reply, so its successor can start.
     func ensureNameIsFree() async throws {
         guard configuration.worker.remoteControl else { return }
-        let end = ContinuousClock.now + Self.patience
+        let end = ContinuousClock.now + Self.timeout
         while control.inbox.load(ordering: .acquiring) == .untried, ContinuousClock.now < end, !shutdown.hasBegun {
             try? await Task.sleep(for: .milliseconds(2))
         }
         guard control.inbox.load(ordering: .acquiring) == .taken else { return }
         let options = ControlClient.Options(to: [nodename], timeout: .seconds(1))
         let replies = try? await celery.control.broadcast("ping", options)
-        // It may have been free since, and then it was this worker that answered.
+        // If the mailbox has become free meanwhile, the reply is this worker's own.
         guard let replies, !replies.isEmpty, control.inbox.load(ordering: .acquiring) == .taken else { return }
         control.leavesSilently.store(true, ordering: .relaxed)
         throw NodeNameTaken(nodename: nodename)

@@ -11,8 +11,8 @@ extension Worker {
 }
 
 /// Lets settings hold that change while the worker runs.
-final class SettingsFollower: WorkerPart {
-    let site: WorkerSite
+final class SettingsFollower: WorkerComponent {
+    let context: WorkerContext
     private let pool: WorkerPool
     private let rateLimits: RateLimits
     private let log: RunLog
@@ -20,7 +20,7 @@ final class SettingsFollower: WorkerPart {
     private let followed = Mutex<[String: String]>([:])
 
     init(_ core: WorkerCore) {
-        site = core.site
+        context = core.context
         pool = core.pool
         rateLimits = core.rateLimits
         log = core.log

@@ -1,7 +1,7 @@
 import CeleryProtocol
 import Synchronization
 
-/// Consumers that operators begin and end.
+/// Consumers that operators add and cancel.
 extension WorkerCore {
     /// `add_consumer`; a queue that queues.yaml does not know gets its defaults.
     func addConsumer(_ queue: QueueSettings) {
@@ -11,20 +11,20 @@ extension WorkerCore {
         flow.keepOrderIfNeeded()
     }
 
-    /// `cancel_consumer`. What runs goes on, what waits goes back to the queue.
+    /// `cancel_consumer`. Running tasks continue, and prefetched messages are requeued.
     func cancelConsumer(_ queue: String) {
         if let partitions, partitions.settings.exchange == queue { return partitions.pause(true) }
         guard let lane = pool.lanes.all.first(where: { $0.queue.isCalled(queue) }) else { return }
         pool.cancel(lane)
         Task {
-            // The pause may be news that has not come here yet.
+            // This worker may not have loaded the pause yet.
             try? await flow.followPauses()
             if lane.isPaused.load(ordering: .relaxed) { lane.wasCancelledByPause.store(true, ordering: .relaxed) }
         }
     }
 
-    /// Whether a control command may begin or end the consumer of a queue by itself: partitions are shared among the
-    /// workers, so only all of them at once can be left or joined, by the name of their exchange.
+    /// Throws for a single partition. The workers assign partitions among themselves, so a command can only select all of them, by
+    /// the name of their exchange.
     func checkIsNoPartition(_ queue: String) throws(ExceptionRecord) {
         guard let partitions, partitions.settings.partition(named: queue) != nil else { return }
         throw .valueError(

@@ -2,15 +2,14 @@ import CeleryProtocol
 import ChardIO
 import OrderedCollections
 
-/// What waits here, as `inspect` shows it.
+/// The waiting messages, as `inspect` shows them.
 extension WorkerCore {
-    var infos: TaskInfo { TaskInfo(site: site) }
+    var infos: TaskInfo { TaskInfo(context: context) }
 
     /// How many waiting messages a reply lists at most; a prefetch without limit may have fetched millions.
     private static let mostListed = 10_000
 
-    /// The messages that are here and have not begun, apart from those whose time has not come and to which nobody has
-    /// come yet. Those that can't be decoded are left out.
+    /// The messages that wait for a slot, split by whether their ETA has passed. Undecodable ones are left out.
     var waitingMessages: (reserved: [TaskMessage], early: [TaskMessage]) {
         let now = Timestamp(microsecondsSince1970: WallClock.microseconds)
         let limited = postponement.held.all().compactMap { entry -> TaskMessage? in
@@ -22,14 +21,14 @@ extension WorkerCore {
 
     private var allWaitingMessages: [TaskMessage] {
         pool.runners.waitingEntries(limit: Self.mostListed).compactMap { entry, lane in
-            try? site.decode(Delivery(entry, lane: pool.lanes[lane]))
+            try? context.decode(Delivery(entry, lane: pool.lanes[lane]))
         }
     }
 
     /// Whether the worker can run a task of that name.
     func knows(task name: String) -> Bool { celery.registry.all.contains { $0.name == name } }
 
-    /// All tasks whose time has not come, the earliest first.
+    /// All tasks with a future ETA, the earliest first.
     func scheduledTasks(early: [TaskMessage]) -> [(id: String, eta: Timestamp, info: CeleryValue)] {
         let waiting = zip(early, infos.all(early.map { ($0, nil) })).compactMap { message, info in
             message.eta.map { (message.id, $0, info) }

@@ -25,7 +25,7 @@ struct DisableEventsCommand: ControlCommand {
     }
 }
 
-/// `heartbeat`: a monitor has come up and wants to know who is there.
+/// `heartbeat`: sends a heartbeat event, usually for a monitor that has just started.
 struct HeartbeatCommand: ControlCommand {
     static let names = ["heartbeat"]
     static let ignoresUnknownArguments = false

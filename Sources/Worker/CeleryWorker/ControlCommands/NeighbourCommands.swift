@@ -1,10 +1,10 @@
 import CeleryProtocol
 
-/// `hello`: another worker has come up and tells which tasks it knows to be revoked; it is told ours, and the time.
+/// `hello`: a starting worker sends its revoked IDs, and gets this worker's IDs and logical clock.
 struct HelloCommand: ControlCommand {
     static let names = ["hello"]
     let from_node: String
-    /// Ids, or a map of ids to what older workers say of them.
+    /// IDs. Older workers send them as the keys of a map.
     let revoked: CeleryValue?
     /// Chard's workers set this to get only the ids that they did not send. Otherwise every worker would return the whole list.
     let only_new: Bool?

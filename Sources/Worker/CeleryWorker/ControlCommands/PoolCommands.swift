@@ -33,7 +33,7 @@ struct PoolShrink: ControlCommand {
     }
 }
 
-/// `pool_restart`: starts the pool's processes anew, where there are any. Python modules are not reloaded.
+/// `pool_restart`: restarts the pool's child processes, if it has any. Python modules are not reloaded.
 struct PoolRestart: ControlCommand {
     static let names = ["pool_restart"]
 

@@ -5,7 +5,7 @@ import OrderedCollections
 struct ActiveTasks: ControlCommand {
     static let names = ["active", "dump_active"]
 
-    /// Whether to show the arguments as the texts that the sender made of them.
+    /// Whether to show the arguments as `argsrepr` and `kwargsrepr`.
     var safe: CeleryValue?
 
     func run(on core: WorkerCore) -> CeleryValue? {
@@ -22,7 +22,7 @@ struct ReservedTasks: ControlCommand {
     }
 }
 
-/// `scheduled`: the tasks whose time has not come.
+/// `scheduled`: the tasks with a future ETA.
 struct ScheduledTasks: ControlCommand {
     static let names = ["scheduled", "dump_schedule"]
 

@@ -28,7 +28,7 @@ extension HealthSource {
         let work = Task { await work(self) }
         let watch = Task {
             for await signal in signals {
-                ProcessEnd.want()
+                ShutdownRequest.make()
                 if work.isCancelled {
                     // `timeout` and service managers may send TERM to the process and to its group.
                     guard signal == .sigint else { continue }

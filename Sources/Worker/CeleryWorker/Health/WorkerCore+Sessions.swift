@@ -1,20 +1,20 @@
 import CeleryProtocol
 import ChardState
 
-/// A worker reports figures about sessions only after one of its tasks has used a session.
+/// A worker reports session metrics only after one of its tasks has used a session.
 extension WorkerCore {
-    private var sessionFigures: (counts: SessionHost.Counts, cached: Int, bytes: Int)? {
+    private var sessionCounts: (counts: SessionHost.Counts, cached: Int, bytes: Int)? {
         guard let counts = celery.sessionHost.counts else { return nil }
         let size = celery.sessionCache?.size
         return (counts, size?.sessions ?? 0, size?.bytes ?? 0)
     }
 
     /// For heartbeats.
-    var cachedSessions: CeleryValue? { sessionFigures.map { .int($0.cached) } }
+    var cachedSessions: CeleryValue? { sessionCounts.map { .int($0.cached) } }
 
     /// For `inspect stats`.
     var sessionStats: CeleryValue? {
-        guard let (counts, cached, bytes) = sessionFigures else { return nil }
+        guard let (counts, cached, bytes) = sessionCounts else { return nil }
         return [
             "cached": .int(cached), "bytes": .int(bytes), "hits": .int(counts.hits), "misses": .int(counts.misses),
             "writes": .int(counts.writes), "duplicates": .int(counts.duplicates), "stale": .int(counts.stale),
@@ -22,7 +22,7 @@ extension WorkerCore {
     }
 
     var sessionMetrics: [HealthMetric] {
-        guard let (counts, cached, bytes) = sessionFigures else { return [] }
+        guard let (counts, cached, bytes) = sessionCounts else { return [] }
         return [
             HealthMetric("chard_worker_sessions", "Sessions in the worker's cache", Double(cached)),
             HealthMetric("chard_worker_session_cache_bytes", "Memory of the session cache", Double(bytes)),

@@ -24,7 +24,7 @@ extension PartitionMember {
         for number in missing.sorted() { pool.consume(settings.queue(number)) }
     }
 
-    /// Hands a partition over once what runs of it has ended, with what has not started in its old order.
+    /// Hands a partition over when its running task has ended. The other messages keep their order.
     private func releasePartition(_ lane: Lane) {
         lane.isReleasing.store(true, ordering: .relaxed)
         lane.isConsumed.store(false, ordering: .relaxed)

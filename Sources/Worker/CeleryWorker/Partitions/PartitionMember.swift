@@ -27,7 +27,7 @@ final class PartitionMember: Sendable {
 
     let settings: PartitionSettings
     let pool: WorkerPool
-    let broker: BrokerSide
+    let broker: ConsumerHandle
     /// Whether `cancel_consumer` has told it to leave the partitions to others.
     private let isPaused = Atomic<Bool>(false)
     private let name: String
@@ -36,7 +36,7 @@ final class PartitionMember: Sendable {
     private let state = Mutex(State())
 
     /// Nil when the worker consumes no partitions.
-    init?(_ site: WorkerSite, _ pool: WorkerPool, _ broker: BrokerSide) {
+    init?(_ site: WorkerContext, _ pool: WorkerPool, _ broker: ConsumerHandle) {
         let configuration = site.configuration
         guard let settings = configuration.catalogue.partitions, configuration.consumesPartitions else { return nil }
         self.settings = settings

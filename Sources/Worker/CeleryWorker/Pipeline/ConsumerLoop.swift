@@ -12,7 +12,7 @@ import Synchronization
 /// acknowledgements never do. The order of a turn: read deliveries, send results, answer the broker, look after the
 /// runners.
 final class ConsumerLoop: ReactorSource {
-    typealias Request = BrokerSide.Request
+    typealias Request = ConsumerHandle.Request
 
     private enum Pace {
         /// How long the thread naps at most after a batch, so that the next one is larger.
@@ -31,16 +31,16 @@ final class ConsumerLoop: ReactorSource {
 
     /// Whom the thread calls.
     struct Parts {
-        let site: WorkerSite
-        let broker: BrokerSide
+        let site: WorkerContext
+        let broker: ConsumerHandle
         let setup: ConsumerSetup
         let pool: WorkerPool
-        let worn: WornMessages
+        let worn: DeliveryLimitGuard
         let outbox: Outbox
         let intake: Intake
         let settlement: Settlement
         let events: EventSink
-        let troubles: Troubles
+        let troubles: FailureTracker
     }
 
     let parts: Parts

@@ -3,36 +3,37 @@ import ChardIO
 import Logging
 import Synchronization
 
-/// Messages that came back so often that their queue is about to drop them.
+/// Republishes messages before a quorum queue's delivery limit drops them.
 ///
-/// Quorum queues count how often a message was returned, and drop it at a limit: 20 since RabbitMQ 4.0 where no policy says
-/// otherwise. They count what merely waited at a worker that ended, and up to 4.2 what a worker gave back. So a message gets a
-/// new life in time: its copy goes to the end of the queue. How often a task was *started* is counted elsewhere
-/// (`mayStart`), and the copy says that it may have been.
-struct WornMessages: WorkerPart {
-    let site: WorkerSite
+/// The limit is 20 by default since RabbitMQ 4.0. It also counts messages that were only prefetched by a worker that exited, and up
+/// to 4.2 every requeue. A copy at the end of the queue starts from zero. It is marked as a redelivery, so that `RedeliveryGate`
+/// still counts its starts.
+struct DeliveryLimitGuard: WorkerComponent {
+    let context: WorkerContext
     let outbox: Outbox
 
-    /// So many returns are a quarter of the broker's limit; each renewal has the rest of it to succeed.
-    private static let mostReturns = 5
-    /// The order of a partition's messages is to be kept for as long as it can be.
-    private static let mostReturnsInOrder = 15
-    private static let patience = Duration.seconds(5)
+    /// A quarter of the broker's limit, which leaves room for failed attempts to republish.
+    private static let maxDeliveries = 5
+    /// Higher for partitions, because republishing changes their order.
+    private static let maxPartitionDeliveries = 15
+    private static let timeout = Duration.seconds(5)
     private static let countHeader = Array("x-delivery-count".utf8)
 
-    /// The indices of those that are to be renewed before anything of the batch begins: it may end this worker, too.
+    /// The indices of the messages to republish before any task of the batch starts, since that may crash the worker.
     func indices(of batch: DeliveryBatch, lanes: [Lane]) -> Set<Int> {
-        var worn: Set<Int> = []
+        var nearLimit: Set<Int> = []
         for (index, delivery) in batch.deliveries.enumerated() where delivery.redelivered {
             guard let lane = Lane.index(ofChannel: delivery.channel), lane < lanes.count,
                 let count = Self.returns(of: batch.bytes[delivery.properties])
             else { continue }
-            if count >= (lanes[lane].isPartition ? Self.mostReturnsInOrder : Self.mostReturns) { worn.insert(index) }
+            if count >= (lanes[lane].isPartition ? Self.maxPartitionDeliveries : Self.maxDeliveries) {
+                nearLimit.insert(index)
+            }
         }
-        return worn
+        return nearLimit
     }
 
-    /// What a quorum queue has counted; nil from other queues.
+    /// A quorum queue's delivery count; nil for other queues.
     private static func returns(of properties: ArraySlice<UInt8>) -> Int? {
         guard properties.firstRange(of: countHeader) != nil,
             case .int(let count)? = try? BasicProperties(decoding: Array(properties)).headers?["x-delivery-count"]
@@ -40,42 +41,42 @@ struct WornMessages: WorkerPart {
         return count
     }
 
-    /// Publishes copies and acknowledges the messages; returns those of which that is done.
-    func renew(_ worn: [Int: Delivery]) async -> Set<Int> {
+    /// Publishes copies and acknowledges the originals. Returns the indices for which that succeeded.
+    func renew(_ nearLimit: [Int: Delivery]) async -> Set<Int> {
         do {
-            let copies = try worn.sorted { $0.key < $1.key }.map { BrokerMessage(try $0.value.copy(at: site)) }
-            try await celery.publish(copies, timeout: Self.patience)
+            let copies = try nearLimit.sorted { $0.key < $1.key }.map { BrokerMessage(try $0.value.copy(at: context)) }
+            try await celery.publish(copies, timeout: Self.timeout)
         } catch {
-            logger.warning("cannot republish \(worn.count.counted("message")) after many redeliveries: \(error)")
+            logger.warning("cannot republish \(nearLimit.count.counted("message")) after many redeliveries: \(error)")
             return []
         }
         logger.debug(
-            "moved \(worn.count.counted("message")) to the end of the queue after \(Self.mostReturns) or more redeliveries"
+            "moved \(nearLimit.count.counted("message")) to the end of the queue after \(Self.maxDeliveries) or more redeliveries"
         )
-        for delivery in worn.values { outbox.append(delivery, .acknowledge) }
+        for delivery in nearLimit.values { outbox.append(delivery, .acknowledge) }
         outbox.flush()
-        return Set(worn.keys)
+        return Set(nearLimit.keys)
     }
 }
 
 extension ConsumerLoop {
-    func renew(_ worn: Set<Int>, of batch: DeliveryBatch, _ lanes: [Lane]) {
+    func renew(_ nearLimit: Set<Int>, of batch: DeliveryBatch, _ lanes: [Lane]) {
         let epochs = lanes.map { $0.epoch.load(ordering: .relaxed) }
         var deliveries: [Int: Delivery] = [:]
-        for index in worn {
+        for index in nearLimit {
             guard let lane = Lane.index(ofChannel: batch.deliveries[index].channel) else { continue }
             let entry = PriorityDispatch.Entry(batch: batch, index: index, epoch: epochs[lane])
             deliveries[index] = Delivery(entry, lane: lanes[lane])
         }
-        Task { [worn = parts.worn, broker = parts.broker, deliveries] in
-            let renewed = await worn.renew(deliveries)
-            broker.submit(.start(RenewedBatch(batch: batch, renewed: renewed, epochs: epochs)))
+        Task { [limitGuard = parts.worn, broker = parts.broker, deliveries] in
+            let renewed = await limitGuard.renew(deliveries)
+            broker.submit(.start(RepublishedBatch(batch: batch, renewed: renewed, epochs: epochs)))
         }
     }
 
-    func start(_ renewed: RenewedBatch) {
+    func start(_ renewed: RepublishedBatch) {
         let lanes = parts.pool.lanes.all
-        // What came over a connection that is gone is delivered again.
+        // The broker redelivers the messages of a closed connection.
         let gone = renewed.epochs.indices.filter { lanes[$0].epoch.load(ordering: .relaxed) != renewed.epochs[$0] }
         guard isDraining else {
             let skipped = releases.skipped.union(gone)

@@ -3,16 +3,16 @@ import Foundation
 import Glibc
 import Synchronization
 
-/// The threads of a child process: one reads what the worker says, and runs the body of each job itself, for waking another would
-/// cost more than most bodies. A body that keeps it for longer has it for itself, and another thread goes on reading.
+/// The threads of a child process. One reads the worker's frames and runs each body itself, because waking another thread costs
+/// more than most bodies. If a body runs for long, a new thread takes over the reading.
 final class ChildThreads: TaskExecutor {
     private struct State {
         /// The number of the thread that reads.
         var reader = 0
-        /// Whether that one is in a body.
+        /// Whether that thread is running a body.
         var isRunning = false
         var jobCount = 0
-        /// Whether somebody looks whether it is held up.
+        /// Whether the watchdog thread is awake.
         var isWatched = false
     }
 
@@ -22,19 +22,19 @@ final class ChildThreads: TaskExecutor {
         var end: @Sendable () -> Never
     }
 
-    /// How long a body may keep others from being heard, at most twice.
-    private static let patience = 0.01
+    /// The watchdog's interval in seconds. A body blocks the reading for at most two intervals.
+    private static let interval = 0.01
 
     private let state = Mutex(State())
-    /// Rings when there are jobs again.
-    private let bell = DispatchSemaphore(value: 0)
+    /// Wakes the watchdog.
+    private let wakeUp = DispatchSemaphore(value: 0)
     /// The thread that is about to make a job's task, and that task.
     private let maker = Atomic<pthread_t>(0)
     private let made = Mutex<UnownedJob?>(nil)
 
     /// - Parameters:
     ///   - next: Reads a frame; nil at the end.
-    ///   - obey: Does what the frame says.
+    ///   - obey: Handles a frame.
     ///   - end: Ends the process.
     func start(
         reading next: @escaping @Sendable () -> [UInt8]?,
@@ -63,7 +63,7 @@ final class ChildThreads: TaskExecutor {
         thread.start()
     }
 
-    /// Gives the reading to another thread when a body keeps its own.
+    /// Starts a new reader when a body blocks the current one.
     private func watch(_ calls: Calls) {
         var seen = 0
         while true {
@@ -79,7 +79,7 @@ final class ChildThreads: TaskExecutor {
                 return (false, state.reader)
             }
             if let successor { startThread(successor, calls) }
-            if isIdle { bell.wait() } else { Thread.sleep(forTimeInterval: Self.patience) }
+            if isIdle { wakeUp.wait() } else { Thread.sleep(forTimeInterval: Self.interval) }
         }
     }
 
@@ -91,18 +91,18 @@ final class ChildThreads: TaskExecutor {
         make()
         maker.store(0, ordering: .relaxed)
         guard let job = made.withLock({ $0.take() }) else { return }
-        let (reader, isNews) = state.withLock { state in
+        let (reader, wasAsleep) = state.withLock { state in
             state.jobCount += 1
             state.isRunning = true
             defer { state.isWatched = true }
             return (state.reader, !state.isWatched)
         }
-        if isNews { bell.signal() }
+        if wasAsleep { wakeUp.signal() }
         job.runSynchronously(on: asUnownedTaskExecutor())
         state.withLock { if $0.reader == reader { $0.isRunning = false } }
     }
 
-    /// What goes on after a suspension, or is begun by a body, does so on Swift's own threads.
+    /// Continuations, and tasks that a body starts, run on Swift's global executor.
     func enqueue(_ job: consuming ExecutorJob) {
         guard maker.load(ordering: .relaxed) == pthread_self() else { return globalConcurrentExecutor.enqueue(job) }
         let job = UnownedJob(job)

@@ -94,7 +94,7 @@ final class PoolServer: Sendable {
             socket.exit(70)
         }
         do {
-            let run = try TaskRun(of: job.batch, lane(job.queue), at: core.site)
+            let run = try TaskRun(of: job.batch, lane(job.queue), at: core.context)
             current.withLock { $0 = (job.number, run) }
             let trace = core.runs.isTraced ? job.traceHeaders.context : nil
             threads.run {

@@ -20,7 +20,7 @@ package struct LeaderElection: Sendable {
     /// What the leader does, e.g. `sends`.
     let deed: String
     private let clock: any EngineClock
-    private let troubles: Troubles
+    private let troubles: FailureTracker
 
     package init(
         lock: any LeaderLock,
@@ -36,7 +36,7 @@ package struct LeaderElection: Sendable {
         self.logger = logger
         self.name = name
         self.deed = deed
-        troubles = Troubles(logger: logger)
+        troubles = FailureTracker(logger: logger)
     }
 
     /// Goes on until the task is cancelled.

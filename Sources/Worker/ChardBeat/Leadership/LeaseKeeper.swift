@@ -3,10 +3,10 @@ import Synchronization
 /// Renews a lease at a third of its time, and knows at every moment whether it still holds.
 package final class LeaseKeeper: Sendable {
     private let lock: any LeaderLock
-    private let troubles: Troubles
+    private let troubles: FailureTracker
     private let state: Mutex<(lease: LeaderLease, isLost: Bool)>
 
-    init(_ lease: LeaderLease, lock: any LeaderLock, troubles: Troubles) {
+    init(_ lease: LeaderLease, lock: any LeaderLock, troubles: FailureTracker) {
         self.lock = lock
         self.troubles = troubles
         state = Mutex((lease, false))

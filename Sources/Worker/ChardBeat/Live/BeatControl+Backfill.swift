@@ -135,7 +135,7 @@ extension BeatControl {
             number += 1
             guard let status = try await celery.results?.meta(of: id)?.status, status != .pending else {
                 if try await celery.isRevoked(id) == true { continue }
-                let place = try await celery.hiddenPlace(of: id)
+                let place = try await celery.waitLocation(of: id)
                 if place == .delayQueue || place == .process { return (id, .present) }
                 let isScheduled = try await store.runs(of: entry.name).contains { $0.time == time && $0.id == nil }
                 let isBackfilled = try await store.isBackfilled(id)

@@ -2,27 +2,27 @@ import CeleryProtocol
 import ChardCrypto
 import Yams
 
-/// Periodic tasks that are made, changed and deleted while beats run.
+/// Creates, changes and deletes periodic tasks at run time.
 extension BeatControl {
-    /// A name's bytes at most.
+    /// In bytes.
     private static let longestName = 255
 
-    /// Makes a periodic task, or puts it in the place of the one of that name. Those of queues.yaml stay in the file, and count again
-    /// when this one is deleted. Beats know it within `beat.max_interval`.
+    /// Creates or replaces a periodic task. An entry of queues.yaml is overridden until this one is deleted. Beats apply the change
+    /// within `beat.max_interval`.
     ///
-    /// - Parameter entry: Whole.
-    /// - Throws: `CeleryError` for a name that can't be one; what Redis says.
+    /// - Parameter entry: The complete entry.
+    /// - Throws: `CeleryError` for an invalid name, and errors of Redis.
     public func set(_ entry: BeatEntry) async throws {
         try await store(entry.definition(in: settings.zone), entry.name)
     }
 
-    /// Makes a periodic task, or changes one.
+    /// Creates or changes a periodic task.
     ///
     /// - Parameters:
-    ///   - name: Of the entry.
-    ///   - changes: YAML, as below `beat.entries` of queues.yaml. What it does not name stays as it is; `null` takes something away.
+    ///   - name: The entry's name.
+    ///   - changes: YAML, as under `beat.entries` in queues.yaml. Other settings are kept, and `null` removes one.
     /// - Returns: The entry as it is now.
-    /// - Throws: `ConfigurationError` with everything that is wrong; what Redis says.
+    /// - Throws: `ConfigurationError` with all problems, and errors of Redis.
     @discardableResult
     public func set(_ name: String, to changes: String) async throws -> BeatEntry {
         let context = SettingsContext(file: "periodic task \(name)", environment: [:], overrides: [:])
@@ -39,7 +39,7 @@ extension BeatControl {
         return try await store(map.filter { !$0.value.isNull }, name)
     }
 
-    /// An entry as it would stand below `beat.entries`, a setting a line; without arguments and headers, which may be secret.
+    /// An entry as YAML, one setting per line. Arguments and headers are left out, because they may be secret.
     package func text(of entry: BeatEntry) -> String {
         let keys = ConfigKeys.BeatEntry.self
         let hidden = [keys.args.name, keys.kwargs.name, ConfigKeys.BeatOptions.headers.name]
@@ -47,11 +47,11 @@ extension BeatControl {
             .map { "\($0.key): \(String(decoding: YAMLEncoder.encode($0.value), as: UTF8.self))" }.joined()
     }
 
-    /// Deletes what was set of a periodic task.
+    /// Deletes a periodic task that was set at run time.
     ///
-    /// - Parameter name: Of the entry.
-    /// - Returns: Whether queues.yaml has one of that name, which counts from now on.
-    /// - Throws: `CeleryError` when nothing was set; what Redis says.
+    /// - Parameter name: The entry's name.
+    /// - Returns: Whether queues.yaml has an entry of that name, which applies from now on.
+    /// - Throws: `CeleryError` if it was not set at run time, and errors of Redis.
     @discardableResult
     public func delete(_ name: String) async throws -> Bool {
         let isInFile = settings.entries.contains { $0.name == name }
@@ -68,9 +68,9 @@ extension BeatControl {
 
     /// The last twenty runs that were sent, the newest first.
     ///
-    /// - Parameter name: Of the entry.
+    /// - Parameter name: The entry's name.
     /// - Returns: Each with its outcome, as far as a result is stored.
-    /// - Throws: `CeleryError` when there is no such entry; what Redis says.
+    /// - Throws: `CeleryError` for an unknown entry, and errors of Redis.
     public func runs(of name: String) async throws -> [BeatRun] {
         let entry = try await entry(name)
         var runs: [BeatRun] = []
@@ -82,12 +82,12 @@ extension BeatControl {
         return runs
     }
 
-    /// - Parameter map: Whole, as below `beat.entries`.
+    /// - Parameter map: The complete definition, as under `beat.entries`.
     /// - Throws: `ConfigurationError` with everything that is wrong, and then nothing has changed.
     @discardableResult
     func store(_ map: CeleryMap, _ name: String, lastRun: Timestamp? = nil) async throws -> BeatEntry {
         let (entry, live, isNew) = try await prepare(map, name)
-        // Of another one that had the name.
+        // They belong to an earlier entry with this name.
         if isNew { try await store.forgetRuns(of: name) }
         try await skipRunsIfDisabled(name)
         // First, or a running beat would count the entry from now.

@@ -3,10 +3,10 @@ import Foundation
 import Yams
 
 extension BeatEntry {
-    /// Reads an entry as it would stand below `beat.entries`.
+    /// Parses an entry in the format of `beat.entries`.
     ///
-    /// - Parameter zone: Whose clock it goes by unless it names another.
-    /// - Throws: Everything that is wrong with it.
+    /// - Parameter zone: The default time zone.
+    /// - Throws: All problems of the definition.
     init(_ name: String, definition: String, in zone: TimeZone) throws(ConfigurationError) {
         let context = SettingsContext(file: "periodic task \(name)", environment: [:], overrides: [:])
         let node = YAMLDocument.compose(definition, context: context)
@@ -17,9 +17,9 @@ extension BeatEntry {
         self = entry
     }
 
-    /// As it would stand below `beat.entries`.
+    /// In the format of `beat.entries`.
     ///
-    /// - Parameter zone: The one that needs no word.
+    /// - Parameter zone: The default time zone, which is left out.
     func definition(in zone: TimeZone) -> CeleryMap {
         let keys = ConfigKeys.BeatEntry.self
         var map: CeleryMap = [keys.task.name: .string(task), keys.schedule.name: schedule.definition]
@@ -54,7 +54,7 @@ extension BeatSchedule {
 }
 
 extension SendOptions {
-    /// What a periodic task's entry may say of them.
+    /// The options that an entry can set.
     fileprivate var definition: CeleryMap {
         let keys = ConfigKeys.BeatOptions.self
         func text(_ duration: Duration?) -> CeleryValue? { duration.map { .string($0.settingText) } }

@@ -4,9 +4,9 @@ public import CeleryProtocol
 public struct BeatRun: Sendable, Hashable {
     /// The time for which it was sent.
     public var time: Timestamp
-    /// Of its task.
+    /// The task's ID.
     public var id: String
-    /// Nil: nothing is stored: it waits, runs, or its result has expired.
+    /// Nil if the task is waiting or running, or its result has expired.
     public var state: TaskState?
     /// When it ended; ISO 8601.
     public var dateDone: String?

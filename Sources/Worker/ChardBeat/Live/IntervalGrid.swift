@@ -4,8 +4,8 @@ import Foundation
 
 /// The times on which an interval entry ran from some moment on.
 ///
-/// An interval starts anew when its entry is first seen, enabled or changed. Each start adds a grid and leaves the earlier
-/// ones alone, so past times, and the task IDs that follow from them, stay the same.
+/// An interval restarts when its entry is first seen, enabled or changed. Each start adds a grid and keeps the earlier ones, so
+/// past times, and the task IDs that follow from them, stay the same.
 package struct IntervalGrid: Sendable, Hashable {
     /// It applies after this moment. An entry's first grid also applies before it.
     var since: Timestamp

@@ -1,10 +1,10 @@
 import CeleryProtocol
 import Foundation
 
-/// A periodic task that was set while beats run, as Redis keeps it: when it was made, or `-` where it stands in the place of one of
-/// queues.yaml, and its definition in YAML.
+/// A periodic task that was set at run time. Redis stores its creation time, or `-` if it overrides an entry of queues.yaml, and
+/// its definition in YAML.
 struct LiveEntry: Sendable, Hashable {
-    /// Nil: queues.yaml has one of that name.
+    /// Nil if it overrides an entry of queues.yaml.
     var since: Timestamp?
     var definition: String
 
@@ -30,10 +30,10 @@ struct LiveEntry: Sendable, Hashable {
 }
 
 extension BeatSettings {
-    /// The entries of the file, those that were set while beats run in their place, and further ones by name.
+    /// The file's entries with their runtime overrides, then the other runtime entries by name.
     ///
-    /// - Parameter complain: Told of what can't be read; the file's entry goes on then.
-    func entries(with live: [String: String], _ complain: (String) -> Void = { _ in }) -> [BeatEntry] {
+    /// - Parameter warn: Called for an invalid entry. The file's entry then applies.
+    func entries(with live: [String: String], _ warn: (String) -> Void = { _ in }) -> [BeatEntry] {
         var read: [String: BeatEntry] = [:]
         for (name, text) in live {
             do throws(ConfigurationError) {
@@ -42,7 +42,7 @@ extension BeatSettings {
                 (entry.isLive, entry.since) = (true, stored.since)
                 read[name] = entry
             } catch {
-                complain("skipping the periodic task \(name) because its stored definition is invalid: \(error)")
+                warn("skipping the periodic task \(name) because its stored definition is invalid: \(error)")
             }
         }
         let known = Set(entries.map(\.name))

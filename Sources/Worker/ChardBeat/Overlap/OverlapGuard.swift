@@ -19,7 +19,7 @@ struct OverlapGuard: Sendable {
             if let other = try await unfinished(text), other.id != run.id, other.id != replaced { return other }
             guard try await store.swapCurrentRun(of: entry.name, from: text, to: run.text) else { continue }
             if let old = text.flatMap(CurrentRun.init), old.id != run.id {
-                try await sender.celery.forgetHiddenPlace(of: old.id)
+                try await sender.celery.forgetWaitLocation(of: old.id)
             }
             return nil
         }

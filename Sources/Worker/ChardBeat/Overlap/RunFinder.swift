@@ -18,7 +18,7 @@ struct RunFinder: Sendable {
         if run.update(with: evidence, timeLimit: entry.options.hardTimeLimit?.secondsValue, now: now) {
             run.marker = try await sendMarker(behind: run, entry)
         }
-        if run.state == .ended { try await celery.forgetHiddenPlace(of: run.id) }
+        if run.state == .ended { try await celery.forgetWaitLocation(of: run.id) }
         return run
     }
 
@@ -26,7 +26,7 @@ struct RunFinder: Sendable {
         var found = RunEvidence()
         let status = try await celery.results?.meta(of: run.id)?.status
         if status?.isReady == true { return RunEvidence(hasEnded: true) }
-        let hidden = try await celery.hiddenPlace(of: run.id)
+        let hidden = try await celery.waitLocation(of: run.id)
         // A process that started before its entry was watched has no record.
         let isYoung = now - run.sent < CurrentRun.longestDoubt
         if hidden == .process || run.state == .process && isYoung {
@@ -49,7 +49,7 @@ struct RunFinder: Sendable {
             return state == "scheduled" ? RunEvidence(place: .delayed) : RunEvidence(place: .reserved, worker: worker)
         }
         if !found.cannotStart {
-            let place = try await celery.hiddenPlace(of: run.id)
+            let place = try await celery.waitLocation(of: run.id)
             if place == .delayQueue { return RunEvidence(place: .delayed) }
             if place == .process { return RunEvidence(place: .process) }
             if place == .holdingQueue, try await mayBeParked(run, entry) { return RunEvidence(place: .parked) }
@@ -80,7 +80,7 @@ struct RunFinder: Sendable {
                 lost.subtract(reply.arrayValue?.compactMap { $0["request"]?["id"]?.stringValue } ?? [])
             }
         }
-        for id in lost where try await celery.hiddenPlace(of: id) == .holdingQueue {
+        for id in lost where try await celery.waitLocation(of: id) == .holdingQueue {
             if try await mayBeParked(CurrentRun(id: id, queue: queue, sent: 0), entry) { lost.remove(id) }
         }
         return lost
@@ -124,7 +124,9 @@ struct RunFinder: Sendable {
         let own = lines.filter { line in
             line.task.map { $0 == entry.task } ?? !others.contains { $0.id == line.key }
         }
-        for queue in Set(own.map(\.room)) where try await celery.occupancy(of: queue)?.messages ?? 0 > 0 { return true }
+        for queue in Set(own.map(\.holdingQueue)) where try await celery.occupancy(of: queue)?.messages ?? 0 > 0 {
+            return true
+        }
         guard !own.isEmpty else { return false }
         return try await celery.occupancy(of: ParkedMessage.turns(of: run.queue))?.messages ?? 0 > 0
     }

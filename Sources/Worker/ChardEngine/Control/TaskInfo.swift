@@ -3,11 +3,11 @@ import ChardIO
 import OrderedCollections
 
 /// What `inspect` says of tasks (`celery/worker/request.py`, `Request.info`).
-package struct TaskInfo: WorkerPart {
-    package let site: WorkerSite
+package struct TaskInfo: WorkerComponent {
+    package let context: WorkerContext
 
-    package init(site: WorkerSite) {
-        self.site = site
+    package init(context: WorkerContext) {
+        self.context = context
     }
 
     /// Arguments of more bytes are kept as their short text where they would be kept for long.
@@ -34,7 +34,7 @@ package struct TaskInfo: WorkerPart {
     package func one(_ message: TaskMessage, run: TaskRun? = nil, safe: Bool = false) -> CeleryValue {
         let delivery = message.deliveryInfo
         let keys = configuration.encryption.keys
-        let arguments = safe || message.isOpaque || keys != nil ? nil : try? message.body.values(limits: site.limits)
+        let arguments = safe || message.isOpaque || keys != nil ? nil : try? message.body.values(limits: context.limits)
         let start = run.flatMap { startTime(of: $0) }
         return [
             "id": .string(message.id),

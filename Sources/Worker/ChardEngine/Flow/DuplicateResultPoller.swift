@@ -1,4 +1,4 @@
-/// Answers the followers of tasks that ended elsewhere, such as in a Celery worker, which knows nothing of followers.
+/// Copies results to the followers of tasks that ended elsewhere, such as in a Celery worker.
 ///
 /// The list of followed tasks is in the store, so any worker of the followers' queue can do this.
 struct DuplicateResultPoller {

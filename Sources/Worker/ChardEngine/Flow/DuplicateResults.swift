@@ -1,7 +1,7 @@
 import CeleryProtocol
 
-/// Gives the caller of a dropped duplicate the result of the task that ran.
-final class DuplicateResults: WorkerPart {
+/// Gives a dropped duplicate, called a follower, the result of the task that ran.
+final class DuplicateResults: WorkerComponent {
     /// The final state that followers get a copy of.
     enum FinalState: Sendable {
         case document(ResultDocument)
@@ -35,16 +35,16 @@ final class DuplicateResults: WorkerPart {
         }
     }
 
-    let site: WorkerSite
+    let context: WorkerContext
     private let flow: FlowState
     private let results: (any ResultStore)?
     private let python: (any PythonHost)?
 
-    init(_ site: WorkerSite, _ flow: FlowState, python: (any PythonHost)?) {
-        self.site = site
+    init(_ context: WorkerContext, _ flow: FlowState, python: (any PythonHost)?) {
+        self.context = context
         self.flow = flow
         self.python = python
-        results = site.celery.resultStore
+        results = context.celery.resultStore
     }
 
     // MARK: Dropping a duplicate

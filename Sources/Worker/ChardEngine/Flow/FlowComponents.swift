@@ -7,15 +7,15 @@ struct FlowComponents: Sendable {
     let followers: DuplicateResults
 
     init(_ resources: EngineResources) {
-        let site = resources.site
-        state = FlowState(site.celery)
-        keys = FlowKeys(site, python: resources.pythonHost)
-        slots = FlowSlots(site, state, resources.pool, resources.broker, site.celery.troubles)
+        let context = resources.context
+        state = FlowState(context.celery)
+        keys = FlowKeys(context, python: resources.pythonHost)
+        slots = FlowSlots(context, state, resources.pool, resources.broker, context.celery.troubles)
         parking = Parking(resources, state, slots)
-        followers = DuplicateResults(site, state, python: resources.pythonHost)
+        followers = DuplicateResults(context, state, python: resources.pythonHost)
     }
 
-    func gates(_ revocations: Revocations, _ broker: BrokerSide, _ clock: any EngineClock) -> [any Gate] {
+    func gates(_ revocations: Revocations, _ broker: ConsumerHandle, _ clock: any EngineClock) -> [any Gate] {
         [
             PauseGate(flow: state, keys: keys, clock: clock),
             DebounceGate(flow: state, keys: keys, followers: followers, revocations: revocations, clock: clock),

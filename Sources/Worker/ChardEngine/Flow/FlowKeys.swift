@@ -3,13 +3,13 @@ import Logging
 import Synchronization
 
 /// Computes the keys under which a task is limited, deduplicated or debounced.
-final class FlowKeys: WorkerPart {
-    let site: WorkerSite
+final class FlowKeys: WorkerComponent {
+    let context: WorkerContext
     private let python: (any PythonHost)?
     private let warned = Mutex<Set<String>>([])
 
-    init(_ site: WorkerSite, python: (any PythonHost)?) {
-        self.site = site
+    init(_ context: WorkerContext, python: (any PythonHost)?) {
+        self.context = context
         self.python = python
     }
 

@@ -3,27 +3,27 @@ import ChardIO
 import Logging
 import Synchronization
 
-/// What a worker knows of pauses, rules and lines.
+/// A worker's view of pauses, rules and lines.
 ///
-/// A worker whose tasks have no such rules, and to which nobody has said anything, pays one atomic read for it.
+/// Without rules or pauses, it costs a task one atomic read.
 final class FlowState: Sendable {
     private struct State {
-        var book = FlowBook()
+        var overrides = FlowOverrides()
         var texts: [String: String] = [:]
-        /// Queues that Redis has known, so that it can't have forgotten them without having forgotten all.
+        /// Queues that were registered in Redis. If one is missing later, Redis has lost its data.
         var known: Set<String> = []
-        /// Where to go on looking at a queue's lines.
+        /// The scan cursor of each queue's lines.
         var cursors: [String: Int] = [:]
         var drained: Set<FlowLine> = []
-        /// Lines that had no slot a moment ago, until when that is believed.
+        /// Lines that had no free slot, and until when that is assumed.
         var full: [FlowLine: MonotonicTime] = [:]
-        /// On their way to a waiting room, and whether somebody brings them there.
+        /// The messages to be parked, and whether a task is publishing them.
         var parking = ParkingOrder<Parking.Message>()
         var isParking = false
         /// Queues that are being opened.
         var opening: [String: Task<Void, any Error>] = [:]
 
-        /// Whether somebody is to bring them there, and nobody does yet.
+        /// Returns whether the caller must start publishing them.
         mutating func beginParking() -> Bool {
             guard !isParking, parking.hasNext else { return false }
             isParking = true
@@ -31,52 +31,53 @@ final class FlowState: Sendable {
         }
     }
 
-    /// Nil without Redis: nobody could agree upon anything.
+    /// Nil without Redis.
     let store: (any HoldStore)?
-    let rooms: WaitingRooms
+    let holdingQueues: BrokerHoldingQueues
     private let clock: any EngineClock
     private let logger: Logger
-    /// This process, and no other that ever was.
+    /// A unique ID of this process.
     let worker = TaskID.make()
     private let state = Mutex(State())
-    /// Whether anything was said while workers run.
-    private let hasBook = Atomic<Bool>(false)
+    /// Whether any pause or runtime rule is set.
+    private let hasOverrides = Atomic<Bool>(false)
 
     init(_ celery: Celery) {
         store = celery.holdStore
-        rooms = WaitingRooms(celery)
+        holdingQueues = BrokerHoldingQueues(celery)
         (clock, logger) = (celery.clock, celery.logger)
     }
 
-    func concerns(_ known: KnownTask) -> Bool { known.rules.flow != nil || hasBook.load(ordering: .relaxed) }
+    func concerns(_ known: KnownTask) -> Bool { known.rules.flow != nil || hasOverrides.load(ordering: .relaxed) }
 
     /// Nil if flow control does not apply to the message.
     @inline(__always)
     func holds(of delivery: Delivery, _ message: TaskMessage, _ known: KnownTask?) -> Holds? {
         if let known, !concerns(known), !delivery.lane.takesTurns.load(ordering: .relaxed) { return nil }
         guard store != nil, delivery.lane.queue.broadcast == nil else { return nil }
-        let book = book
-        let rules = book.rules(of: message.task, known?.rules.flow)
-        return rules.isEmpty && book.pauses.isEmpty && !delivery.isTurn ? nil : Holds(delivery, message, rules: rules)
+        let overrides = overrides
+        let rules = overrides.rules(of: message.task, known?.rules.flow)
+        return rules.isEmpty && overrides.pauses.isEmpty && !delivery.isTurn
+            ? nil : Holds(delivery, message, rules: rules)
     }
 
-    var book: FlowBook { state.withLock(\.book) }
+    var overrides: FlowOverrides { state.withLock(\.overrides) }
 
-    /// Reads what was said; true when that has changed.
+    /// Reloads the pauses and runtime rules. Returns whether they have changed.
     func refresh() async throws -> Bool {
         guard let texts = try await store?.entries(), texts != state.withLock(\.texts) else { return false }
-        let book = FlowBook(texts)
-        state.withLock { ($0.texts, $0.book) = (texts, book) }
-        hasBook.store(!book.isEmpty, ordering: .relaxed)
+        let overrides = FlowOverrides(texts)
+        state.withLock { ($0.texts, $0.overrides) = (texts, overrides) }
+        hasOverrides.store(!overrides.isEmpty, ordering: .relaxed)
         return true
     }
 
-    /// Queues that Redis has known. Read it before asking Redis: an answer may be older than what was learnt meanwhile.
+    /// The registered queues. Read it before a request to Redis, whose reply may predate a registration.
     var known: Set<String> { state.withLock { $0.known } }
 
     func learn(_ queue: String) { state.withLock { _ = $0.known.insert(queue) } }
 
-    /// How long a line without a slot is not asked for again: whoever waits in it is called when one becomes free.
+    /// How long a full line is not checked again. Its parked tasks are resumed when a slot becomes free.
     private static let fullness = Duration.milliseconds(50)
 
     func isFull(_ line: FlowLine) -> Bool {
@@ -95,10 +96,10 @@ final class FlowState: Sendable {
         }
     }
 
-    /// Keeps a message's place on the way to the waiting rooms, until it is known whether it has to go there.
+    /// Reserves a message's place in the parking order, until it is known whether it will be parked.
     func reservePlace() -> Int { state.withLock { $0.parking.reserve() } }
 
-    /// Returns whether the caller has to bring those there who waited for that, and whatever comes meanwhile.
+    /// Returns whether the caller must start publishing the messages that waited for this one.
     func releasePlace(_ ticket: Int) -> Bool {
         state.withLock { state in
             state.parking.release(ticket)
@@ -106,7 +107,7 @@ final class FlowState: Sendable {
         }
     }
 
-    /// Returns whether the caller has to bring it there, and whatever comes meanwhile.
+    /// Returns whether the caller must start publishing.
     func park(_ parking: Parking.Message) -> Bool {
         state.withLock { state in
             state.parking.add(parking, at: parking.delivery.ticket)
@@ -114,7 +115,7 @@ final class FlowState: Sendable {
         }
     }
 
-    /// The next of them; none: nobody has to go on.
+    /// The next messages to publish. If there are none, the caller stops.
     func takeParking(_ count: Int) -> [Parking.Message] {
         state.withLock { state in
             let next = state.parking.take(count)
@@ -129,17 +130,17 @@ final class FlowState: Sendable {
     func open(_ queue: String, known: Set<String>) async throws {
         let wasKnown = known.contains(queue)
         try await opening(queue, wasKnown: wasKnown) { [self] in
-            let found = try await rooms.survey(queue)
+            let found = try await holdingQueues.survey(queue)
             if !found.filled.isEmpty {
                 logger.warning("Redis lost its record of the parked tasks of queue \(queue); requeuing them")
             }
-            try await store?.open(queue, rooms: found.count, filled: found.filled, hasForgotten: wasKnown)
+            try await store?.open(queue, holdingQueues: found.count, filled: found.filled, hasLostData: wasKnown)
         }
     }
 
-    /// Does it once for all who ask for it meanwhile.
+    /// Concurrent callers share one run of `work`.
     ///
-    /// - Parameter wasKnown: Before Redis was asked. If it is known only since then, there is nothing to do.
+    /// - Parameter wasKnown: From before the request to Redis. A queue that was registered since then needs no work.
     func opening(_ queue: String, wasKnown: Bool, _ work: @escaping @Sendable () async throws -> Void) async throws {
         let task = state.withLock { state -> Task<Void, any Error>? in
             if let task = state.opening[queue] { return task }
@@ -158,7 +159,7 @@ final class FlowState: Sendable {
     func cursor(_ queue: String) -> Int { state.withLock { $0.cursors[queue] ?? 0 } }
     func setCursor(_ cursor: Int, _ queue: String) { state.withLock { $0.cursors[queue] = cursor } }
 
-    /// Whether nobody here is emptying the line yet.
+    /// False if this worker is already requeuing the line.
     func beginDraining(_ line: FlowLine) -> Bool { state.withLock { $0.drained.insert(line).inserted } }
     func endDraining(_ line: FlowLine) { state.withLock { _ = $0.drained.remove(line) } }
 }

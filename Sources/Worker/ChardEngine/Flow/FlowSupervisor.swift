@@ -3,9 +3,8 @@ import ChardIO
 import Logging
 import Synchronization
 
-/// What a worker does for the flow of tasks beside running them: it learns what is paused, keeps its slots, and looks whether somebody
-/// waits whom nobody has called.
-package final class FlowKeeper: EngineComponent {
+/// The background work of flow control: refreshes pauses, renews holds, and finds parked tasks that could start.
+package final class FlowSupervisor: EngineComponent {
     package let resources: EngineResources
     private let parts: FlowComponents
     private let runs: Runs
@@ -18,13 +17,13 @@ package final class FlowKeeper: EngineComponent {
 
     package func keepOrderIfNeeded() { parts.parking.keepOrderIfNeeded() }
 
-    package func close() { state.rooms.close() }
+    package func close() { state.holdingQueues.close() }
 
-    /// After which another worker sends back who waits, if this one dies while it does.
+    /// After this time, another worker takes over requeuing a line's messages.
     private static let drainingTime = Duration.seconds(30)
 
-    /// Reads what is paused before anything is consumed. A Redis that does not answer is heard later.
-    package func begin() async {
+    /// Loads the pauses before anything is consumed. If Redis does not respond, `run` loads them later.
+    package func start() async {
         guard state.store != nil else { return warnOfMissingFlow() }
         keepOrderIfNeeded()
         _ = try? await withTimeout(.seconds(2), "loading pauses", clock: clock) {
@@ -32,11 +31,11 @@ package final class FlowKeeper: EngineComponent {
         }
     }
 
-    /// Until it is cancelled.
-    package func keep() async {
+    /// Runs until it is cancelled.
+    package func run() async {
         guard let store = state.store else { return }
         let stopsWork: @Sendable (any Error) -> Bool = { [self] in
-            ErrorKind($0).isMending && pool.lanes.all.contains(where: isControlled)
+            ErrorKind($0).needsOperator && pool.lanes.all.contains(where: isControlled)
         }
         let lines = BackgroundLoop(
             "checking pauses and parked tasks",
@@ -71,7 +70,7 @@ package final class FlowKeeper: EngineComponent {
         await BackgroundLoop.run([lines, holds, duplicates])
     }
 
-    private func isControlled(_ lane: Lane) -> Bool { lane.hasFlowRules || !state.book.isEmpty }
+    private func isControlled(_ lane: Lane) -> Bool { lane.hasFlowRules || !state.overrides.isEmpty }
 
     private func warnOfMissingFlow() {
         let names = Set(pool.lanes.all.flatMap { $0.tasks.values.filter { $0.rules.flow != nil }.map(\.task.name) })
@@ -89,16 +88,16 @@ package final class FlowKeeper: EngineComponent {
 
     package func followPauses() async throws {
         let hasChanged = try await state.refresh()
-        let (book, now) = (state.book, clock.wallTime)
+        let (overrides, now) = (state.overrides, clock.wallTime)
         if hasChanged {
             keepOrderIfNeeded()
-            logger.notice("\(book.summary)")
+            logger.notice("\(overrides.summary)")
         }
         for lane in pool.lanes.all {
-            let isPaused = book.isPaused(queue: lane.queue.title, at: now)
+            let isPaused = overrides.isPaused(queue: lane.queue.title, at: now)
             guard lane.isPaused.exchange(isPaused, ordering: .relaxed) != isPaused else { continue }
             logger.notice("queue \(lane.queue.title) is \(isPaused ? "paused" : "resumed")")
-            // Whoever pauses a queue also takes it from the workers that consume it, for not all are Chard's.
+            // A pause also cancels the queue's consumers, because some workers may be Celery's.
             if !isPaused, lane.wasCancelledByPause.exchange(false, ordering: .relaxed) {
                 pool.consume(lane.queue)
             } else {
@@ -170,7 +169,7 @@ package final class FlowKeeper: EngineComponent {
                     try await parts.followers.close(
                         run.id,
                         with: ending,
-                        state.book.rules(of: run.task, known?.rules.flow)
+                        state.overrides.rules(of: run.task, known?.rules.flow)
                     )
                 }
                 try await store.unwatch(text, in: lane.queue.name)
@@ -184,7 +183,7 @@ package final class FlowKeeper: EngineComponent {
     private func checkLines(_ store: any HoldStore) async throws {
         let lanes = pool.consumed.filter { $0.queue.broadcast == nil }
         let known = state.known
-        for (lane, made) in zip(lanes, try await store.madeRooms(of: lanes.map(\.queue.name))) {
+        for (lane, made) in zip(lanes, try await store.holdingQueueCounts(of: lanes.map(\.queue.name))) {
             guard let made else {
                 try await state.open(lane.queue.name, known: known)
                 continue
@@ -195,50 +194,50 @@ package final class FlowKeeper: EngineComponent {
             var cursor = state.cursor(lane.queue.name)
             let lines = try await store.lines(of: lane.queue.name, from: &cursor, count: 200)
             state.setCursor(cursor, lane.queue.name)
-            for (line, room) in lines { await check(line, room, lane, store) }
+            for (line, holdingQueue) in lines { await check(line, holdingQueue, lane, store) }
         }
     }
 
-    private func check(_ line: FlowLine, _ room: Int, _ lane: Lane, _ store: any HoldStore) async {
+    private func check(_ line: FlowLine, _ holdingQueue: Int, _ lane: Lane, _ store: any HoldStore) async {
         switch line {
         case .limit:
             guard let limit = parts.slots.limit(of: line, in: lane.queue.name), !lane.isPartition else {
-                return drain(line, room, lane, store)
+                return drain(line, holdingQueue, lane, store)
             }
             // A reserved slot would be blocked until the queue is resumed.
             guard !lane.isPaused.load(ordering: .relaxed) else { return }
             // More than one when a worker has died, or the limit was raised.
             for _ in 0..<min(limit, 20) {
-                guard await parts.slots.callNext(Holds.Slot(token: "", line: line), lane.queue) else {
+                guard await parts.slots.resumeNext(Holds.Slot(token: "", line: line), lane.queue) else {
                     return
                 }
             }
         case .pause(let id):
-            if !state.book.holds(pause: id, at: clock.wallTime) { drain(line, room, lane, store) }
-        case .stray: drain(line, room, lane, store)
+            if !state.overrides.holds(pause: id, at: clock.wallTime) { drain(line, holdingQueue, lane, store) }
+        case .stray: drain(line, holdingQueue, lane, store)
         }
     }
 
-    /// Sends a whole line back to its queue. One worker does it, so that its order is kept.
-    private func drain(_ line: FlowLine, _ room: Int, _ lane: Lane, _ store: any HoldStore) {
+    /// Requeues all messages of a line. Only one worker does it, to keep their order.
+    private func drain(_ line: FlowLine, _ holdingQueue: Int, _ lane: Lane, _ store: any HoldStore) {
         guard state.beginDraining(line) else { return }
         clock.spawn { [self] in
             defer { state.endDraining(line) }
             let (token, queue) = (nodename, lane.queue.name)
-            // Not a slot of the line: whoever still runs with one would hold up all that wait.
+            // A lock, not a slot: a running task that has a slot would block all parked ones.
             let claim = "back\t\(queue)\t\(line.text)"
             do {
                 var (count, wasEmpty) = (0, false)
                 while try await store.lock(claim, for: token, Self.drainingTime) {
-                    let moved = try await state.rooms.empty(room, of: queue)
+                    let moved = try await state.holdingQueues.empty(holdingQueue, of: queue)
                     count += moved
                     guard moved == 0 else {
-                        if wasEmpty { try await store.parked(in: room, line, of: queue) }
+                        if wasEmpty { try await store.parked(in: holdingQueue, line, of: queue) }
                         wasEmpty = false
                         continue
                     }
-                    // Somebody may have come in before the room was closed. One that isn't closed is looked at again soon.
-                    guard !wasEmpty, try await store.left(room, line, of: queue, token: token) else { break }
+                    // A message may have arrived before the holding queue was closed. An open one is checked again soon.
+                    guard !wasEmpty, try await store.left(holdingQueue, line, of: queue, token: token) else { break }
                     wasEmpty = true
                 }
                 try await store.unlock(claim, of: token)

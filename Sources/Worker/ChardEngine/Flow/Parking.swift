@@ -4,18 +4,18 @@ import Logging
 import OrderedCollections
 import Synchronization
 
-/// Letting messages wait in the broker until their line moves. They go there in batches, in the order in which they came.
+/// Parks messages in holding queues, in batches and in the order of their arrival.
 final class Parking: EngineComponent {
-    /// One on its way to a waiting room.
+    /// A message that is to be parked.
     struct Message: Sendable {
         var delivery: Delivery
         var line: FlowLine
-        /// Of the line's slots; 0: nobody begins.
+        /// The line's concurrency limit; 0 for a pause.
         var limit: Int
         var headers: CeleryMap
     }
 
-    /// Of what goes in one step, the lines of one queue.
+    /// The messages of a batch that share a queue and a line.
     private struct Group: Hashable {
         var lane: Int
         var line: FlowLine
@@ -37,7 +37,7 @@ final class Parking: EngineComponent {
         var headers = run.waitingHeaders(clock)
         headers[ParkedMessage.lineHeader] = .string(line.text)
         headers[ParkedMessage.turnHeader] = .null
-        // Nobody else would tell monitors of it before it begins.
+        // Monitors would otherwise not see it until it starts.
         if events.isEnabled, message.retries == 0, !message.isTold {
             events.received(message, from: delivery.lane.queue.name)
             headers[TaskMessage.toldHeader] = true
@@ -51,10 +51,10 @@ final class Parking: EngineComponent {
         if let ticket = delivery.ticket, flow.releasePlace(ticket) { startParking() }
     }
 
-    /// From now on, if any message may have to wait: other workers are not to pay for that.
+    /// Starts tracking the order of arrival if any message may be parked. Other workers avoid that cost.
     func keepOrderIfNeeded() {
         let hasLimit = pool.lanes.all.contains { $0.tasks.values.contains { $0.rules.flow?.concurrency != nil } }
-        guard hasLimit || !flow.book.isEmpty else { return }
+        guard hasLimit || !flow.overrides.isEmpty else { return }
         // A partition's message may wait at a gate for long, and is alone in its lane.
         pool.runners.issueTickets { [flow, lanes = pool.lanes] in lanes[$0].isPartition ? nil : flow.reservePlace() }
     }
@@ -82,38 +82,40 @@ final class Parking: EngineComponent {
             } catch {
                 troubles.note("parking \(left.count.counted("task"))", error)
             }
-            // What came over a connection that is gone, the broker delivers again.
+            // The broker redelivers the messages of a closed connection.
             left.removeAll { !$0.delivery.isCurrent }
             guard !left.isEmpty else { return }
             await delays.sleep(clock)
         }
     }
 
-    /// - Returns: Those that are not there.
+    /// - Returns: The messages that the broker did not accept.
     private func put(_ all: [Message], _ store: any HoldStore) async throws -> [Message] {
-        var rooms: [Group: Int] = [:]
+        var holdingQueues: [Group: Int] = [:]
         for one in all {
             let group = Group(lane: one.delivery.lane.index, line: one.line)
-            if rooms[group] == nil {
-                rooms[group] = try await store.room(of: one.line, in: one.delivery.lane.queue.name)
+            if holdingQueues[group] == nil {
+                holdingQueues[group] = try await store.holdingQueue(of: one.line, in: one.delivery.lane.queue.name)
             }
         }
-        func room(_ one: Message) -> Int { rooms[Group(lane: one.delivery.lane.index, line: one.line)] ?? 0 }
+        func holdingQueue(_ one: Message) -> Int {
+            holdingQueues[Group(lane: one.delivery.lane.index, line: one.line)] ?? 0
+        }
         let copies = try all.map { one in
-            var copy = BrokerMessage(try one.delivery.copy(at: site, adding: one.headers, mayExpire: false))
-            copy.routingKey = ParkedMessage.room(room(one), of: one.delivery.lane.queue.name)
+            var copy = BrokerMessage(try one.delivery.copy(at: context, adding: one.headers, mayExpire: false))
+            copy.routingKey = ParkedMessage.holdingQueue(holdingQueue(one), of: one.delivery.lane.queue.name)
             return (copy, one.delivery.lane.queue)
         }
-        let failures = try await flow.rooms.put(copies)
+        let failures = try await flow.holdingQueues.put(copies)
         let refused = Set(failures.map(\.index))
         if let failure = failures.first { troubles.note("parking tasks", failure.error) }
         let there = all.enumerated().filter { !refused.contains($0.offset) }.map(\.element)
         var limits: OrderedDictionary<Group, Message> = [:]
         for one in there { limits[Group(lane: one.delivery.lane.index, line: one.line)] = one }
-        for one in limits.values { await record(one, in: room(one), store) }
+        for one in limits.values { await record(one, in: holdingQueue(one), store) }
         for one in there { outbox.append(one.delivery, .acknowledge) }
         outbox.flush()
-        // A slot may have become free while they went there.
+        // A slot may have become free meanwhile.
         for one in limits.values where one.limit > 0 {
             takeTurns(one.delivery.lane)
             slots.leave(Holds.Slot(token: "", line: one.line), one.delivery.lane.queue)
@@ -122,11 +124,11 @@ final class Parking: EngineComponent {
     }
 
     /// Repeats only this step, because publishing the copies again would run their tasks twice.
-    private func record(_ one: Message, in room: Int, _ store: any HoldStore) async {
+    private func record(_ one: Message, in holdingQueue: Int, _ store: any HoldStore) async {
         var delays = Backoff(from: .milliseconds(100), to: .seconds(5))
         repeat {
             do {
-                return try await store.parked(in: room, one.line, of: one.delivery.lane.queue.name)
+                return try await store.parked(in: holdingQueue, one.line, of: one.delivery.lane.queue.name)
             } catch {
                 troubles.note("recording parked tasks", error)
             }
@@ -134,7 +136,7 @@ final class Parking: EngineComponent {
         } while one.delivery.isCurrent
     }
 
-    /// Consumes the queue of those whose turn it is, beside the lane's own.
+    /// Also consumes the lane's turn queue.
     func takeTurns(_ lane: Lane) {
         guard !lane.takesTurns.exchange(true, ordering: .relaxed) else { return }
         broker.submit(.adjust(lane))

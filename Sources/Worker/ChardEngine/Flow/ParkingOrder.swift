@@ -1,11 +1,11 @@
 import DequeModule
 
-/// Messages on their way to a waiting room, in the order in which they came.
+/// Keeps the messages that are to be parked in the order of their arrival.
 ///
-/// The first of a burst ask Redis for a slot while later ones know already that there is none, and a thread may stand still while
-/// another goes on. So each has a ticket from the moment when a runner takes it, and nobody goes before an undecided one.
+/// Gates finish out of order: early messages ask Redis for a slot, while later ones already know that there is none. So each
+/// message gets a ticket when a runner takes it, and none is parked before an earlier, undecided one.
 struct ParkingOrder<Message> {
-    /// Of those for whom it is open whether they will wait, from the oldest.
+    /// The tickets of the messages that may still be parked, oldest first.
     private var undecided: Deque<Int> = []
     private var waiting: Deque<(ticket: Int, message: Message)> = []
     private var issued = 0
@@ -16,7 +16,7 @@ struct ParkingOrder<Message> {
         return first.ticket < undecided.first ?? .max
     }
 
-    /// Keeps a place: nobody who comes later is taken until it is given up.
+    /// Issues a ticket. Later messages wait until it is released.
     mutating func reserve() -> Int {
         issued += 1
         undecided.append(issued)
@@ -27,7 +27,7 @@ struct ParkingOrder<Message> {
         if let index = undecided.firstIndex(of: ticket) { undecided.remove(at: index) }
     }
 
-    /// - Parameter ticket: Of the place that was kept for it; nil: it is the last.
+    /// - Parameter ticket: Nil adds the message at the end.
     mutating func add(_ message: Message, at ticket: Int?) {
         if ticket == nil { issued += 1 }
         let ticket = ticket ?? issued
@@ -35,7 +35,7 @@ struct ParkingOrder<Message> {
         waiting.insert((ticket, message), at: before.map { $0 + 1 } ?? 0)
     }
 
-    /// The first ones, so many at most, before whom nobody can come any more.
+    /// Up to `count` messages that no undecided one precedes.
     mutating func take(_ count: Int) -> [Message] {
         var next: [Message] = []
         while next.count < count, hasNext { next.append(waiting.removeFirst().message) }

@@ -5,7 +5,7 @@ import Synchronization
 struct ConcurrencyGate: Gate {
     let flow: FlowState
     let keys: FlowKeys
-    let broker: BrokerSide
+    let broker: ConsumerHandle
     let clock: any EngineClock
 
     func applies(to run: TaskRun) -> Bool { run.holds?.rules.concurrency != nil }

@@ -17,7 +17,7 @@ final class Gates: Sendable {
         _ held: HeldTasks,
         _ leases: TaskLeases
     ) {
-        let (broker, clock, replay) = (services.broker, services.clock, ReplayGate(services.site))
+        let (broker, clock, replay) = (services.broker, services.clock, ReplayGate(services.context))
         attempt = AttemptGate(results: services.celery.results, logger: services.logger)
         admission = AdmissionGate(revocations: revocations, clock: clock)
         rate = RateGate(limits: rateLimits, broker: broker, held: held, clock: clock)

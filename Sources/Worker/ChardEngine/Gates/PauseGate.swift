@@ -6,12 +6,14 @@ struct PauseGate: Gate {
     let keys: FlowKeys
     let clock: any EngineClock
 
-    func applies(to run: TaskRun) -> Bool { run.holds != nil && !flow.book.pauses.isEmpty }
+    func applies(to run: TaskRun) -> Bool { run.holds != nil && !flow.overrides.pauses.isEmpty }
 
     func check(_ run: TaskRun) async throws -> Verdict {
-        let book = flow.book
-        let arguments = book.pauses.allSatisfy(\.arguments.isEmpty) ? .none : try await keys.arguments(of: run)
-        let pause = book.pause(of: run.message.task, in: run.delivery.lane.queue.name, at: clock.wallTime) { arguments }
+        let overrides = flow.overrides
+        let arguments = overrides.pauses.allSatisfy(\.arguments.isEmpty) ? .none : try await keys.arguments(of: run)
+        let pause = overrides.pause(of: run.message.task, in: run.delivery.lane.queue.name, at: clock.wallTime) {
+            arguments
+        }
         return pause.map { .wait(.parked(.pause($0.id), limit: 0)) } ?? .pass
     }
 }

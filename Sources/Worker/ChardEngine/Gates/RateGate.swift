@@ -3,15 +3,15 @@ import ChardIO
 import OrderedCollections
 import Synchronization
 
-/// Putting off what may not start yet because its rate is limited.
+/// Delays a task that is over its rate limit.
 struct RateGate: Gate {
     let limits: RateLimits
-    let broker: BrokerSide
-    /// What waits here, for `inspect`.
+    let broker: ConsumerHandle
+    /// The delayed tasks, for `inspect`.
     let held: HeldTasks
     let clock: any EngineClock
 
-    /// What is this close is now: nobody measures a rate in fractions of a millisecond.
+    /// A start that is due within this many nanoseconds is not delayed.
     private static let close: Int64 = 300_000
 
     func applies(to run: TaskRun) -> Bool { limits.limit(of: run.known) != nil }

@@ -4,21 +4,21 @@ import ChardRedis
 import Logging
 import Synchronization
 
-/// What happens to a message that was delivered before: its task may have run, wholly or in part.
+/// Checks a redelivered message, whose task may have run wholly or in part.
 struct RedeliveryGate: EngineComponent, Gate {
     let runs: Runs
     let revocations: Revocations
     let workflow: Workflow
     var resources: EngineResources { runs.resources }
-    private var starts: StartCounter { StartCounter(site: site) }
+    private var starts: StartCounter { StartCounter(context: context) }
 
     /// A lease counts starts itself. Broadcast tasks run under the same id on every worker.
     func applies(to run: TaskRun) -> Bool {
         run.isRepeat && run.delivery.hold == nil && run.delivery.lane.queue.broadcast == nil
     }
 
-    /// Starts are counted in Redis per message, and only those of redelivered messages, when they start and
-    /// not when they arrive: messages that merely waited at a worker that died are innocent.
+    /// Counts the starts of redelivered messages, not their arrivals: a message that was only prefetched by a worker that died has
+    /// not caused the crash.
     func check(_ run: TaskRun) async -> Verdict {
         let isOrphan = await waitForTwin(of: run)
         guard let count = await countStart(run, isOrphan: isOrphan) else { return .abandon }
@@ -39,7 +39,7 @@ struct RedeliveryGate: EngineComponent, Gate {
         }
     }
 
-    /// The same message may still be running here, when the connection was lost under it: its end decides.
+    /// Waits for an earlier delivery of the message that is still running here after a lost connection.
     ///
     /// - Returns: Whether it has ended here, and could not be acknowledged.
     private func waitForTwin(of run: TaskRun) async -> Bool {
@@ -53,8 +53,7 @@ struct RedeliveryGate: EngineComponent, Gate {
             }
         }
         let isOrphan = runs.running.takeOrphan(run)
-        // Its result may not be stored yet; what is stored by this worker goes over one connection, in order, but the
-        // count below goes over another.
+        // Its result may not be stored yet, and the count uses another connection than the results.
         if hasWaited || isOrphan { await outboxSettled() }
         return isOrphan
     }
@@ -98,8 +97,8 @@ struct RedeliveryGate: EngineComponent, Gate {
             do {
                 return try await countStart(run, in: results, isOrphan: isOrphan)
             } catch {
-                // Redis will not count for this user, whose other tasks run: the broker does.
-                if ErrorKind(error).isMending, !isWriteRefused(error) {
+                // This user may run tasks but not count in Redis, so the broker counts.
+                if ErrorKind(error).needsOperator, !isWriteRefused(error) {
                     troubles.note("counting task starts", error, isBypassed: true)
                     return await starts.countAtBroker(run)
                 }
@@ -116,7 +115,7 @@ struct RedeliveryGate: EngineComponent, Gate {
         return code != "NOPERM"
     }
 
-    /// Returns when everything that has left the runners so far is stored, or after a second.
+    /// Returns when everything in the outbox is stored, or after a second.
     private func outboxSettled() async {
         outbox.flush()
         for _ in 0..<1000 {

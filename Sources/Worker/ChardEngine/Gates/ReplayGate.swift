@@ -15,9 +15,9 @@ struct ReplayGate: Gate {
     private let logger: Logger
     private let worker = TaskID.make()
 
-    init?(_ site: WorkerSite) {
-        guard site.configuration.signing?.mode == .strict, let results = site.celery.results else { return nil }
-        (self.results, clock, logger) = (results, site.clock, site.logger)
+    init?(_ context: WorkerContext) {
+        guard context.configuration.signing?.mode == .strict, let results = context.celery.results else { return nil }
+        (self.results, clock, logger) = (results, context.clock, context.logger)
     }
 
     func applies(to run: TaskRun) -> Bool { true }

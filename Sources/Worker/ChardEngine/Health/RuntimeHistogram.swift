@@ -1,6 +1,6 @@
 import Synchronization
 
-/// How long the runs of one task took; written by every runner, without a lock.
+/// The durations of one task's runs. Runners write it without a lock.
 package final class RuntimeHistogram: Sendable {
     /// Seconds; the last bucket takes the rest. Celery's tasks take from milliseconds to hours.
     static let bounds = [0.005, 0.025, 0.1, 0.5, 1, 5, 10, 60, 300, 1800, Double.infinity]
@@ -17,7 +17,7 @@ package final class RuntimeHistogram: Sendable {
         nanoseconds.add(elapsed, ordering: .relaxed)
     }
 
-    /// As Prometheus wants them; nil before the first run.
+    /// Cumulative, as in Prometheus; nil before the first run.
     package func distribution(of task: String) -> HealthMetric.Distribution? {
         var sum = 0
         let counts = Self.bounds.indices.map { index in

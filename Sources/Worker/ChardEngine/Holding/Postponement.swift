@@ -4,17 +4,17 @@ import Logging
 import OrderedCollections
 import Synchronization
 
-/// Lets messages wait for their time: for a moment here, for longer in the broker.
+/// Delays messages: briefly in memory, and longer in the broker.
 package final class Postponement: EngineComponent {
     package let resources: EngineResources
-    /// What waits, for `inspect`.
+    /// The delayed tasks, for `inspect`.
     package let held = HeldTasks()
     /// How many messages are held until their time comes.
     package let heldCount = Atomic<Int>(0)
 
     init(_ resources: EngineResources) { self.resources = resources }
 
-    /// Puts a message off until its time: for a moment here, for longer in the broker.
+    /// Delays a message until its ETA.
     func postpone(_ delivery: Delivery, _ message: TaskMessage, until eta: Timestamp) async {
         let wait = Duration.microseconds(eta.microsecondsSince1970 - clock.wallTime)
         let number = held.hold(message, eta: eta)
@@ -23,17 +23,17 @@ package final class Postponement: EngineComponent {
             hold(delivery, for: wait) { [held] in held.remove(number) }
             return
         }
-        // The queues for that are nobody's to look into, so monitors must hear of it now; of a retry they know.
+        // Monitors cannot see into delay queues, so they get the event now. They already know about a retry.
         var headers: CeleryMap = [:]
         if events.isEnabled, message.retries == 0, !message.isTold {
             events.received(message, from: delivery.lane.queue.name)
             headers[TaskMessage.toldHeader] = true
         }
-        let isMoved = await putOff(delivery, message, adding: headers, for: wait, isFine: isSoon)
+        let isMoved = await delayInBroker(delivery, message, adding: headers, for: wait, isFine: isSoon)
         held.remove(number)
         if isMoved {
             let hop = isSoon ? wait : celery.broker.wait(for: wait)
-            held.putOff(message.id, eta: eta, info: TaskInfo(site: site).kept(message), for: hop)
+            held.putOff(message.id, eta: eta, info: TaskInfo(context: context).kept(message), for: hop)
         }
     }
 
@@ -43,14 +43,14 @@ package final class Postponement: EngineComponent {
         return prefetch == 0 || heldCount.load(ordering: .relaxed) < prefetch / 2
     }
 
-    /// Lets a message wait in the broker. It needs no slot while it is on its way there.
+    /// Moves a message to a delay queue. It needs no slot meanwhile.
     ///
     /// - Parameters:
     ///   - headers: More headers for it.
-    ///   - isFine: Whether it does so even for fractions of a second.
-    /// - Returns: Whether it is there now; if not, it went back to its queue.
+    ///   - isFine: Whether delays of less than a second count.
+    /// - Returns: False if it went back to its queue meanwhile.
     @discardableResult
-    func putOff(
+    func delayInBroker(
         _ delivery: Delivery,
         _ message: TaskMessage,
         adding headers: CeleryMap = [:],
@@ -59,10 +59,10 @@ package final class Postponement: EngineComponent {
     ) async -> Bool {
         await celery.note(message, in: .delayQueue, for: wait)
         let isRefused = Atomic<Bool>(false)
-        let isMoved = await repeater.untilDone(delivery, false, "delaying \(message.label)", hasSlot: false) {
-            // A worker's own queue is gone soon after it: what waits for its time waits here.
+        let isMoved = await retrier.untilDone(delivery, false, "delaying \(message.label)", hasSlot: false) {
+            // A worker's own queue expires soon after the worker, so its delayed messages stay in memory.
             guard delivery.lane.queue.broadcast == nil else { return isRefused.store(true, ordering: .relaxed) }
-            let copy = try delivery.copy(at: self.site, adding: headers)
+            let copy = try delivery.copy(at: self.context, adding: headers)
             let isThere = try await self.mayWaitThere {
                 try await self.celery.publish(copy, delay: wait, isFine: isFine)
             }
@@ -77,19 +77,19 @@ package final class Postponement: EngineComponent {
         return true
     }
 
-    /// False when the broker's user may not use the queues for tasks that wait.
+    /// False if the broker's user has no permission for the delay queues.
     private func mayWaitThere(_ publish: () async throws -> Void) async throws -> Bool {
         do {
             try await publish()
             return true
         } catch {
             guard let refusal = error as? BrokerError, refusal.kind == .denied else { throw error }
-            repeater.troubles.note("delaying tasks", refusal, isBypassed: true)
+            retrier.troubles.note("delaying tasks", refusal, isBypassed: true)
             return false
         }
     }
 
-    /// Keeps a message here until its time, as Celery does, where the broker's user may not use queues for that.
+    /// Keeps a message in memory until its ETA, as Celery does, if the delay queues are not permitted.
     private func keep(_ delivery: Delivery, for wait: Duration) {
         pool.keeps(1, delivery.lane)
         hold(delivery, for: wait) { [pool] in pool.keeps(-1, delivery.lane) }
@@ -97,7 +97,7 @@ package final class Postponement: EngineComponent {
 
     /// - Parameters:
     ///   - reservation: When the task may start, where its rate is limited.
-    ///   - keepsPlace: Whether it has kept its slot, and goes on before the others.
+    ///   - keepsPlace: Whether it has kept its slot, and runs before the others.
     ///   - ended: Called when the wait is over.
     func hold(
         _ delivery: Delivery,
@@ -130,10 +130,10 @@ package final class Postponement: EngineComponent {
 
     // MARK: Retries
 
-    /// Sends the next try of a run. False when its message went back to the broker before that was done.
+    /// Publishes the next attempt. Returns false if the message went back to the broker meanwhile.
     func sendRetry(of run: TaskRun, after delay: Duration, isOnlyCopy: Bool) async -> Bool {
         await celery.note(run.message, in: .delayQueue, for: delay)
-        return await repeater.untilDone(run.delivery, isOnlyCopy, "sending the retry of \(run.message.label)") {
+        return await retrier.untilDone(run.delivery, isOnlyCopy, "sending the retry of \(run.message.label)") {
             try await self.publishRetry(of: run, after: delay)
         }
     }
@@ -152,7 +152,7 @@ package final class Postponement: EngineComponent {
         try await SendSpans.during { spans in
             spans?.begin(&retry, routingKey: queue)
             let message = try celery.publication(of: retry, routingKey: queue, now: now)
-            // Refused, it comes back at once, and is kept here until its time.
+            // Without the delay queues, it is delivered at once and waits in a worker's memory.
             if try await !mayWaitThere({ try await celery.publish(message, delay: delay) }) {
                 try await celery.publish(message)
             }

@@ -64,7 +64,7 @@ package final class TaskLeases: EngineComponent {
         let (lease, identity) = (hold.lease, run.identity)
         run.afterAcknowledgement { [self] isConfirmed in
             guard isConfirmed else { return }
-            await repeater.briefly("removing the receipt of a lease") { try await leases.confirm(lease, of: identity) }
+            await retrier.briefly("removing the receipt of a lease") { try await leases.confirm(lease, of: identity) }
         }
     }
 
@@ -86,7 +86,7 @@ package final class TaskLeases: EngineComponent {
     }
 
     /// Asks Redis for the lease until it answers; nil when the message is no longer ours.
-    private func taking(of hold: LeaseHold, _ run: TaskRun, _ leases: any LeaseLedger) async -> Lease.Taking? {
+    private func taking(of hold: LeaseHold, _ run: TaskRun, _ leases: any LeaseLedger) async -> Lease.Acquisition? {
         var delays = Backoff(from: .milliseconds(50), to: .seconds(5))
         while run.delivery.isCurrent {
             do {
@@ -148,7 +148,7 @@ package final class TaskLeases: EngineComponent {
         guard let document = documents.document(plan, run) else { return await isStillHeld(hold, run, leases) }
         let isStored = Mutex(false)
         let isDone = await pool.runners.uncancelled {
-            await self.repeater.untilDone(run.delivery, false, "storing the result of \(run.message.label)") {
+            await self.retrier.untilDone(run.delivery, false, "storing the result of \(run.message.label)") {
                 let isTaken = try await leases.store(document, hold.lease)
                 if isTaken, document.endsFollower { self.results?.echoes.add([document.taskID]) }
                 isStored.withLock { $0 = isTaken }
@@ -160,7 +160,7 @@ package final class TaskLeases: EngineComponent {
     private func isStillHeld(_ hold: LeaseHold, _ run: TaskRun, _ leases: any LeaseLedger) async -> Bool {
         let isLost = Mutex(false)
         let isDone = await pool.runners.uncancelled {
-            await self.repeater.untilDone(run.delivery, false, "finishing \(run.message.label)") {
+            await self.retrier.untilDone(run.delivery, false, "finishing \(run.message.label)") {
                 let renewal = try await leases.renew(hold.lease)
                 isLost.withLock { $0 = renewal == .lost }
             }
@@ -182,7 +182,7 @@ package final class TaskLeases: EngineComponent {
     private func endLease(_ hold: LeaseHold, _ run: TaskRun, success: Bool) async {
         guard let leases = store else { return }
         _ = await pool.runners.uncancelled {
-            await self.repeater.untilDone(run.delivery, false, "ending the lease of \(run.message.label)") {
+            await self.retrier.untilDone(run.delivery, false, "ending the lease of \(run.message.label)") {
                 try await leases.end(hold.lease, success: success)
             }
         }
@@ -196,7 +196,7 @@ package final class TaskLeases: EngineComponent {
         guard let leases = store else { return }
         let claim = Mutex(Lease.Claim.nothing)
         _ = await pool.runners.uncancelled {
-            await self.repeater.untilDone(run.delivery, false, "releasing the lease of \(run.message.label)") {
+            await self.retrier.untilDone(run.delivery, false, "releasing the lease of \(run.message.label)") {
                 let answer = try await leases.claim(hold.lease, counts: counts)
                 claim.withLock { $0 = answer }
             }

@@ -1,7 +1,7 @@
 import CeleryProtocol
 import Logging
 
-/// Writes a task's lines to the worker's log, and tells monitors of them.
+/// Writes a task's lines to the worker's log, and emits them as events.
 struct TaskLogHandler: LogHandler {
     private var inner: any LogHandler
     private let run: TaskRun

@@ -2,7 +2,7 @@ import CeleryProtocol
 import OrderedCollections
 import Synchronization
 
-/// One call of `once`, from Swift or from Python. It tells the ledger what happens, and renews the step while it runs.
+/// One call of `once`, from Swift or from Python. It updates the ledger, and renews the step while it runs.
 final class StepAttempt: Sendable {
     private struct State {
         var renewal: Task<Void, Never>?

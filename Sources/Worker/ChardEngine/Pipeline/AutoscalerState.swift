@@ -2,7 +2,7 @@ import CeleryProtocol
 import ChardChildProcesses
 import OrderedCollections
 
-/// How a pool that scales itself stands, as `inspect stats` reports it (`celery/worker/autoscale.py`, `info`).
+/// The autoscaler's state, as `inspect stats` reports it (`celery/worker/autoscale.py`, `info`).
 package struct AutoscalerState: Sendable, Hashable {
     package var maximum: Int
     package var minimum: Int

@@ -1,18 +1,18 @@
 import ChardIO
 import Synchronization
 
-/// The door to the thread that owns the connection to the broker (`ConsumerLoop`): what others ask of it, and how it fares.
-package final class BrokerSide: Sendable {
-    /// What others ask of the loop.
+/// The handle of the thread that owns the broker connection (`ConsumerLoop`): requests to it, and its status.
+package final class ConsumerHandle: Sendable {
+    /// A request to the loop.
     package enum Request: Sendable {
-        /// Stop consuming and give back what has not started; called when that is done.
+        /// Stop consuming and requeue what has not started. The closure is called afterwards.
         case drain(@Sendable () -> Void)
-        /// Give a delivery back to its queue.
+        /// Requeue a delivery.
         case giveBack(lane: Int, epoch: Int, tag: UInt64)
         case consume(Lane)
         case cancelConsumer(Lane)
         case changePrefetch(Lane)
-        /// Hand a partition over as soon as what runs of it has ended.
+        /// Hand a partition over when its running task has ended.
         case release(Lane)
         /// A delivery of a partition that is handed over will not start here.
         case setAside(lane: Int, epoch: Int)
@@ -20,9 +20,9 @@ package final class BrokerSide: Sendable {
         case adjust(Lane)
         /// Store a batch again whose states could not be compared with what was there.
         case store(UInt64)
-        /// Let the deliveries begin that waited for others to be renewed.
-        case start(RenewedBatch)
-        /// Say that the thread lives.
+        /// Start the deliveries that waited for others to be republished.
+        case start(RepublishedBatch)
+        /// Call the closure, to show that the thread is responsive.
         case answer(@Sendable () -> Void)
     }
 
@@ -39,15 +39,15 @@ package final class BrokerSide: Sendable {
     }
 
     package let waker = Waker()
-    /// Whether the worker ends, so that nothing new is to begin.
+    /// Whether the worker is shutting down, so that no task may start.
     package let isDraining = Atomic<Bool>(false)
-    /// Whether all that left the outbox has been stored and answered; kept by the thread.
+    /// Whether everything taken from the outbox is stored and acknowledged. Set by the thread.
     package let isSettled = Atomic<Bool>(true)
     /// Whether acknowledgements wait for the broker's confirmation, or receipts for their removal; kept by the thread.
     package let isConfirming = Atomic<Bool>(false)
     /// Messages on their way to another queue: they have no slot any more, and are not acknowledged yet.
     package let movingCount = Atomic<Int>(0)
-    /// Messages that have gone back to their queues, not having begun, since the worker began to end.
+    /// Messages that were requeued without starting since the shutdown began.
     package let returnedCount = Atomic<Int>(0)
     private let probe = ThreadProbe()
     private let requests = Mutex<[Request]>([])
@@ -80,12 +80,12 @@ package final class BrokerSide: Sendable {
         }
     }
 
-    /// Gives a message that has not begun back to its queue.
+    /// Requeues a message that has not started.
     func giveBack(_ delivery: Delivery) {
         submit(.giveBack(lane: delivery.lane.index, epoch: delivery.epoch, tag: delivery.frame.deliveryTag))
     }
 
-    /// How long the thread has given no sign of life; nil when it does.
+    /// How long the thread has been unresponsive; nil if it responds.
     package func silence() async -> Duration? {
         await probe.silence(patience: .seconds(1)) { answer in submit(.answer(answer)) }
     }
@@ -94,7 +94,7 @@ package final class BrokerSide: Sendable {
 
     /// Calls `body` once, when the worker first consumes or when the broker refuses it.
     ///
-    /// The connection's thread may have been quicker than the caller, who is then told at once.
+    /// If that has happened already, `body` is called at once.
     package func onFirstConnection(_ body: @escaping @Sendable (Result<Void, BrokerError>) -> Void) {
         let outcome = state.withLock { state in
             if state.firstOutcome == nil { state.onFirstConnection = body }
@@ -126,7 +126,7 @@ package final class BrokerSide: Sendable {
         state.withLock { ($0.isConnected, $0.problem) = (false, "\(error)") }
     }
 
-    /// A broker that refuses the very first login will not change its mind; later it may.
+    /// A rejected first login is final. Later ones are retried.
     package func cannotConnect(_ error: BrokerError) {
         disconnected(error)
         guard error.kind == .loginRefused || error.kind == .invalid || error.closesChannel else { return }
@@ -140,12 +140,12 @@ package final class BrokerSide: Sendable {
     }
 }
 
-/// Deliveries that waited until the worn ones among them had been renewed.
-package struct RenewedBatch: Sendable {
+/// Deliveries that waited until those near the delivery limit had been republished.
+package struct RepublishedBatch: Sendable {
     package var batch: DeliveryBatch
-    /// Those that are answered, or on their way.
+    /// The indices of those that were republished.
     package var renewed: Set<Int>
-    /// Of each lane when they came.
+    /// The epoch of each lane when they arrived.
     package var epochs: [Int]
 
     package init(batch: DeliveryBatch, renewed: Set<Int>, epochs: [Int]) {

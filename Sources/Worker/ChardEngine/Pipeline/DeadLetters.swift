@@ -2,14 +2,14 @@ import CeleryProtocol
 import ChardCrypto
 import ChardIO
 
-/// Keeps messages that will not be run where somebody can look at them.
+/// Publishes dead letters.
 struct DeadLetters: EngineComponent {
     let resources: EngineResources
 
-    /// Moves a message to the dead-letter queue of its own. False when it went back to the broker before that was done.
+    /// Moves a message to its queue's dead-letter queue. Returns false if it went back to the broker meanwhile.
     func move(_ delivery: Delivery, _ reason: DeadLetterReason, _ text: String, isOnlyCopy: Bool) async -> Bool {
         let queue = delivery.lane.queue.deadLetterQueue
-        return await repeater.untilDone(delivery, isOnlyCopy, "moving a message to \(queue)") {
+        return await retrier.untilDone(delivery, isOnlyCopy, "moving a message to \(queue)") {
             try await publish(delivery, reason, text)
         }
     }

@@ -2,11 +2,11 @@ import CeleryProtocol
 import OrderedCollections
 
 extension Delivery {
-    /// The message as it came, to be delivered once more, with more headers.
+    /// A copy of the message for its own queue, with more headers.
     ///
-    /// - Parameter mayExpire: Whether the broker may drop it when its time is over; else its worker does, and tells the sender.
+    /// - Parameter mayExpire: Whether the broker may drop it when it expires. Otherwise a worker does, and notifies the sender.
     package func copy(
-        at site: WorkerSite,
+        at context: WorkerContext,
         adding headers: CeleryMap = [:],
         mayExpire: Bool = true
     ) throws -> TaskPublication {
@@ -29,7 +29,7 @@ extension Delivery {
             properties: try properties.encoded(),
             body: Array(batch.bytes[frame.body])
         )
-        try site.envelopes?.signing?.renewHeaders(of: &copy, route: (exchange, routingKey))
+        try context.envelopes?.signing?.renewHeaders(of: &copy, route: (exchange, routingKey))
         return TaskPublication(copy)
     }
 }

@@ -22,7 +22,7 @@ final class FollowUps: EngineComponent {
         }
         guard report.record == nil else {
             if report.outcome.retryDelay != nil {
-                await pool.runners.uncancelled { await StartCounter(site: self.site).markRetried(run) }
+                await pool.runners.uncancelled { await StartCounter(context: self.context).markRetried(run) }
             }
             return (report, SettlementPlan(report, of: run))
         }
@@ -53,7 +53,7 @@ final class FollowUps: EngineComponent {
                 guard await self.postponement.sendRetry(of: run, after: delay, isOnlyCopy: isOnlyCopy) else {
                     return false
                 }
-                await StartCounter(site: self.site).markRetried(run)
+                await StartCounter(context: self.context).markRetried(run)
                 return true
             }
         }

@@ -52,7 +52,7 @@ final class HoldReleaser: EngineComponent {
         guard let store = flow.store, held.claim != nil || held.watch != nil else { return }
         broker.inBackground(clock) { [self] in
             let isDraining: @Sendable () -> Bool = { self.broker.isDraining.load(ordering: .relaxed) }
-            await repeater.briefly("releasing a unique task's claim", until: isDraining) {
+            await retrier.briefly("releasing a unique task's claim", until: isDraining) {
                 if let claim = held.claim { try await self.requeue(claim, delay: .zero, store) }
                 if let watch = held.watch { try await store.unwatch(watch, in: lane.queue.name) }
             }
@@ -89,7 +89,7 @@ final class HoldReleaser: EngineComponent {
         if plan.answer == .requeue || delivery == .atLeastOnce && plan.answer == .none { return .waiting }
         // Its duplicates may want the result that it ignores.
         let full = SettlementPlan(outcome, delivery: delivery, ignoresResult: false, keepsRejected: false)
-        let document = report.record == nil ? ResultDocuments(site: site).document(full, run) : nil
+        let document = report.record == nil ? ResultDocuments(context: context).document(full, run) : nil
         let final = document.flatMap { $0.status.isReady ? $0 : nil }
         return .finished(
             DuplicateResults.FinalState(of: run.message.id, run.known, final, succeeded: outcome.isSuccess)
@@ -107,7 +107,7 @@ final class HoldReleaser: EngineComponent {
         default: break
         }
         return await pool.runners.uncancelled { [self] in
-            await repeater.untilDone(run.delivery, isOnlyCopy, "releasing the claim of \(run.message.label)") {
+            await retrier.untilDone(run.delivery, isOnlyCopy, "releasing the claim of \(run.message.label)") {
                 try await self.settle(run, holds, disposition, store)
                 holds.update { $0.claim = nil }
             }

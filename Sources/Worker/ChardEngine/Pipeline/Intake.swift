@@ -7,11 +7,11 @@ import Synchronization
 ///
 /// A message passes the gates, runs and is settled, or a gate's verdict sends it to `VerdictHandler`. Both ways end in
 /// `HoldReleaser.release`.
-package final class Intake: WorkerPart {
-    package let site: WorkerSite
+package final class Intake: WorkerComponent {
+    package let context: WorkerContext
     let parts: Parts
 
-    /// Whom the life of a message leads to, in this order.
+    /// The components that a message passes, in this order.
     struct Parts: Sendable {
         let pool: WorkerPool
         let overrides: TaskOverrides
@@ -26,13 +26,12 @@ package final class Intake: WorkerPart {
         let embedding: Engine.Options?
     }
 
-    init(_ site: WorkerSite, _ parts: Parts) {
-        self.site = site
+    init(_ context: WorkerContext, _ parts: Parts) {
+        self.context = context
         self.parts = parts
     }
 
-    /// Handles a delivery on a runner, and those after it until one suspends: each async call would cost as much as a tenth of what
-    /// is done for one.
+    /// Handles deliveries on a runner until one suspends. An async call for each would add a tenth to its cost.
     package func handle(
         _ entry: PriorityDispatch.Entry,
         lane: Int,
@@ -47,11 +46,11 @@ package final class Intake: WorkerPart {
     private func handle(_ entry: PriorityDispatch.Entry, lane index: Int, in task: RunnerTask) async {
         var delivery = Delivery(entry, lane: parts.pool.lanes[index])
         task.current = nil
-        // What came over a connection that is gone, the broker delivers again.
+        // The broker redelivers the messages of a closed connection.
         guard delivery.isCurrent else { return await parts.verdicts.handle(delivery, nil, refusal: nil) }
         let message: TaskMessage
         do throws(MessageError) {
-            message = if let decoded = entry.message { decoded } else { try site.decode(delivery) }
+            message = if let decoded = entry.message { decoded } else { try context.decode(delivery) }
         } catch {
             let lacksKey = error.envelopeFault == .cipher(isTemporary: true)
             if lacksKey, await KeyWait(resources: parts.runs.resources).untilKeyArrives(for: delivery) {
@@ -132,13 +131,12 @@ package final class Intake: WorkerPart {
         return await parts.runners.threads.execute(run)
     }
 
-    /// Tells monitors of messages that wait for a slot, once they have waited for a moment: most never do, and are
-    /// announced when they start.
+    /// Emits `task-received` for messages that have waited briefly for a slot. Most never wait, and are announced when they start.
     package func announceWaiting() {
-        // The runners wait meanwhile: a few at a time.
+        // This blocks the runners, so the number is limited.
         parts.pool.runners.announceWaiting(limit: 200) { entry, lane in
             let delivery = Delivery(entry, lane: parts.pool.lanes[lane])
-            guard let message = try? site.decode(delivery) else { return }
+            guard let message = try? context.decode(delivery) else { return }
             // A decompressed body would stay in memory while the message waits.
             if case .json(let bytes, _, _, _) = message.body, bytes.count == entry.batch.bytes.count {
                 entry.message = message

@@ -10,7 +10,7 @@ struct KeyWait: EngineComponent {
     /// - Returns: False if the key is still missing after the limit. The message then becomes a dead letter.
     func untilKeyArrives(for delivery: Delivery) async -> Bool {
         let end = clock.wallTime + Self.limit
-        let isDone = await repeater.untilDone(delivery, false, "decrypting a message of \(delivery.lane.queue.title)") {
+        let isDone = await retrier.untilDone(delivery, false, "decrypting a message of \(delivery.lane.queue.title)") {
             if let missing = missingKey(of: delivery), clock.wallTime < end { throw missing }
         }
         return !isDone || missingKey(of: delivery) == nil
@@ -18,7 +18,7 @@ struct KeyWait: EngineComponent {
 
     private func missingKey(of delivery: Delivery) -> MissingKey? {
         do {
-            _ = try site.decode(delivery)
+            _ = try context.decode(delivery)
             return nil
         } catch {
             return error.envelopeFault == .cipher(isTemporary: true) ? MissingKey(description: error.reason) : nil

@@ -40,7 +40,7 @@ package final class Lane: Sendable {
     package let isPaused = Atomic<Bool>(false)
     /// Whether its consumer was cancelled while it was paused, or about to be.
     package let wasCancelledByPause = Atomic<Bool>(false)
-    /// Whether the queue of those whose turn it is (``WaitingRooms``) is consumed beside its own.
+    /// Whether the queue of those whose turn it is (``BrokerHoldingQueues``) is consumed beside its own.
     package let takesTurns = Atomic<Bool>(false)
 
     /// Messages that wait here for long: until their time, or until somebody mends what they need. Others come beside them.

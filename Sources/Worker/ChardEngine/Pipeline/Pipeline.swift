@@ -25,7 +25,7 @@ package final class Pipeline: EngineComponent {
     package let overrides = TaskOverrides()
     package let rateLimits: RateLimits
     package let postponement: Postponement
-    package let flow: FlowKeeper
+    package let flow: FlowSupervisor
     package let leases: TaskLeases
     package let services: TaskServices
 
@@ -40,16 +40,21 @@ package final class Pipeline: EngineComponent {
     ) throws {
         celery.registerPythonTasks()
         celery.registerExternalTasks()
-        let site = try WorkerSite(celery: celery, configuration: configuration, nodename: nodename, logger: logger)
-        resources = EngineResources(site, observers, embedding: embedding)
+        let context = try WorkerContext(
+            celery: celery,
+            configuration: configuration,
+            nodename: nodename,
+            logger: logger
+        )
+        resources = EngineResources(context, observers, embedding: embedding)
         let flowParts = FlowComponents(resources)
         runs = Runs(resources, flowParts)
-        flow = FlowKeeper(runs, flowParts)
+        flow = FlowSupervisor(runs, flowParts)
         services = TaskServices(runs, roster: observers.roster)
         postponement = Postponement(resources)
         leases = TaskLeases(services)
         revocations = Revocations(configuration.worker, results: celery.results, running: runs.running, logger: logger)
-        rateLimits = RateLimits(results: celery.results, logger: logger, clock: site.clock)
+        rateLimits = RateLimits(results: celery.results, logger: logger, clock: context.clock)
 
         let (runners, results) = (TaskRunners(services), ResultWriter(services, leases))
         settlement = Settlement(services, FollowUps(services, runners, postponement), results)
@@ -67,6 +72,6 @@ package final class Pipeline: EngineComponent {
             settlement: settlement,
             embedding: embedding
         )
-        intake = Intake(site, parts)
+        intake = Intake(context, parts)
     }
 }

@@ -3,8 +3,7 @@ import ChardIO
 import Logging
 import Synchronization
 
-/// Turns messages away that will not be run: tells their sender, keeps them where somebody can look at them, and answers the
-/// broker.
+/// Rejects a message that will not run: dead-letters it, notifies its sender, and acknowledges it.
 struct RefusalHandler: EngineComponent {
     let runs: Runs
     let results: ResultWriter
@@ -24,7 +23,7 @@ struct RefusalHandler: EngineComponent {
             )
         }
         if refusal.isUntrusted {
-            site.audit.record(subject: "queue \(delivery.lane.queue.title)", reason: refusal.text)
+            context.audit.record(subject: "queue \(delivery.lane.queue.title)", reason: refusal.text)
         }
         events.turnedAway(refusal, from: delivery.lane.queue.name)
         var plan = SettlementPlan(refusal, keepsRejected: isKept)

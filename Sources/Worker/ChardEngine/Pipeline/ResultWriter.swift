@@ -5,7 +5,7 @@ import Synchronization
 /// The last steps for runs and refusals: stores the state, advances the workflow, and acknowledges or requeues.
 final class ResultWriter: EngineComponent {
     let resources: EngineResources
-    let site: WorkerSite
+    let context: WorkerContext
     let outbox: Outbox
     private let services: TaskServices
     private let leases: TaskLeases
@@ -13,8 +13,8 @@ final class ResultWriter: EngineComponent {
 
     init(_ services: TaskServices, _ leases: TaskLeases) {
         (self.services, self.leases) = (services, leases)
-        (resources, site, outbox) = (services.resources, services.site, services.outbox)
-        messages = ResultMessages(rpc: services.rpc, repeater: services.repeater)
+        (resources, context, outbox) = (services.resources, services.context, services.outbox)
+        messages = ResultMessages(rpc: services.rpc, retrier: services.retrier)
     }
 
     /// Whether a successful run needs nothing but the outbox: it has no duplicates, lease, workflow or reply to send.
@@ -45,7 +45,7 @@ final class ResultWriter: EngineComponent {
     func write(_ plan: SettlementPlan, _ outcome: Outcome, of run: TaskRun) async -> Bool {
         let isOnlyCopy = run.known.rules.delivery == .atMostOnce
         if outcome.returnsMessage, !outcome.isCrash, !isOnlyCopy || plan.answer == .requeue {
-            await pool.runners.uncancelled { await StartCounter(site: self.site).uncount(run) }
+            await pool.runners.uncancelled { await StartCounter(context: self.context).uncount(run) }
         }
         if let hold = run.delivery.hold, !hold.isWaiting { return await leases.settled(hold, run, outcome, plan) }
         if plan.answer == .requeue, restartInPlace(run.delivery) { return true }
@@ -104,7 +104,7 @@ final class ResultWriter: EngineComponent {
     private func hasOnlyItsResult(_ run: TaskRun) -> Bool {
         let message = run.message
         return message.retries == 0 && !run.isRepeat && !run.ignoresResult && message.group == nil
-            && message.parentID == nil && !site.configuration.resultBackend.extended
+            && message.parentID == nil && !context.configuration.resultBackend.extended
             && run.state.withLock { $0.children.isEmpty && !$0.hasStoredState }
     }
 

@@ -2,15 +2,15 @@ import CeleryProtocol
 import ChardIO
 import Synchronization
 
-/// Repeats what a server refuses, until it is done.
+/// Retries failed requests to servers, with backoff.
 struct Retrier: Sendable {
     let pool: WorkerPool
-    let troubles: Troubles
+    let troubles: FailureTracker
 
-    /// Repeats `body` until it has not thrown. False when the delivery went back to the broker before; with
-    /// `isOnlyCopy` nobody else has the message, and it goes on.
+    /// Retries `body` until it succeeds. Returns false if the delivery went back to the broker meanwhile, unless `isOnlyCopy` says
+    /// that only this worker has the message.
     ///
-    /// What somebody must mend first may take hours: the message keeps no slot meanwhile that others need.
+    /// An error that needs an operator may last for hours, so the message frees its slot meanwhile.
     func untilDone(
         _ delivery: Delivery,
         _ isOnlyCopy: Bool,
@@ -21,7 +21,7 @@ struct Retrier: Sendable {
         await untilDone(delivery, isOnlyCopy, what, hasSlot: hasSlot) { _ in try await body() }
     }
 
-    /// As above; `body` is told whether it is repeated.
+    /// As above. `body` learns whether it is a retry.
     func untilDone(
         _ delivery: Delivery,
         _ isOnlyCopy: Bool,
@@ -39,7 +39,7 @@ struct Retrier: Sendable {
                 return true
             } catch {
                 troubles.note(what, error)
-                if hasSlot, !isSlotLent, ErrorKind(error).isMending {
+                if hasSlot, !isSlotLent, ErrorKind(error).needsOperator {
                     isSlotLent = true
                     lendSlot(of: delivery)
                 }
@@ -80,7 +80,7 @@ struct Retrier: Sendable {
 }
 
 extension RunnerPool {
-    /// Runs what must not end early when the run is cancelled: waits in a cancelled Swift task return at once.
+    /// Shields `body` from the run's cancellation, which would make every wait return at once.
     @discardableResult
     func uncancelled<Value: Sendable>(_ body: @escaping @Sendable () async -> Value) async -> Value {
         await Task(executorPreference: self) { await body() }.value

@@ -14,14 +14,14 @@ extension TaskMessage {
 
 /// The lines that Celery's worker writes about tasks (`celery/app/trace.py`), for people and scripts that look for
 /// them.
-package final class RunLog: WorkerPart {
-    package let site: WorkerSite
+package final class RunLog: WorkerComponent {
+    package let context: WorkerContext
     /// Whether each task is logged.
     private let logsAll: Atomic<Bool>
 
-    init(_ site: WorkerSite) {
-        self.site = site
-        logsAll = Atomic(site.logger.logLevel <= .info)
+    init(_ context: WorkerContext) {
+        self.context = context
+        logsAll = Atomic(context.logger.logLevel <= .info)
     }
 
     /// The log's level is another one.
@@ -38,7 +38,7 @@ package final class RunLog: WorkerPart {
 
     /// What a line about a task has beside its text, where somebody reads it.
     func details(_ message: TaskMessage, _ run: TaskRun? = nil) -> Logger.Metadata? {
-        guard site.configuration.worker.logFormat != .text else { return nil }
+        guard context.configuration.worker.logFormat != .text else { return nil }
         var details: Logger.Metadata = [
             LogKeys.taskName: "\(message.name)", LogKeys.taskID: "\(message.id)",
             LogKeys.attempt: "\(message.retries + 1)",

@@ -1,6 +1,6 @@
 /// What happens at the moment when a task's code starts.
-struct RunStart: WorkerPart {
-    let site: WorkerSite
+struct RunStart: WorkerComponent {
+    let context: WorkerContext
     let runs: Runs
     let events: EventSink
     let outbox: Outbox
@@ -8,7 +8,7 @@ struct RunStart: WorkerPart {
     let services: TaskServices
 
     init(_ services: TaskServices) {
-        (self.services, site, runs) = (services, services.site, services.runs)
+        (self.services, context, runs) = (services, services.context, services.runs)
         (events, outbox, log) = (services.events, services.outbox, services.log)
     }
 
@@ -26,6 +26,6 @@ struct RunStart: WorkerPart {
     func announceAndRecord(_ run: TaskRun) async {
         announce(run)
         log.received(run)
-        if site.configuration.worker.trackStarted { await services.storeStarted(run) }
+        if context.configuration.worker.trackStarted { await services.storeStarted(run) }
     }
 }

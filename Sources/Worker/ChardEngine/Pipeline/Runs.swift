@@ -3,7 +3,7 @@ import Logging
 import Synchronization
 import Tracing
 
-/// The runs that are under way, and what each gives back when it is over.
+/// The active runs, and their cleanup.
 package final class Runs: EngineComponent {
     package let resources: EngineResources
     package let running = RunningTasks()
@@ -17,12 +17,12 @@ package final class Runs: EngineComponent {
     init(_ resources: EngineResources, _ flow: FlowComponents) {
         self.resources = resources
         release = HoldReleaser(resources, flow)
-        stuck = StuckRuns(logger: resources.site.logger)
+        stuck = StuckRuns(logger: resources.context.logger)
     }
 
-    /// The run is over, whatever became of it: its slot is free.
+    /// Frees the run's slot and holds, whatever its outcome.
     func finish(_ run: TaskRun) {
-        // First: a worker that ends sends its spans as soon as no run is left.
+        // First, because a stopping worker exports its spans as soon as no run is left.
         if isTraced { run.span?.end() }
         let (hasLentSlot, cleanup, isFinal) = run.state.withLock { state in
             state.isSettled = true
@@ -35,7 +35,7 @@ package final class Runs: EngineComponent {
         release.release(run.delivery, run.holds)
     }
 
-    /// Tells the body of a claimed run to stop, and kills its process if it has one.
+    /// Stops the body of a claimed run, and kills its process if it has one.
     func stop(_ run: TaskRun, _ reason: TaskRun.Stop) {
         let hasProcess =
             if case .terminated(let signal) = reason { run.terminateProcess(signal: signal) } else { run.killProcess() }
@@ -43,7 +43,7 @@ package final class Runs: EngineComponent {
         run.stop(reason)
     }
 
-    /// The lease of a run has lapsed and is another's: the run ends, and nothing of it is stored.
+    /// Another worker has taken over the run's expired lease. The run stops, and stores nothing.
     func loseLease(_ run: TaskRun) {
         guard let hold = run.delivery.hold, hold.isHeld else { return }
         hold.end()

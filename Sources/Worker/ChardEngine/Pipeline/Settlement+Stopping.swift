@@ -48,11 +48,11 @@ extension Settlement {
         end(run, .hardTimeLimit, as: .failed(.timeLimitExceeded(limit.secondsValue), traceback: ""))
     }
 
-    /// The broker gives the messages of what runs to others.
+    /// The broker redelivers the messages of the running tasks.
     package func connectionLost() {
         let runs = active.filter { $0.delivery.hold?.isHeld != true }
         guard !runs.isEmpty else { return }
-        if site.configuration.worker.cancelOnConnectionLoss {
+        if context.configuration.worker.cancelOnConnectionLoss {
             for run in runs where run.known.rules.delivery == .atLeastOnce { end(run, .connectionLost, as: .cancelled) }
             return
         }
@@ -64,7 +64,7 @@ extension Settlement {
         )
     }
 
-    /// Hands back the leases of runs that have not ended although they were told to.
+    /// Releases the leases of runs that have ignored a stop.
     package func handBackLeases() {
         for run in active where run.delivery.hold?.isHeld == true { end(run, .shutdown, as: .interrupted) }
     }
@@ -73,7 +73,7 @@ extension Settlement {
     package func abandonRuns() async {
         await withDiscardingTaskGroup { group in
             for run in active where run.known.rules.delivery == .atLeastOnce {
-                group.addTask { await StartCounter(site: self.site).uncount(run) }
+                group.addTask { await StartCounter(context: self.context).uncount(run) }
             }
         }
     }

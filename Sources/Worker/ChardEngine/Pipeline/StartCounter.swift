@@ -2,13 +2,12 @@ import CeleryProtocol
 import Logging
 import Synchronization
 
-/// How often a task was started, where there is no Redis to count it: the broker keeps a queue for it, with a message for
-/// each start.
+/// Counts a task's starts without Redis, as a queue with one message for each start.
 ///
 /// The broker's own count (`x-delivery-count`) also grows when a message merely waited at a worker that ended.
 struct StartQueue: Sendable {
     let name: String
-    /// It is gone a day after the last start.
+    /// It expires a day after the last start.
     static let expiry = Duration.seconds(86_400)
 
     init(_ message: MessageIdentity) { name = QueueNames.fitting("chard.starts.", message.digestText) }
@@ -18,8 +17,8 @@ struct StartQueue: Sendable {
 }
 
 /// Counts the starts of messages that were delivered before, to dead-letter one that keeps crashing its worker.
-struct StartCounter: WorkerPart {
-    let site: WorkerSite
+struct StartCounter: WorkerComponent {
+    let context: WorkerContext
 
     /// The number of this start of a redelivered message.
     func countAtBroker(_ run: TaskRun) async -> Int {
@@ -28,10 +27,10 @@ struct StartCounter: WorkerPart {
             let (starts, credit) = (try await declare(queue.name), try await declare(queue.credit))
             run.state.withLock { $0.startQueue = queue }
             try await add(to: queue.name)
-            // The first one, of a message that was new, is not counted.
+            // The first delivery is not counted.
             return starts + 2 - min(credit, 1)
         } catch {
-            // Better once too often than never.
+            // An extra run is better than a lost task.
             logger.warning("counting the starts of \(run.message.label): \(error); starting it anyway")
             return 1
         }

@@ -15,7 +15,7 @@ extension TaskRunner {
     func record(_ outcome: Outcome, of run: TaskRun) async -> RunReport? { RunReport(outcome) }
 }
 
-/// What a runner says about the end of a run.
+/// A runner's report of a finished run.
 struct RunReport: Sendable {
     /// The runner has stored the state, continued the workflow and written the log. Only the value of a success is left to store,
     /// if it is not empty.

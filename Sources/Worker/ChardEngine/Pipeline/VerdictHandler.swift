@@ -3,7 +3,7 @@ import Logging
 import OrderedCollections
 import Synchronization
 
-/// The one way out for a message that does not run now. `Settlement` is the one for a message that has run.
+/// Carries out every verdict other than `pass`. `Settlement` handles the messages that have run.
 struct VerdictHandler: EngineComponent {
     let runs: Runs
     let refusals: RefusalHandler
@@ -36,7 +36,7 @@ struct VerdictHandler: EngineComponent {
             postponement.hold(run.delivery, for: time, reservation: reservation, keepsPlace: keepsPlace, ended: ended)
         case .inBroker(let time, let headers):
             let headers = headers.merging(run.waitingHeaders(clock)) { own, _ in own }
-            await postponement.putOff(run.delivery, run.message, adding: headers, for: time, isFine: true)
+            await postponement.delayInBroker(run.delivery, run.message, adding: headers, for: time, isFine: true)
         case .until(let eta): await postponement.postpone(run.delivery, run.message, until: eta)
         case .parked: break
         }

@@ -4,21 +4,21 @@ import Logging
 import Synchronization
 
 /// The queues that a worker consumes, and how many of their tasks run at once.
-package final class WorkerPool: WorkerPart {
+package final class WorkerPool: WorkerComponent {
     private struct Size {
         /// How many tasks may run at once in all, after pool control; nil: as many as the queues allow.
         var total: Int?
         var autoscale: Autoscale?
     }
 
-    package let site: WorkerSite
-    /// All queues, those too that are not consumed any more.
+    package let context: WorkerContext
+    /// All queues, including those that are no longer consumed.
     package let lanes: LaneTable
     package let runners: RunnerPool
     package let processes: ProcessPool
     /// Nil unless the worker runs a Python app.
     package let python: PythonPool?
-    /// How many runs go on without a slot.
+    /// How many runs continue without a slot.
     package let lentSlots = Atomic<Int>(0)
     /// Celery's `worker_disable_prefetch`, and the Python tasks that run while it is set.
     private let disablesPrefetch: Bool
@@ -28,13 +28,13 @@ package final class WorkerPool: WorkerPart {
     /// Whether more results wait for Redis than should be in memory.
     package let hasBacklog = Atomic<Bool>(false)
     private let suspended = Atomic<Bool>(false)
-    private let broker: BrokerSide
+    private let broker: ConsumerHandle
     private let state: Mutex<Size>
 
-    init(_ site: WorkerSite, _ broker: BrokerSide, events: EventSink, hasThreads: Bool) {
-        self.site = site
+    init(_ context: WorkerContext, _ broker: ConsumerHandle, events: EventSink, hasThreads: Bool) {
+        self.context = context
         self.broker = broker
-        let (celery, configuration) = (site.celery, site.configuration)
+        let (celery, configuration) = (context.celery, context.configuration)
         let lanes = configuration.consumedQueues.enumerated().map { index, queue in
             Lane(index: index, queue: queue, registry: celery.registry, catalogue: configuration.catalogue)
         }
@@ -50,10 +50,10 @@ package final class WorkerPool: WorkerPart {
             maxRunners: min(slots + 4, 1024),
             hasThreads: hasThreads
         )
-        processes = ProcessPool(configuration.worker, source: configuration.source, logger: site.logger) {
+        processes = ProcessPool(configuration.worker, source: configuration.source, logger: context.logger) {
             events.passOn($0, $1)
         }
-        python = PythonPool(configuration, size: initialSize ?? slots, logger: site.logger)
+        python = PythonPool(configuration, size: initialSize ?? slots, logger: context.logger)
         disablesPrefetch = python?.app.manifest.disablesPrefetch ?? false
     }
 
@@ -61,10 +61,10 @@ package final class WorkerPool: WorkerPart {
 
     package var consumed: [Lane] { lanes.all.filter { $0.isConsumed.load(ordering: .relaxed) } }
 
-    /// Those of them that nobody has paused.
+    /// The consumed queues that are not paused.
     package var active: [Lane] { consumed.filter { !$0.isPaused.load(ordering: .relaxed) } }
 
-    /// Begins to consume a queue; one that queues.yaml does not know gets its defaults.
+    /// Starts consuming a queue. One that is not in queues.yaml gets the defaults.
     package func consume(_ queue: QueueSettings) {
         let (lane, isNew) = lanes.lane(of: queue.name) { index in
             runners.addLane(priority: queue.priority, slots: queue.concurrency)
@@ -75,7 +75,7 @@ package final class WorkerPool: WorkerPart {
         broker.submit(.consume(lane))
     }
 
-    /// Ends the consumer of a queue. What runs goes on, what waits goes back to the queue.
+    /// Cancels the consumer of a queue. Running tasks continue, and prefetched messages are requeued.
     package func cancel(_ lane: Lane) {
         lane.isConsumed.store(false, ordering: .relaxed)
         broker.submit(.cancelConsumer(lane))
@@ -105,14 +105,14 @@ package final class WorkerPool: WorkerPart {
     /// How many tasks may run at once in all, as `inspect stats` reports it.
     package var size: Int { state.withLock(\.total) ?? consumed.reduce(0) { $0 + $1.slots } }
 
-    /// As the settings say, before pool control.
+    /// The size in the settings, before pool control.
     package var configuredSize: Int {
         configuration.worker.concurrency
             ?? lanes.all.reduce(0) { $0 + ($1.queue.isForStartup ? 0 : $1.queue.concurrency) }
     }
 
-    /// Sets how many tasks may run at once in all, at least one. What runs goes on. A queue keeps its own limit where that is the
-    /// lower one, but grows with the pool by what the pool has grown beyond its settings.
+    /// Sets the total concurrency, to at least one. Running tasks continue. Each queue keeps its own limit, raised by as much as
+    /// the pool exceeds its configured size.
     package func resize(to size: Int) {
         let size = max(1, min(size, 65_535))
         let lanes = lanes.all
@@ -132,7 +132,7 @@ package final class WorkerPool: WorkerPart {
         if disablesPrefetch { adjustAll() }
     }
 
-    /// Whether nothing is to be consumed for the lane now: a message would wait here for long, or its result would.
+    /// Whether the lane must not consume now, because a message or its result would wait here for long.
     package func isHeldUp(_ lane: Lane) -> Bool {
         lane.isPaused.load(ordering: .relaxed) || isFull(lane) || areChildrenBusy
             || lane.hasEarlyAcknowledgements && hasBacklog.load(ordering: .relaxed)
@@ -167,7 +167,7 @@ package final class WorkerPool: WorkerPart {
         for lane in consumed { broker.submit(.adjust(lane)) }
     }
 
-    /// Lets another task start while a run goes on.
+    /// Lets another task start while a run continues.
     func lendSlot(of lane: Lane) {
         lentSlots.add(1, ordering: .relaxed)
         runners.finished(lane: lane.index)
@@ -178,20 +178,20 @@ package final class WorkerPool: WorkerPart {
         lentSlots.subtract(1, ordering: .relaxed)
     }
 
-    /// A message begins or ceases to wait here for long: others come beside it.
+    /// Counts the messages that wait here for long, and raises the prefetch by that number.
     func keeps(_ count: Int, _ lane: Lane) {
         if lane.keeps(count) { broker.submit(.changePrefetch(lane)) }
     }
 
     // MARK: Scaling
 
-    /// The range in which the pool scales itself; nil when it keeps its size.
+    /// Nil without autoscaling.
     package var autoscale: Autoscale? {
         get { state.withLock(\.autoscale) }
         set { state.withLock { $0.autoscale = newValue } }
     }
 
-    /// How a pool that scales itself stands (`celery/worker/autoscale.py`, `Autoscaler`); nil when it keeps its size.
+    /// The autoscaler's state (`celery/worker/autoscale.py`, `Autoscaler`); nil without autoscaling.
     package var autoscaler: AutoscalerState? {
         guard let range = autoscale else { return nil }
         let counts = runners.counts

@@ -1,6 +1,6 @@
 import Synchronization
 
-/// How many runs ended in which way, since the worker began.
+/// The number of runs by outcome, since the worker started.
 package final class WorkerTotals: Sendable {
     package let succeeded = Atomic<Int>(0)
     package let failed = Atomic<Int>(0)

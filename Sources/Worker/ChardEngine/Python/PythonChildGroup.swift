@@ -16,7 +16,7 @@ struct PythonChildGroup {
         var isClosed = false
         var jobs: [UInt32: PythonJob] = [:]
         var jobsDone = 0
-        /// Jobs that were told to stop and have not. One of them may block an event loop.
+        /// Jobs that are still running after a stop. One of them may block an event loop.
         var overdue: Set<UInt32> = []
 
         var takesJobs: Bool { isReady && !isRetiring && overdue.isEmpty }

@@ -107,7 +107,7 @@ struct PythonFailureHandler: EngineComponent {
         let progress = Mutex((attempts: 0, end: fallback))
         let what = Self.storing
         let isDone = await pool.runners.uncancelled {
-            await repeater.untilDone(delivery, isOnlyCopy, what) {
+            await retrier.untilDone(delivery, isOnlyCopy, what) {
                 do throws(PythonHelper.Failure) {
                     let end = try await host.request(name, arguments, about: PythonMessage(delivery, message))
                     progress.withLock { $0.end = end }

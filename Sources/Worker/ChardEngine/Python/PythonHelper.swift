@@ -20,10 +20,10 @@ package struct PythonHelper: Sendable {
     /// The signals that have receivers.
     package let signals: Set<String>
 
-    init(_ pool: PythonPool, _ site: WorkerSite) {
+    init(_ pool: PythonPool, _ context: WorkerContext) {
         self.pool = pool
-        logger = site.logger
-        sharesBackend = site.configuration.python?.sharesBackend ?? false
+        logger = context.logger
+        sharesBackend = context.configuration.python?.sharesBackend ?? false
         signals = pool.app.manifest.signals
     }
 

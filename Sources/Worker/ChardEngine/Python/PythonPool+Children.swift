@@ -149,7 +149,7 @@ extension PythonPool {
         dispatch(role)
     }
 
-    // MARK: Looking
+    // MARK: Status
 
     /// Why tasks cannot run; nil if they can.
     package var problem: String? {

@@ -5,7 +5,7 @@ import Foundation
 import Logging
 import Synchronization
 
-/// Hands jobs to Python children, and stops jobs that must not go on. Its extensions manage the processes.
+/// Dispatches jobs to Python children, and stops them. Its extensions manage the processes.
 ///
 /// A child of the prefork pool gets its next task only when it is idle. So a short task never waits behind a long one,
 /// and a crash affects only the task that was running.

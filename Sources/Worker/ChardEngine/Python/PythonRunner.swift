@@ -60,7 +60,7 @@ final class PythonRunner: TaskRunner {
             // Celery's backend does not store REVOKED atomically, so that must be over.
             while runs.running.contains(run) { try? await services.clock.sleep(for: .milliseconds(10)) }
             guard case .terminated = run.state.withLock({ $0.stop }) else { return }
-            await services.repeater.briefly("storing the result of \(run.message.label)") {
+            await services.retrier.briefly("storing the result of \(run.message.label)") {
                 try await services.backend?.store(document, for: run.message)
             }
         }

@@ -2,11 +2,11 @@ import CeleryProtocol
 import ChardIO
 import Synchronization
 
-/// Makes what is stored of runs.
-struct ResultDocuments: WorkerPart {
-    let site: WorkerSite
+/// Builds the result documents of runs.
+struct ResultDocuments: WorkerComponent {
+    let context: WorkerContext
 
-    /// What a plan stores; nil for nothing.
+    /// Nil if the plan stores nothing.
     func document(_ plan: SettlementPlan, _ run: TaskRun) -> ResultDocument? {
         guard case .state(let state, let result, let traceback) = plan.storing else { return nil }
         return document(run, status: state, result: result, traceback: traceback)
@@ -21,15 +21,15 @@ struct ResultDocuments: WorkerPart {
             children: run.state.withLock { $0.children },
             groupID: run.message.group,
             parentID: run.message.parentID,
-            extended: site.configuration.resultBackend.extended ? extended(run) : nil
+            extended: context.configuration.resultBackend.extended ? extended(run) : nil
         )
-        // While Redis is away, the next try may end before it is stored that there was one.
+        // While Redis is unavailable, the next attempt may end before this state is stored.
         if !status.isReady { document.runBegan = WallClock.microseconds - run.elapsed(at: .now) / 1000 }
         return document
     }
 
     private func extended(_ run: TaskRun) -> ResultDocument.Extended {
-        let values = try? run.message.body.values(limits: site.limits)
+        let values = try? run.message.body.values(limits: context.limits)
         return ResultDocument.Extended(
             name: run.message.task,
             args: JSONWriter.bytes(.array(values?.args ?? [])),

@@ -4,7 +4,7 @@ import CeleryProtocol
 struct ResultMessages: Sendable {
     /// Nil unless the backend is `rpc://`.
     let rpc: RPCResults?
-    let repeater: Retrier
+    let retrier: Retrier
 
     /// Sends a state to the sender of a message; nothing unless the backend is `rpc://`.
     func send(
@@ -14,7 +14,7 @@ struct ResultMessages: Sendable {
         isOnlyCopy: Bool = false
     ) async -> Bool {
         guard let rpc, let document, let message, message.replyTo?.isEmpty == false else { return true }
-        return await repeater.untilDone(delivery, isOnlyCopy, "sending the result of \(message.label)") {
+        return await retrier.untilDone(delivery, isOnlyCopy, "sending the result of \(message.label)") {
             do {
                 try await rpc.store(document, for: message)
             } catch {

@@ -137,7 +137,7 @@ struct SessionAccess {
             do {
                 return try await request(isResent)
             } catch StateError.redis(_, let error)
-                where error != .cancelled && error != .closed && (partition != nil || !ErrorKind(error).isMending)
+                where error != .cancelled && error != .closed && (partition != nil || !ErrorKind(error).needsOperator)
             {
                 context.services.celery.troubles.note("using a session", error)
             }

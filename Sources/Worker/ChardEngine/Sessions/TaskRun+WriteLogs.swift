@@ -4,14 +4,14 @@ import Synchronization
 /// A document whose write log has writes of a run.
 struct WrittenDocument {
     /// A write log has no more entries than this.
-    private static let mostWrites = 1_000
+    private static let maxWrites = 1_000
 
     let name: String
     let storage: any DocumentStorage
     private(set) var writes: [TaskWrite.Identity] = []
 
     mutating func add(_ write: TaskWrite.Identity) {
-        if writes.count >= 2 * Self.mostWrites { writes.removeFirst(Self.mostWrites) }
+        if writes.count >= 2 * Self.maxWrites { writes.removeFirst(Self.maxWrites) }
         writes.append(write)
     }
 }
@@ -30,7 +30,7 @@ extension TaskRun {
         let (host, writer) = (services.celery.sessionHost, stateWriter)
         let earlier = host.beginWriting(writer)
         afterAcknowledgement { [self] isConfirmed in
-            if isConfirmed { await retireWrites(services.repeater) }
+            if isConfirmed { await retireWrites(services.retrier) }
             host.endWriting(writer)
         }
         for _ in 0..<(earlier > 0 ? 200 : 0) where host.writers(writer) > 1 {
@@ -38,9 +38,9 @@ extension TaskRun {
         }
     }
 
-    private func retireWrites(_ repeater: Retrier) async {
+    private func retireWrites(_ retrier: Retrier) async {
         for (_, document) in state.withLock({ $0.writtenDocuments }) {
-            await repeater.briefly("updating the write log of a session") {
+            await retrier.briefly("updating the write log of a session") {
                 try await document.storage.retire(document.writes, of: document.name)
             }
         }

@@ -4,7 +4,7 @@ import Synchronization
 
 /// Records rejected messages and commands in the audit log. Anyone who can publish can cause them, so their rate is limited.
 package final class RejectionAudit: Sendable {
-    private static let mostPerMinute = 60
+    private static let maxPerMinute = 60
 
     private let celery: Celery
     private let nodename: String
@@ -21,7 +21,7 @@ package final class RejectionAudit: Sendable {
             if MonotonicTime.now >= state.minuteEnd {
                 (state.minuteEnd, state.recorded) = (MonotonicTime.now.advanced(by: .seconds(60)), 0)
             }
-            guard state.recorded < Self.mostPerMinute else {
+            guard state.recorded < Self.maxPerMinute else {
                 state.skipped += 1
                 return nil
             }
@@ -29,9 +29,9 @@ package final class RejectionAudit: Sendable {
             return exchange(&state.skipped, with: 0)
         }
         guard let skipped else { return }
-        let deed = Deed(
+        let record = AuditRecord(
             who: nodename,
-            action: Deed.rejectionAction,
+            action: AuditRecord.rejectionAction,
             subject: subject,
             details: skipped == 0 ? "" : "\(skipped) earlier rejections are only in the worker's log",
             outcome: reason,
@@ -39,7 +39,7 @@ package final class RejectionAudit: Sendable {
         )
         Task { [celery] in
             do {
-                try await celery.tell(deed, in: .denials)
+                try await celery.audit(record, in: .denials)
             } catch {
                 celery.logger.warning("cannot write a rejected message to the audit log: \(error)")
             }

@@ -4,13 +4,13 @@ import OrderedCollections
 import Synchronization
 
 /// Carries out what a task's end means for others: what its success causes, and what its workflow learns of it.
-struct Workflow: WorkerPart {
+struct Workflow: WorkerComponent {
     /// Errbacks that run here are tasks, too.
     let services: TaskServices
 
-    var site: WorkerSite { services.site }
+    var context: WorkerContext { services.context }
     var results: (any ResultStore)? { services.results }
-    private var repeater: Retrier { services.repeater }
+    private var retrier: Retrier { services.retrier }
 
     /// A planner for what a run publishes: ids that are the same when the run is repeated, and the run as the parent.
     func canvas(for message: TaskMessage) -> Canvas {
@@ -60,7 +60,7 @@ struct Workflow: WorkerPart {
         let unsendable = Mutex<ExceptionRecord?>(nil)
         // The last plan is the rest of the chain or a replacement, unless there are only callbacks.
         let continuesWorkflow = (try? run.message.body.embed).map { !$0.chain.isEmpty || $0.callbacks.isEmpty } ?? true
-        let isDone = await repeater.untilDone(
+        let isDone = await retrier.untilDone(
             run.delivery,
             run.known.rules.delivery == .atMostOnce,
             "publishing the follow-up tasks of \(run.message.label)"
@@ -90,7 +90,7 @@ struct Workflow: WorkerPart {
     ) async -> Bool {
         let message = cause.message
         guard let embed = try? message.body.embed else { return true }
-        return await repeater.untilDone(cause.delivery, isOnlyCopy, "updating the workflow of \(message.label)") {
+        return await retrier.untilDone(cause.delivery, isOnlyCopy, "updating the workflow of \(message.label)") {
             isRepeat in
             var cause = cause
             cause.isRepeat = cause.isRepeat || isRepeat
@@ -149,7 +149,7 @@ struct Workflow: WorkerPart {
                     plan,
                     mayRepeat: mayRepeat,
                     builtinsQueue: delivery.lane.queue.name,
-                    parentPriority: site.inheritedPriority(of: delivery),
+                    parentPriority: context.inheritedPriority(of: delivery),
                     headers: isStep ? [FlowArguments.stepHeader: true] : [:]
                 )
             } catch let error as BrokerError where error.isRefusal && !services.broker.isDraining.load(ordering: .relaxed)
@@ -169,7 +169,7 @@ struct Workflow: WorkerPart {
         guard run.message.body.hasEmbed, let embed = try? run.message.body.embed,
             let membership = ChordMembership(run.message, embed)
         else { return true }
-        return await repeater.untilDone(run.delivery, false, "counting \(run.message.label) in its chord") {
+        return await retrier.untilDone(run.delivery, false, "counting \(run.message.label) in its chord") {
             guard let meta = try await results?.meta(of: run.message.id) else { return }
             let report = WorkflowReport(state: .success, result: JSONWriter.bytes(meta.result))
             let cause = MessageInHand(delivery: run.delivery, message: run.message)

@@ -34,7 +34,7 @@ enum FlowAPI: API {
                     [
                         "task": CeleryValue(line.task), "key": .string(monitor.redaction.flowKey(line.key)),
                         "queue": .string(line.queue),
-                        "running": .int(line.running), "waiting": .int(picture.queue(line.room)?.ready ?? 0),
+                        "running": .int(line.running), "waiting": .int(picture.queue(line.holdingQueue)?.ready ?? 0),
                     ]
                 }
             ),

@@ -10,7 +10,7 @@ extension Dependency {
         let (configuration, writes) = (monitor.celery.configuration, !monitor.settings.isReadOnly)
         let key = configuration.resultBackend.keyPrefix + "celery-task-meta-check"
         return redis(.redis, "Redis", client, setting: "result_backend.url", key: writes ? key : nil) { timeout in
-            writes ? try await RedisRights.missing(for: configuration, client: client, timeout: timeout) : []
+            writes ? try await RedisPermissions.missing(for: configuration, client: client, timeout: timeout) : []
         }
     }
 

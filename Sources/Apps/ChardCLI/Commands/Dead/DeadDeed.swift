@@ -40,7 +40,7 @@ struct DeadDeed: ParsableArguments {
         defer { celery.close() }
         for (queue, outcome) in outcomes {
             await celery.told(
-                Deed(
+                AuditRecord(
                     who: Celery.user,
                     action: "dead-\(verb)",
                     subject: queue,

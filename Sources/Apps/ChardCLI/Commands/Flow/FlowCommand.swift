@@ -36,7 +36,7 @@ struct FlowList: AsyncParsableCommand {
             held.add(pause.id, "\(try await broker.status(of: queue)?.messages ?? 0)", queue)
         }
         for line in lines {
-            let waiting = try await broker.status(of: line.room)?.messages ?? 0
+            let waiting = try await broker.status(of: line.holdingQueue)?.messages ?? 0
             guard let task = line.task else {
                 if waiting > 0 { held.add(line.key, "\(waiting)", line.queue) }
                 continue

@@ -69,7 +69,7 @@ struct GatewayCommand: AsyncParsableCommand {
         // It keeps listening, so that a repeated signal does not cut the shutdown short.
         Task {
             for await _ in signals {
-                ProcessEnd.want()
+                ShutdownRequest.make()
                 end.yield(false)
             }
         }
