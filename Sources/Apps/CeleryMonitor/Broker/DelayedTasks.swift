@@ -6,10 +6,10 @@ import ChardMonitorModel
 import OrderedCollections
 import Synchronization
 
-/// Tasks that wait in the broker for their time, in queues that nobody consumes.
+/// Finds delayed tasks in the broker's delay queues.
 ///
-/// To look for one takes messages out and gives them back, which quorum queues count. So whoever was found counts as there until
-/// its time, and who was looked for in vain is not looked for again at once.
+/// A search fetches and requeues messages, which counts against a quorum queue's delivery limit. So a hit is cached
+/// until the task is due, and a miss for a short time.
 final class DelayedTasks: Sendable {
     private struct Answer: Sendable {
         var task: TaskRecord?
@@ -20,7 +20,7 @@ final class DelayedTasks: Sendable {
     private static let mostAnswers = 1000
     /// Seconds.
     private static let vainAge = 30.0
-    /// Messages that one look takes out at most, and how long it may take.
+    /// The limits of one search, in messages and in time.
     private static let most = 5000
     private static let patience = Duration.seconds(2)
 
@@ -34,7 +34,7 @@ final class DelayedTasks: Sendable {
         (self.reader, self.broker, self.redaction) = (reader, broker, redaction)
     }
 
-    /// The task as its message tells it; nil: it is not there, or the broker can't be asked.
+    /// The task from its message. Nil if it is not found or the broker is unavailable.
     func find(_ id: String) async -> TaskRecord? {
         let now = WallClock.seconds
         if let known = answers.withLock({ $0[id] }), known.until > now { return known.task }

@@ -1,19 +1,19 @@
 import CeleryWorker
 
-/// Which dead letters are meant: those for which all holds that is said here.
+/// Selects the dead letters that meet all conditions.
 package struct DeadFilter: Sendable, Hashable {
-    /// Ids of tasks, or their beginnings; none: any.
+    /// Task IDs or their prefixes. Empty matches all.
     package var ids: [String] = []
     package var task: GlobPattern?
     package var reason: String?
-    /// The kind of exception, such as `KeyError`.
+    /// The exception type, such as `KeyError`.
     package var exception: String?
-    /// They died at this moment or later; seconds since 1970.
+    /// The earliest time of dead-lettering, in seconds since 1970.
     package var since: Double?
-    /// They died at this moment or earlier.
+    /// The latest time of dead-lettering.
     package var until: Double?
 
-    /// A shorter beginning would be that of many.
+    /// A shorter prefix would match too many IDs.
     package static let shortestID = 6
 
     package init() {}

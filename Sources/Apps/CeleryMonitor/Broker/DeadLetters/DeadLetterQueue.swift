@@ -2,16 +2,16 @@ import CeleryWorker
 import ChardMonitorModel
 import ProcessEngine
 
-/// What the command line does with a queue of dead letters; each call has a connection of its own.
+/// A dead-letter queue, for the command line. Each call opens its own connection.
 package struct DeadLetterQueue: Sendable {
-    /// What became of a requeue or a drop.
+    /// The result of a requeue or a drop.
     package struct Outcome: Sendable {
         package var done: Int
-        /// Left where they are, since the queue that they come from is not there.
+        /// Messages that remain because their original queue does not exist.
         package var refused: Int
-        /// Why some were left where they are although their queue exists.
+        /// Why other messages remain.
         package var skipped: String?
-        /// Why it ended before all was done.
+        /// Why it stopped early.
         package var problem: String?
 
         package var isComplete: Bool { refused == 0 && skipped == nil && problem == nil }
@@ -19,7 +19,7 @@ package struct DeadLetterQueue: Sendable {
 
     package let name: String
     private let configuration: WorkerConfiguration
-    /// Whoever can't ask the management API takes the least that a queue may have: half of two is one.
+    /// The real limit is unknown without the management API, so this assumes the lowest.
     private static let deliveryLimit = 2
 
     package init(_ name: String, _ configuration: WorkerConfiguration) {
@@ -27,10 +27,10 @@ package struct DeadLetterQueue: Sendable {
         self.configuration = configuration
     }
 
-    /// Those that are meant, from the head of the queue on, as people may see them.
+    /// The matching messages from the head of the queue, redacted.
     ///
-    /// - Parameter count: How many are looked at, at most.
-    /// - Returns: And how many lie behind them.
+    /// - Parameter count: The maximum number to read.
+    /// - Returns: Also the number of unread messages.
     package func letters(_ filter: DeadFilter, count: Int) async throws -> (letters: [DeadMessage], unread: Int) {
         let redaction = configuration.section(MonitorSettings.self).redaction
         let reader = DeadLetters.connection(configuration)
@@ -45,7 +45,7 @@ package struct DeadLetterQueue: Sendable {
                 shown.arguments = message.arguments.map { arguments in
                     (arguments.args.map(redaction.value), redaction.value(.map(arguments.kwargs)).mapValue ?? [:])
                 }
-                // There may be many.
+                // Saves memory.
                 (shown.body, shown.openedBody, shown.propertyBytes, shown.properties) = ([], nil, [], nil)
                 return shown
             }
@@ -53,11 +53,11 @@ package struct DeadLetterQueue: Sendable {
         }
     }
 
-    /// Sends them back to the queues that they come from.
+    /// Sends messages back to their original queues.
     ///
     /// - Parameters:
-    ///   - rate: Messages per second at most.
-    ///   - progress: Called with how many are done, now and then.
+    ///   - rate: The maximum number of messages per second.
+    ///   - progress: Called periodically with the number of requeued messages.
     package func requeue(
         _ filter: DeadFilter,
         rate: Double?,
