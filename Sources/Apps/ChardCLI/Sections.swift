@@ -2,6 +2,7 @@ import CeleryMonitor
 import CeleryWorker
 import ChardBuiltinTasks
 import ChardGateway
+import ChardMonitorModel
 import ChardOutbox
 import Cluster
 import ProcessEngine
@@ -11,4 +12,9 @@ enum Sections {
     static let all: [any SettingsSection.Type] = BuiltinTasks.sections + [
         MonitorSettings.self, AutoscaleSettings.self, RelaySettings.self, ProcessSettings.self, GatewaySettings.self,
     ]
+}
+
+extension WorkerConfiguration {
+    /// Commands redact the same arguments as the monitor (`monitor.redact`).
+    var redaction: Redaction { section(MonitorSettings.self).redaction }
 }

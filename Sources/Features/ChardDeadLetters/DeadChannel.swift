@@ -7,18 +7,26 @@ import OrderedCollections
 ///
 /// All of it happens inside a publisher's `perform`, on its thread. What was taken and not acknowledged goes back to
 /// the queue, to its place, when the channel closes.
-struct DeadChannel {
+package struct DeadChannel {
     let access: any QueueAccess
-    let queue: String
+    package let queue: String
     /// A message that failed so often is renewed instead of being given back, so that looking never makes the broker
     /// drop it; nil: it counts nothing.
-    let deliveryLimit: Int?
-    let envelopes: Envelopes?
+    package let deliveryLimit: Int?
+    package let envelopes: Envelopes?
+
+    package init(access: any QueueAccess, queue: String, deliveryLimit: Int?, envelopes: Envelopes?) {
+        (self.access, self.queue, self.deliveryLimit, self.envelopes) = (access, queue, deliveryLimit, envelopes)
+    }
 
     private static let patience = Duration.seconds(20)
 
+    package static func connection(_ configuration: WorkerConfiguration) -> any BrokerClient {
+        configuration.makeBroker().silentClient(name: "chard monitor dead letters")
+    }
+
     /// The next message, or nil when there is none.
-    func next() throws(BrokerError) -> (tag: UInt64, message: DeadMessage, batch: DeliveryBatch)? {
+    package func next() throws(BrokerError) -> (tag: UInt64, message: DeadMessage, batch: DeliveryBatch)? {
         guard let batch = try access.take(from: queue), let delivery = batch.deliveries.first else { return nil }
         return (delivery.deliveryTag, DeadMessage(batch, delivery, queue: queue, envelopes: envelopes), batch)
     }
@@ -26,7 +34,7 @@ struct DeadChannel {
     /// Looks at messages from the head of the queue on, until so many are seen or `maxBytes` of bodies are kept.
     ///
     /// - Parameter keep: What is kept of a message, if it is.
-    func read(
+    package func read(
         _ count: Int,
         maxBytes: Int = .max,
         keep: (DeadMessage) -> DeadMessage?
@@ -53,7 +61,7 @@ struct DeadChannel {
     /// Quorum queues count how often a message came back, and drop it at their limit: half of it is left for readers
     /// that are killed.
     /// - Returns: Whether that was needed.
-    func renewIfWorn(
+    package func renewIfWorn(
         _ tag: UInt64,
         _ message: DeadMessage,
         _ batch: DeliveryBatch

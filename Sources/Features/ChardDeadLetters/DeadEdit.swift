@@ -3,9 +3,9 @@ import ChardMonitorModel
 import OrderedCollections
 
 /// What takes the place of a message's headers and body.
-struct DeadEdit: Sendable, Hashable {
-    var headers: CeleryMap
-    var body: [UInt8]
+package struct DeadEdit: Sendable, Hashable {
+    package var headers: CeleryMap
+    package var body: [UInt8]
 
     /// The largest body that is edited in a form, in bytes.
     static let limit = 256 << 10
@@ -15,7 +15,7 @@ struct DeadEdit: Sendable, Hashable {
     /// - Parameters:
     ///   - headers: A JSON object. Headers that JSON has no form for are kept as they are.
     ///   - body: JSON; for a message of protocol 2 `[args, kwargs, embed]`.
-    init(headers headersText: String, body bodyText: String, of message: DeadMessage) throws(PageError) {
+    package init(headers headersText: String, body bodyText: String, of message: DeadMessage) throws(PageError) {
         guard case .map(let headers)? = try? JSONParser.parse(Array(headersText.utf8)) else {
             throw .badRequest("cannot requeue the edited message: the headers are not a JSON object")
         }
@@ -48,7 +48,7 @@ struct DeadEdit: Sendable, Hashable {
     }
 
     /// Why the message can't be edited; nil when it can.
-    static func objection(to message: DeadMessage) -> String? {
+    package static func objection(to message: DeadMessage) -> String? {
         guard let properties = message.properties else { return "Its properties cannot be decoded." }
         if message.isCut || message.size > limit { return "It is too large." }
         if properties.headers?["compression"]?.stringValue != nil { return "Its body is compressed." }
@@ -60,7 +60,7 @@ struct DeadEdit: Sendable, Hashable {
     }
 
     /// One header on each line, as a JSON object.
-    static func headersText(_ message: DeadMessage) -> String {
+    package static func headersText(_ message: DeadMessage) -> String {
         let lines = (message.properties?.headers ?? [:]).filter { isEditable($0.key, $0.value) }.map { name, value in
             "  \(text(.string(name))): \(text(value))"
         }

@@ -4,18 +4,18 @@ import Foundation
 /// Dead letters that are probably there for one and the same cause.
 package struct DeadGroup: Sendable {
     /// Of task, reason, kind of exception and first line, without what differs from message to message.
-    var fingerprint: String
+    package var fingerprint: String
     package var task: String?
     package var reason: String
     /// The first line of what was said about the newest one.
     package var line: String
     package var count = 0
-    var bytes = 0
+    package var bytes = 0
     /// Seconds since 1970.
     package var oldest: Double?
     package var newest: Double?
     /// Of the newest.
-    var example: String
+    package var example: String
 
     /// The largest first.
     package static func groups(_ letters: [DeadMessage]) -> [DeadGroup] {
@@ -65,7 +65,7 @@ extension DeadMessage {
     }
 
     /// Why it is there, for a person.
-    var reasonText: String { firstLine.isEmpty ? reason : "\(reason): \(firstLine)" }
+    package var reasonText: String { firstLine.isEmpty ? reason : "\(reason): \(firstLine)" }
 
     /// Numbers, ids and what stands in quotes differ from message to message.
     static func normalized(_ line: String) -> String {

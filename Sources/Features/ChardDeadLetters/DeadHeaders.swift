@@ -4,7 +4,7 @@ import OrderedCollections
 
 /// Why a message is a dead letter, as its headers say: Chard's (`DeadLetters.swift`), else RabbitMQ's
 /// (https://www.rabbitmq.com/docs/dlx#effects).
-struct DeadHeaders: Sendable {
+package struct DeadHeaders: Sendable {
     private let headers: CeleryMap
     /// The newest death by the broker.
     private let death: CeleryMap?
@@ -12,17 +12,17 @@ struct DeadHeaders: Sendable {
     /// How often it was requeued by a monitor.
     static let requeuesName = "x-chard-requeues"
 
-    init(_ headers: CeleryMap) {
+    package init(_ headers: CeleryMap) {
         self.headers = headers
         death = headers["x-death"]?.arrayValue?.first?.mapValue
     }
 
     /// The queue that it comes from.
-    var source: String? { text("x-chard-queue") ?? death?["queue"]?.stringValue ?? text("x-first-death-queue") }
+    package var source: String? { text("x-chard-queue") ?? death?["queue"]?.stringValue ?? text("x-first-death-queue") }
 
-    var reason: String? { text("x-chard-reason") ?? death?["reason"]?.stringValue ?? text("x-first-death-reason") }
+    package var reason: String? { text("x-chard-reason") ?? death?["reason"]?.stringValue ?? text("x-first-death-reason") }
 
-    var error: String? {
+    package var error: String? {
         if let error = text("x-chard-error") { return String(Ciphertext.revealed(error).prefix(2000)) }
         switch death?["reason"]?.stringValue {
         case "rejected": return "A worker rejected it without requeueing."
@@ -33,10 +33,10 @@ struct DeadHeaders: Sendable {
         }
     }
 
-    var worker: String? { text("x-chard-worker") }
+    package var worker: String? { text("x-chard-worker") }
 
     /// Seconds since 1970.
-    var time: Double? {
+    package var time: Double? {
         let text =
             text("x-chard-time")
             ?? death?["time"].flatMap { value -> String? in
@@ -45,12 +45,12 @@ struct DeadHeaders: Sendable {
         return text.flatMap(Timestamp.init(iso:))?.secondsSince1970
     }
 
-    var requeues: Int { max(0, integer(Self.requeuesName) ?? 0) }
+    package var requeues: Int { max(0, integer(Self.requeuesName) ?? 0) }
 
     /// As often as the broker counted deliveries that failed (quorum queues).
     var deliveryCount: Int { max(0, integer("x-acquired-count") ?? integer("x-delivery-count") ?? 0) }
 
-    func text(_ name: String) -> String? {
+    package func text(_ name: String) -> String? {
         switch headers[name] {
         case .string(let text) where !text.isEmpty: text
         case .bytes(let bytes) where !bytes.isEmpty: String(decoding: bytes, as: UTF8.self)

@@ -9,37 +9,37 @@ import Synchronization
 ///
 /// A message is acknowledged only after the broker has confirmed its copy in the other queue, so that nothing is lost
 /// whenever this process dies; what was copied and not yet acknowledged comes twice.
-final class DeadJob: Sendable {
-    struct Progress: Sendable, Hashable {
+package final class DeadJob: Sendable {
+    package struct Progress: Sendable, Hashable {
         /// Those that were in the queue when it began.
-        var total: Int?
-        var seen = 0
-        var done = 0
+        package var total: Int?
+        package var seen = 0
+        package var done = 0
         /// Left where they are, since their queue is not there.
-        var refused = 0
+        package var refused = 0
         /// Left where they are, since their tasks could run twice.
-        var skipped = SkippedTasks()
+        package var skipped = SkippedTasks()
         /// Of those that are done, the steps that their processes have retried.
         var steps = 0
         /// Why it ended before all was done, or why it waits.
-        var problem: String?
-        var isRunning = true
-        var isCancelled = false
+        package var problem: String?
+        package var isRunning = true
+        package var isCancelled = false
         /// Seconds since 1970.
-        var ended: Double?
+        package var ended: Double?
         /// Where the last one went.
         var target: String?
     }
 
-    let id: Int
-    let order: DeadOrder
+    package let id: Int
+    package let order: DeadOrder
     /// Seconds since 1970.
-    let started: Double
+    package let started: Double
     private let clock: any EngineClock
     private let deliveryLimit: Int?
     private let envelopes: Envelopes?
     /// nil for a drop.
-    private let screen: RequeueScreen?
+    private let check: RequeueCheck?
     private let state = Mutex(Progress())
 
     private typealias Taken = (tag: UInt64, message: DeadMessage, batch: DeliveryBatch)
@@ -48,27 +48,27 @@ final class DeadJob: Sendable {
     private static let batch = 50
     private static let tries = 20
 
-    init(
+    package init(
         id: Int,
         order: DeadOrder,
         deliveryLimit: Int?,
         envelopes: Envelopes?,
-        screen: RequeueScreen? = nil,
+        check: RequeueCheck? = nil,
         clock: any EngineClock = SystemClock()
     ) {
         self.clock = clock
         started = clock.seconds
-        self.screen = order.deed.isDrop ? nil : screen
+        self.check = order.deed.isDrop ? nil : check
         self.envelopes = envelopes
         self.id = id
         self.order = order
         self.deliveryLimit = deliveryLimit
     }
 
-    var progress: Progress { state.withLock { $0 } }
+    package var progress: Progress { state.withLock { $0 } }
 
     /// Ends it after the batch that is under way.
-    func cancel() -> Bool {
+    package func cancel() -> Bool {
         state.withLock { progress in
             guard progress.isRunning else { return false }
             progress.isCancelled = true
@@ -77,7 +77,7 @@ final class DeadJob: Sendable {
     }
 
     /// - Parameter changed: Called after each batch.
-    func run(_ connection: any BrokerClient, changed: @Sendable () -> Void) async {
+    package func run(_ connection: any BrokerClient, changed: @Sendable () -> Void) async {
         var failures = 0
         while !progress.isCancelled, failures < Self.tries {
             do {
@@ -111,18 +111,18 @@ final class DeadJob: Sendable {
             progress.skipped = SkippedTasks()
             return min(rest, there)
         }
-        var (seen, isOver, screen) = (0, false, screen)
+        var (seen, isOver, check) = (0, false, check)
         while seen < limit, !isOver, !progress.isCancelled {
             let (size, begin) = (min(batchSize, limit - seen), clock.now)
             let taken = try await reader.perform { (queues) throws(BrokerError) in
                 try self.take(size, self.channel(queues))
             }
-            var verdicts: [RequeueScreen.Verdict] = []
-            for one in taken.chosen { verdicts.append(try await screen?.judge(one.message, order) ?? .requeue) }
+            var verdicts: [RequeueCheck.Verdict] = []
+            for one in taken.chosen { verdicts.append(try await check?.judge(one.message, order) ?? .requeue) }
             let sent = try await reader.perform { [verdicts] (queues) throws(BrokerError) in
                 try self.finish(Array(zip(taken.chosen, verdicts)), self.channel(queues))
             }
-            await screen?.record(sent.compactMap { $0 }, by: order.who)
+            await check?.record(sent.compactMap { $0 }, by: order.who)
             (seen, isOver) = (seen + taken.seen, taken.isOver)
             changed()
             await keepRate(after: sent.count, since: begin)
@@ -170,7 +170,7 @@ final class DeadJob: Sendable {
     ///
     /// - Returns: The task IDs of those that were sent or dropped.
     private func finish(
-        _ judged: [(Taken, RequeueScreen.Verdict)],
+        _ judged: [(Taken, RequeueCheck.Verdict)],
         _ dead: DeadChannel
     ) throws(BrokerError) -> [String?] {
         let chosen = judged.filter { $1 == .requeue }.map(\.0)
@@ -215,7 +215,7 @@ extension DeadOrder {
 
 extension DeadJob {
     /// What came of it, or how far it is, in one line.
-    var line: String {
+    package var line: String {
         let progress = progress
         let verb = order.deed.isDrop ? "dropped" : "requeued"
         var text =

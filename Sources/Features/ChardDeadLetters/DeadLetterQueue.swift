@@ -19,12 +19,12 @@ package struct DeadLetterQueue: Sendable {
 
     package let name: String
     private let configuration: WorkerConfiguration
+    private let redaction: Redaction
     /// The real limit is unknown without the management API, so this assumes the lowest.
     private static let deliveryLimit = 2
 
-    package init(_ name: String, _ configuration: WorkerConfiguration) {
-        self.name = name
-        self.configuration = configuration
+    package init(_ name: String, _ configuration: WorkerConfiguration, redaction: Redaction) {
+        (self.name, self.configuration, self.redaction) = (name, configuration, redaction)
     }
 
     /// The matching messages from the head of the queue, redacted.
@@ -32,11 +32,10 @@ package struct DeadLetterQueue: Sendable {
     /// - Parameter count: The maximum number to read.
     /// - Returns: Also the number of unread messages.
     package func letters(_ filter: DeadFilter, count: Int) async throws -> (letters: [DeadMessage], unread: Int) {
-        let redaction = configuration.section(MonitorSettings.self).redaction
-        let reader = DeadLetters.connection(configuration)
+        let reader = DeadChannel.connection(configuration)
         defer { reader.stop() }
         let envelopes = Envelopes(configuration)
-        return try await reader.perform { [name] (queues) throws(BrokerError) in
+        return try await reader.perform { [name, redaction] (queues) throws(BrokerError) in
             let there = try queues.status(of: name).messages
             let dead = DeadChannel(access: queues, queue: name, deliveryLimit: Self.deliveryLimit, envelopes: envelopes)
             let (letters, seen) = try dead.read(min(there, count)) { message in
@@ -87,15 +86,15 @@ package struct DeadLetterQueue: Sendable {
         let celery = Celery(configuration: configuration)
         defer { celery.close() }
         let processes = configuration.section(ProcessSettings.self).url.map { ProcessEngine(celery, $0) }
-        let screen = RequeueScreen(history: nil, processes: processes)
+        let check = RequeueCheck(history: nil, processes: processes)
         let job = DeadJob(
             id: 0,
             order: order,
             deliveryLimit: Self.deliveryLimit,
             envelopes: celery.envelopes,
-            screen: screen
+            check: check
         )
-        await job.run(DeadLetters.connection(configuration)) { progress(job.progress.done) }
+        await job.run(DeadChannel.connection(configuration)) { progress(job.progress.done) }
         await processes?.close()
         let end = job.progress
         let skipped = end.skipped.count > 0 ? String(end.skipped.text.dropFirst()) : nil

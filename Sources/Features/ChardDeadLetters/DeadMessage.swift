@@ -12,7 +12,7 @@ import OrderedCollections
 /// read is missing; nothing in the message is trusted.
 package struct DeadMessage: Sendable {
     /// Tells it apart from the others of its queue, as long as it is not changed.
-    var key: String
+    package var key: String
     /// The queue of dead letters.
     package var queue: String
     /// Where it comes from, and where it goes when it is requeued.
@@ -24,7 +24,7 @@ package struct DeadMessage: Sendable {
     /// What was said about it, at most 2 KiB.
     package var error: String?
     /// Of its cause: see `DeadGroup`. It stays the same when secrets are taken out of what was said.
-    private(set) var fingerprint = ""
+    package private(set) var fingerprint = ""
     package var worker: String?
     /// Seconds since 1970.
     package var time: Double?
@@ -35,22 +35,22 @@ package struct DeadMessage: Sendable {
     package var arguments: (args: [CeleryValue], kwargs: CeleryMap)?
     /// Why they can't be.
     package var argumentsProblem: String?
-    var properties: BasicProperties?
+    package var properties: BasicProperties?
     /// Flags and values as they came.
     var propertyBytes: [UInt8]
     /// At most `bodyLimit` bytes.
-    var body: [UInt8]
+    package var body: [UInt8]
     /// The JSON inside a signed or encrypted body, if it is small enough to be edited.
-    var openedBody: [UInt8]?
+    package var openedBody: [UInt8]?
     package var size: Int
     var isRedelivered: Bool
 
     /// Bytes of a body that are kept.
     static let bodyLimit = 1 << 20
 
-    var isCut: Bool { body.count < size }
+    package var isCut: Bool { body.count < size }
 
-    init(_ batch: DeliveryBatch, _ delivery: BrokerDelivery, queue: String, envelopes: Envelopes? = nil) {
+    package init(_ batch: DeliveryBatch, _ delivery: BrokerDelivery, queue: String, envelopes: Envelopes? = nil) {
         self.queue = queue
         propertyBytes = Array(batch.bytes[delivery.properties])
         size = delivery.body.count
@@ -101,7 +101,7 @@ package struct DeadMessage: Sendable {
     }
 
     /// As people may see it: what was said about it may repeat its arguments. Those are left as they are.
-    func redacted(_ redaction: Redaction) -> DeadMessage {
+    package func redacted(_ redaction: Redaction) -> DeadMessage {
         var shown = self
         let redaction =
             arguments.map { redaction.hidingSecrets(args: .array($0.args), kwargs: .map($0.kwargs)) } ?? redaction

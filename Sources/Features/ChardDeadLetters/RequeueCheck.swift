@@ -1,10 +1,16 @@
-import ChardHistory
 import ChardIO
 import ChardMonitorModel
 import ProcessEngine
 
+/// The earlier runs and retries of tasks.
+package protocol TaskHistory: Sendable {
+    func task(_ id: String) async throws -> TaskRecord?
+    func repetitions(of ids: [String]) async throws -> [String: [Repetition]]
+    func add(_ repetitions: [(id: String, repetition: Repetition)]) async throws
+}
+
 /// Keeps a requeue from running a task a second time.
-struct RequeueScreen: Sendable {
+package struct RequeueCheck: Sendable {
     enum Verdict: Sendable, Hashable {
         case requeue
         /// Its process has retried the step, so the dead letter is deleted.
@@ -16,10 +22,10 @@ struct RequeueScreen: Sendable {
     private static let skew = 2.0
 
     /// nil on the command line.
-    private let history: History?
+    private let history: (any TaskHistory)?
     private var steps: StepRetries
 
-    init(history: History?, processes: ProcessEngine?) {
+    package init(history: (any TaskHistory)?, processes: ProcessEngine?) {
         self.history = history
         steps = StepRetries(processes)
     }
@@ -39,7 +45,7 @@ struct RequeueScreen: Sendable {
             do {
                 try await steps.retry(process, by: order.who)
             } catch {
-                return .skip(ActionRunner.text(error))
+                return .skip(error.text)
             }
             return .retriedAsStep
         case .awaited, nil: break

@@ -3,21 +3,12 @@ import ChardDurableProcesses
 import ChardMonitorModel
 import ProcessEngine
 
-extension TaskRecord {
-    /// Whether its IDs look like those that a durable process gives a task. `rootID` is then the process.
-    var isProcessStep: Bool {
-        guard let rootID, rootID != id, ProcessID.isUUID(rootID), ProcessID.isUUID(id) else { return false }
-        // A Python task that retries itself becomes its own parent.
-        return Array(id.utf8)[14] == UInt8(ascii: "5") && (parentID == nil || parentID == id)
-    }
-}
-
 /// Retries steps through their durable processes. A copy of a step's task would not report to the process, which would
 /// then run the step a second time.
 ///
 /// It reads each process once, however many of its tasks are retried.
-struct StepRetries: Sendable {
-    enum Standing: Sendable, Hashable {
+package struct StepRetries: Sendable {
+    package enum Standing: Sendable, Hashable {
         /// The process is waiting for this very task.
         case awaited
         /// The process is stuck on it.
@@ -25,7 +16,7 @@ struct StepRetries: Sendable {
         case refused(String)
     }
 
-    typealias Read = @Sendable (_ process: String) async throws -> ProcessDetails?
+    package typealias Read = @Sendable (_ process: String) async throws -> ProcessDetails?
 
     /// For recognizing a step by its ID alone.
     private static let maxCalls = 2000
@@ -35,13 +26,13 @@ struct StepRetries: Sendable {
     private var processes: [String: Result<[String: Standing]?, any Error>] = [:]
     private var retried: Set<String> = []
 
-    init(_ engine: ProcessEngine?, read: Read? = nil) {
+    package init(_ engine: ProcessEngine?, read: Read? = nil) {
         self.engine = engine
         self.read = read ?? { try await engine?.process($0) }
     }
 
     /// - Returns: nil if the task is not a step.
-    mutating func standing(of task: TaskRecord) async -> Standing? {
+    package mutating func standing(of task: TaskRecord) async -> Standing? {
         guard task.isProcessStep, let process = task.rootID else { return nil }
         if processes[process] == nil {
             do {
@@ -67,7 +58,7 @@ struct StepRetries: Sendable {
     }
 
     /// Retries all failed steps of the process, unless this has done so already.
-    mutating func retry(_ process: String, by who: String) async throws(PageError) {
+    package mutating func retry(_ process: String, by who: String) async throws(PageError) {
         guard !retried.contains(process) else { return }
         do {
             // Naming the step would restart it if another operator has just retried it.

@@ -5,4 +5,10 @@ package enum PageError: Error, Sendable, Hashable {
     case badRequest(String)
     /// A server that the page needs does not answer.
     case unavailable(String)
+
+    package var text: String {
+        switch self {
+        case .notFound(let text), .badRequest(let text), .unavailable(let text): text
+        }
+    }
 }

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardDeadLetters
 import ChardTestHistory
 import OrderedCollections
 import Testing

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardAdmin
 import Testing
 
 @testable import CeleryMonitor

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardHTTP
+import ChardRabbitMQManagement
 import Foundation
 import OrderedCollections
 import Testing

@@ -12,6 +12,7 @@ import Testing
 
 @testable import CeleryMonitor
 @testable import ChardAlerts
+@testable import ChardDeadLetters
 @testable import ChardHistory
 
 /// Parts of a real monitor with its default settings, on a virtual clock.

@@ -5,6 +5,7 @@ import ChardTestHistory
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardDeadLetters
 @testable import ChardMonitorModel
 
 /// What keeps a retry from running a task twice.

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardAdmin
 import ChardTestHistory
 import GRDB
 import OrderedCollections

@@ -1,48 +1,18 @@
 import CeleryProtocol
 import CeleryWorker
 import ChardAMQP
+import ChardRabbitMQ
+import ChardTestHistory
 import OrderedCollections
 import Testing
 
-@testable import CeleryMonitor
+@testable import ChardDeadLetters
 @testable import ChardMonitorModel
 
 /// How dead letters are read, grouped, made ready for another run, and edited.
 @Suite struct DeadLetterTests {
-    static func message(
-        _ headers: CeleryMap,
-        body: String = "[[1], {}, {}]",
-        contentType: String? = "application/json",
-        queue: String = "orders.dead"
-    ) throws -> DeadMessage {
-        var properties = BasicProperties()
-        properties.headers = headers
-        properties.contentType = contentType
-        properties.contentEncoding = "utf-8"
-        return message(try properties.encoded(), Array(body.utf8), queue: queue)
-    }
-
-    static func message(_ properties: [UInt8], _ body: [UInt8], queue: String = "orders.dead") -> DeadMessage {
-        let bytes = properties + body
-        let batch = DeliveryBatch.single(
-            bytes: bytes,
-            redelivered: false,
-            exchange: 0..<0,
-            routingKey: 0..<0,
-            properties: 0..<properties.count,
-            body: properties.count..<bytes.count
-        )
-        return DeadMessage(batch, batch.deliveries[0], queue: queue)
-    }
-
-    static let chard: CeleryMap = [
-        "lang": "py", "task": "tasks.add", "id": "abc", "retries": 2, "x-chard-reason": "rejected",
-        "x-chard-error": "ValueError('no 12')\nmore", "x-chard-queue": "orders.eu", "x-chard-worker": "w@a",
-        "x-chard-time": "2026-11-21T20:00:00+00:00",
-    ]
-
     @Test func chardsHeadersAreRead() throws {
-        let letter = try Self.message(Self.chard)
+        let letter = try Fixture.deadLetter(Fixture.deadHeaders)
         #expect(letter.source == "orders.eu" && letter.reason == "rejected" && letter.worker == "w@a")
         #expect(letter.taskID == "abc" && letter.task == "tasks.add" && letter.retries == 2)
         #expect(letter.time == 1_795_291_200 && letter.exceptionType == "ValueError")
@@ -53,25 +23,25 @@ import Testing
         let death: CeleryValue = [
             "reason": "delivery_limit", "queue": "orders", "count": 1, "time": .datetime("2026-11-21T20:00:00+00:00"),
         ]
-        let letter = try Self.message(["task": "t", "id": "i", "x-death": [death]], queue: "dlq")
+        let letter = try Fixture.deadLetter(["task": "t", "id": "i", "x-death": [death]], queue: "dlq")
         #expect(letter.source == "orders" && letter.reason == "delivery_limit")
         #expect(letter.error == "It exceeded the queue's delivery limit.")
     }
 
     @Test func whatCanNotBeReadIsShownAllTheSame() {
-        let broken = Self.message([0xFF, 0xFF, 3], [0, 1, 2])
+        let broken = Fixture.deadLetter([0xFF, 0xFF, 3], [0, 1, 2])
         #expect(broken.source == "orders" && broken.reason == "unknown" && broken.task == nil)
         #expect(broken.arguments == nil && broken.argumentsProblem != nil && broken.body == [0, 1, 2])
-        let empty = Self.message([], [])
+        let empty = Fixture.deadLetter([], [])
         #expect(empty.size == 0 && empty.argumentsProblem != nil)
     }
 
     @Test func theKeyStaysTheSameWhenTheBrokerCounts() throws {
-        let one = try Self.message(Self.chard)
-        var counted = Self.chard
+        let one = try Fixture.deadLetter(Fixture.deadHeaders)
+        var counted = Fixture.deadHeaders
         counted["x-delivery-count"] = 3
-        #expect(try Self.message(counted).key == one.key)
-        #expect(try Self.message(Self.chard, body: "[[2], {}, {}]").key != one.key)
+        #expect(try Fixture.deadLetter(counted).key == one.key)
+        #expect(try Fixture.deadLetter(Fixture.deadHeaders, body: "[[2], {}, {}]").key != one.key)
     }
 
     @Test(arguments: [
@@ -85,10 +55,10 @@ import Testing
 
     @Test func groupsAreByCauseTheLargestFirst() throws {
         func letter(_ task: String, _ error: String) throws -> DeadMessage {
-            var headers = Self.chard
+            var headers = Fixture.deadHeaders
             headers["task"] = .string(task)
             headers["x-chard-error"] = .string(error)
-            return try Self.message(headers)
+            return try Fixture.deadLetter(headers)
         }
         let groups = DeadGroup.groups([
             try letter("a", "KeyError: 1"), try letter("b", "KeyError: 1"), try letter("b", "KeyError: 2"),
@@ -97,9 +67,9 @@ import Testing
     }
 
     @Test func whatWasSaidIsShownWithoutSecretsAndTheGroupIsTheSame() throws {
-        var headers = Self.chard
+        var headers = Fixture.deadHeaders
         headers["x-chard-error"] = "LoginError({'password': 'hunter2'})"
-        let letter = try Self.message(headers)
+        let letter = try Fixture.deadLetter(headers)
         let shown = letter.redacted(Redaction(Redaction.usualSecrets))
         #expect(shown.error == "LoginError({'password': '***'})" && shown.firstLine == shown.error)
         let group = try #require(DeadGroup.groups([shown]).first)
@@ -108,27 +78,8 @@ import Testing
         #expect(order.selects(letter), "who drops the group drops what is in the queue")
     }
 
-    @Test func whatAGroupsPageActsOnNeverGrows() throws {
-        let letter = try Self.message(Self.chard)
-        func model(_ group: String?) throws -> DeadQueuePage.Model {
-            let request = PageRequest(
-                path: "/dead-letters/orders.dead",
-                parameters: ["queue": "orders.dead"],
-                query: group.map { [("group", $0)] } ?? [],
-                identity: .nobody,
-                isReadOnly: false
-            )
-            let snapshot = DeadSnapshot(queue: "orders.dead", time: 1, letters: [letter], unread: 0)
-            return try DeadQueuePage(request).model(snapshot, jobs: [])
-        }
-        let (all, one, gone) = (try model(nil), try model(letter.fingerprint), try model("gone"))
-        #expect(all.hasTools && all.selection.isEmpty)
-        #expect(one.hasTools && one.selection == letter.fingerprint && !one.isGone)
-        #expect(!gone.hasTools && gone.selection == "gone" && gone.isGone)
-    }
-
     @Test func nothingOfItsDeathGoesAlongWhenItIsRequeued() {
-        var headers = Self.chard
+        var headers = Fixture.deadHeaders
         headers["x-death"] = [["queue": "orders"]]
         headers["x-first-death-queue"] = "orders"
         headers["x-last-death-reason"] = "rejected"
@@ -142,10 +93,10 @@ import Testing
     }
 
     @Test func anEditKeepsWhatJSONHasNoFormFor() throws {
-        var headers = Self.chard
+        var headers = Fixture.deadHeaders
         headers["blob"] = .bytes([255, 0])
         headers["argsrepr"] = "(1,)"
-        let letter = try Self.message(headers)
+        let letter = try Fixture.deadLetter(headers)
         #expect(DeadEdit.objection(to: letter) == nil)
         #expect(!DeadEdit.headersText(letter).contains("blob") && !DeadEdit.headersText(letter).contains("x-chard"))
         let edit = try DeadEdit(headers: #"{"task": "new.name", "id": "abc"}"#, body: "[[2], {}]", of: letter)
@@ -158,7 +109,7 @@ import Testing
         ("{\"task\": \"t\"}", "[1", "not JSON"), ("{\"task\": \"t\"}", "[[1]]", "[[1], {}, {}]"),
         ("{\"task\": \"t\"}", "[{}, []]", "[[1], {}, {}]"),
     ]) func anEditThatIsNoTaskIsRefused(_ headers: String, _ body: String, _ why: String) throws {
-        let letter = try Self.message(Self.chard)
+        let letter = try Fixture.deadLetter(Fixture.deadHeaders)
         do {
             _ = try DeadEdit(headers: headers, body: body, of: letter)
             Issue.record("it was accepted")
@@ -173,11 +124,11 @@ import Testing
 
     @Test func whatIsNotPlainJSONCanNotBeEdited() throws {
         #expect(
-            DeadEdit.objection(to: try Self.message(Self.chard, body: "\u{80}", contentType: "application/data")) != nil
+            DeadEdit.objection(to: try Fixture.deadLetter(Fixture.deadHeaders, body: "\u{80}", contentType: "application/data")) != nil
         )
-        var compressed = Self.chard
+        var compressed = Fixture.deadHeaders
         compressed["compression"] = "application/x-gzip"
-        #expect(DeadEdit.objection(to: try Self.message(compressed)) == "Its body is compressed.")
+        #expect(DeadEdit.objection(to: try Fixture.deadLetter(compressed)) == "Its body is compressed.")
     }
 
     @Test func theDeliveryLimitIsThatOfTheQueueOrOfTheBroker() {
@@ -193,16 +144,5 @@ import Testing
         #expect(queue.deliveryLimit(brokerVersion: .init(4, 1)) == nil)
         queue.type = "classic"
         #expect(queue.deliveryLimit(brokerVersion: .init(4, 1)) == nil)
-    }
-
-    @Test func bytesAreShownAsHexadecimal() {
-        let text = HexDump.text(Array("\u{1}abcdefghijklmnopq".utf8)[...])
-        #expect(
-            text == """
-                00000000  01 61 62 63 64 65 66 67 68 69 6a 6b 6c 6d 6e 6f  |.abcdefghijklmno|
-                00000010  70 71                                            |pq|
-                """
-        )
-        #expect(HexDump.text([]).isEmpty)
     }
 }

@@ -69,5 +69,5 @@ extension DoubtfulStep {
 }
 
 extension MonitorSettings {
-    var redaction: Redaction { Redaction(redactedFields) }
+    package var redaction: Redaction { Redaction(redactedFields) }
 }

@@ -41,7 +41,7 @@ struct ActionRunner: Sendable {
     /// One line for a person: what went wrong.
     static func text(_ error: any Error) -> String {
         switch error {
-        case PageError.notFound(let text), PageError.badRequest(let text), PageError.unavailable(let text): text
+        case let error as PageError: error.text
         case let error as HTTPError: error.body ?? error.status.reasonPhrase
         default: "\(error)"
         }

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardDeadLetters
 import ChardHistory
 import ChardMonitorModel
 

@@ -1,3 +1,4 @@
+import ChardDeadLetters
 import ChardMonitorModel
 
 /// Drops dead letters: one, a group, or all of a queue.

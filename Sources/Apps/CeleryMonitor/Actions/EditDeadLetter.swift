@@ -1,3 +1,4 @@
+import ChardDeadLetters
 import ChardMonitorModel
 
 /// Requeues one dead letter with other headers and another body.
@@ -28,7 +29,7 @@ struct EditDeadLetter: Action {
         }
         let edit = try DeadEdit(headers: headers, body: body, of: message)
         let order = DeadOrder(queue: queue, selection: .one(key), deed: .requeue(edit), who: identity.name)
-        let screen = RequeueScreen(history: monitor.history, processes: monitor.processes)
-        return try await monitor.deadLetters.start(order, screen: screen).outcome()
+        let check = RequeueCheck(history: monitor.history, processes: monitor.processes)
+        return try await monitor.deadLetters.start(order, check: check).outcome()
     }
 }

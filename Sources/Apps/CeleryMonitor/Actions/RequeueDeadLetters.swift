@@ -1,3 +1,4 @@
+import ChardDeadLetters
 import ChardMonitorModel
 
 /// Sends dead letters back to the queue that they come from: one, a group, or all of a queue.
@@ -27,7 +28,7 @@ struct RequeueDeadLetters: Action {
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         let order = DeadOrder(queue: queue, selection: selection, deed: .requeue(nil), rate: rate, who: identity.name)
-        let screen = RequeueScreen(history: monitor.history, processes: monitor.processes)
-        return try await monitor.deadLetters.start(order, screen: screen).outcome()
+        let check = RequeueCheck(history: monitor.history, processes: monitor.processes)
+        return try await monitor.deadLetters.start(order, check: check).outcome()
     }
 }

@@ -1,6 +1,7 @@
 import CeleryProtocol
 import ChardBroker
 import ChardCrypto
+import ChardDeadLetters
 import ChardIO
 import ChardMonitorModel
 import OrderedCollections

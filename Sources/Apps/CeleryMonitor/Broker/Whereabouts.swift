@@ -1,6 +1,7 @@
 import CeleryProtocol
 import CeleryWorker
 import ChardAlerts
+import ChardDeadLetters
 import ChardHistory
 import ChardIO
 import ChardMonitorModel

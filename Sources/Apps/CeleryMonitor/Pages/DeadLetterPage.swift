@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardAlerts
+import ChardDeadLetters
 import ChardMonitorModel
 import OrderedCollections
 

@@ -1,3 +1,4 @@
+import ChardDeadLetters
 import ChardMonitorModel
 
 /// What could not be run: the queues of dead letters, each with its groups.

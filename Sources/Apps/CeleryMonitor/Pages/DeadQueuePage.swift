@@ -1,4 +1,5 @@
 import ChardAlerts
+import ChardDeadLetters
 import ChardMonitorModel
 
 /// The dead letters of one queue: groups, single messages, and what can be done with all of them.

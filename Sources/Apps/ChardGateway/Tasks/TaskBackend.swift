@@ -183,7 +183,7 @@ final class TaskBackend: Sendable {
                 try await prober.perform(timeout: timeout) { _ in }
             }
         } catch {
-            // A refusal shows that the broker is reading again.
+            // A rejection shows that the broker is reading again.
             status.withLock { $0.broker = error.isRefusal ? nil : error }
         }
         var failure: RedisError?

@@ -1,4 +1,6 @@
 import CeleryProtocol
+import ChardDurableProcesses
+import ProcessEngine
 
 /// A task as the events tell it: the fields of Flower's and Celery's `Task` (`celery/events/state.py`).
 ///
@@ -86,6 +88,13 @@ package struct TaskMoment: Sendable, Hashable {
 }
 
 extension TaskRecord {
+    /// Whether its IDs look like those that a durable process gives a task. `rootID` is then the process.
+    package var isProcessStep: Bool {
+        guard let rootID, rootID != id, ProcessID.isUUID(rootID), ProcessID.isUUID(id) else { return false }
+        // A Python task that retries itself becomes its own parent.
+        return Array(id.utf8)[14] == UInt8(ascii: "5") && (parentID == nil || parentID == id)
+    }
+
     /// The tasks whose ID is that of a durable process.
     package static let processTasks = ["chard.process.start", "chard.process.run", "chard.process.end"]
 

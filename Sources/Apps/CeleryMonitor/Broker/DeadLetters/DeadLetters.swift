@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardDeadLetters
 import ChardHistory
 import ChardIO
 import ChardMonitorModel
@@ -57,11 +58,7 @@ final class DeadLetters: Sendable {
         envelopes = celery.envelopes
         self.broker = broker
         self.changes = changes
-        reader = Self.connection(celery.configuration)
-    }
-
-    static func connection(_ configuration: WorkerConfiguration) -> any BrokerClient {
-        configuration.makeBroker().silentClient(name: "chard monitor dead letters")
+        reader = DeadChannel.connection(celery.configuration)
     }
 
     // MARK: Reading
@@ -161,7 +158,7 @@ final class DeadLetters: Sendable {
     /// Begins to requeue or drop, and returns when it has ended, or after `patience`.
     ///
     /// - Throws: `PageError.badRequest` while another job works on the same queue.
-    func start(_ order: DeadOrder, screen: RequeueScreen? = nil, patience: Duration = .seconds(2)) async throws -> DeadJob {
+    func start(_ order: DeadOrder, check: RequeueCheck? = nil, patience: Duration = .seconds(2)) async throws -> DeadJob {
         guard broker.isDeadLetterQueue(order.queue) else {
             throw PageError.badRequest("cannot change \(order.queue): it is not a dead-letter queue")
         }
@@ -172,7 +169,7 @@ final class DeadLetters: Sendable {
                 )
             }
             let limit = deliveryLimit(of: order.queue)
-            let job = DeadJob(id: state.nextJob, order: order, deliveryLimit: limit, envelopes: envelopes, screen: screen)
+            let job = DeadJob(id: state.nextJob, order: order, deliveryLimit: limit, envelopes: envelopes, check: check)
             state.nextJob += 1
             state.jobs.append(job)
             if state.jobs.count > Self.keptJobs { state.jobs.removeFirst(state.jobs.count - Self.keptJobs) }
@@ -185,7 +182,7 @@ final class DeadLetters: Sendable {
             let reports = Task {
                 while (try? await Task.sleep(for: Self.reportInterval)) != nil { await self.note(job, job.line) }
             }
-            await job.run(Self.connection(configuration)) { self.changes.announce(.queues) }
+            await job.run(DeadChannel.connection(configuration)) { self.changes.announce(.queues) }
             reports.cancel()
             if ContinuousClock.now - begin > patience { await self.note(job, "ended: \(job.line)") }
             self.state.withLock { $0.running[job.id] = nil }
@@ -233,3 +230,5 @@ final class DeadLetters: Sendable {
         }
     }
 }
+
+extension History: TaskHistory {}

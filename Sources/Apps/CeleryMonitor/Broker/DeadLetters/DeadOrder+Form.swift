@@ -1,3 +1,4 @@
+import ChardDeadLetters
 import ChardMonitorModel
 
 extension DeadOrder.Selection {

@@ -1,3 +1,5 @@
+import ChardDeadLetters
+
 /// Dead letters of a queue as they were a moment ago.
 struct DeadSnapshot: Sendable {
     var queue: String

@@ -1,3 +1,4 @@
+import ChardDeadLetters
 import ChardMonitorModel
 
 /// Dead letters of one cause as a row.

@@ -1,10 +1,10 @@
 import ArgumentParser
-import CeleryMonitor
 import CeleryWorker
+import ChardDeadLetters
 import Foundation
 
-/// What requeueing and dropping have in common: whom they mean, a dry run, a question, and the outcome.
-struct DeadDeed: ParsableArguments {
+/// The selection, dry run, confirmation and report that requeueing and dropping share.
+struct DeadAction: ParsableArguments {
     @OptionGroup var options: DeadOptions
 
     @Argument(help: "Select only these task ids or id prefixes.")
@@ -69,7 +69,7 @@ struct DeadDeed: ParsableArguments {
         }
     }
 
-    /// A line that counts, for whoever watches.
+    /// Shows a running count on a terminal.
     private static func progress(_ queue: String, _ past: String) -> @Sendable (Int) -> Void {
         guard isatty(STDERR_FILENO) != 0 else { return { _ in } }
         return { try? FileHandle.standardError.write(contentsOf: Data("\r\(queue): \($0) \(past)".utf8)) }

@@ -1,5 +1,5 @@
-import CeleryMonitor
 import CeleryWorker
+import ChardDeadLetters
 
 /// Dead letters of one cause in one queue.
 struct DeadCause {
@@ -37,7 +37,7 @@ struct DeadCause {
 }
 
 extension DeadMessage {
-    /// All that is known of it.
+    /// All its fields, for the output.
     var value: CeleryValue {
         .map([
             "id": taskID.map { .string($0) } ?? .null, "task": task.map { .string($0) } ?? .null,

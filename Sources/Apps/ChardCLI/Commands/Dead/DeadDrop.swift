@@ -1,5 +1,5 @@
 import ArgumentParser
-import CeleryMonitor
+import ChardDeadLetters
 
 /// `chard dead drop`: deletes dead letters.
 struct DeadDrop: AsyncParsableCommand {
@@ -8,9 +8,9 @@ struct DeadDrop: AsyncParsableCommand {
         abstract: "Delete dead letters. This cannot be undone."
     )
 
-    @OptionGroup var deed: DeadDeed
+    @OptionGroup var action: DeadAction
 
     func run() async throws {
-        try await deed.run("drop", "dropped") { await $0.drop($1, progress: $2) }
+        try await action.run("drop", "dropped") { await $0.drop($1, progress: $2) }
     }
 }

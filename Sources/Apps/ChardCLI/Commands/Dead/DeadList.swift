@@ -1,8 +1,8 @@
 import ArgumentParser
-import CeleryMonitor
 import CeleryWorker
+import ChardDeadLetters
 
-/// `chard dead list`: dead letters by their cause, or each by itself.
+/// `chard dead list`: dead letters grouped by cause, or one per line.
 struct DeadList: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "list",

@@ -1,9 +1,9 @@
 import ArgumentParser
-import CeleryMonitor
 import CeleryWorker
+import ChardDeadLetters
 import ChardIO
 
-/// Which dead letters a command means.
+/// The options that select dead letters.
 struct DeadOptions: ParsableArguments {
     @OptionGroup var settings: SettingsOptions
 
@@ -30,7 +30,7 @@ struct DeadOptions: ParsableArguments {
 
     @OptionGroup var output: JSONOption
 
-    /// - Parameter ids: Of tasks, or their beginnings.
+    /// - Parameter ids: Task IDs or their prefixes.
     func filter(ids: [String] = []) throws -> DeadFilter {
         if let short = ids.first(where: { $0.utf8.count < DeadFilter.shortestID }) {
             throw ValidationError(
@@ -48,7 +48,7 @@ struct DeadOptions: ParsableArguments {
         return filter
     }
 
-    /// Those that are there and hold anything. Whoever names a queue means one that is there.
+    /// The dead-letter queues that have messages. A named queue must exist.
     func deadQueues() async throws -> [DeadLetterQueue] {
         var overrides = settings.overrides
         overrides.queues = queues
@@ -66,14 +66,14 @@ struct DeadOptions: ParsableArguments {
                 )
             }
             if let status, status.messages > 0, !found.contains(where: { $0.name == name }) {
-                found.append(DeadLetterQueue(name, configuration))
+                found.append(DeadLetterQueue(name, configuration, redaction: configuration.redaction))
             }
         }
         broker.stop()
         return found
     }
 
-    /// The dead letters by their cause, a row each.
+    /// The dead letters, grouped by cause.
     func causes(_ filter: DeadFilter, of queues: [DeadLetterQueue], count: Int) async throws -> [DeadCause] {
         var causes: [DeadCause] = []
         for queue in queues {

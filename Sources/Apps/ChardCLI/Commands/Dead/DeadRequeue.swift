@@ -1,8 +1,8 @@
 import ArgumentParser
-import CeleryMonitor
 import CeleryWorker
+import ChardDeadLetters
 
-/// `chard dead requeue`: sends dead letters back to where they come from.
+/// `chard dead requeue`: sends dead letters back to their original queues.
 struct DeadRequeue: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "requeue",
@@ -13,7 +13,7 @@ struct DeadRequeue: AsyncParsableCommand {
             """
     )
 
-    @OptionGroup var deed: DeadDeed
+    @OptionGroup var action: DeadAction
 
     @Option(help: "Maximum rate, e.g. 50/s, 100/m or 1000/h.")
     var rate: String?
@@ -26,6 +26,6 @@ struct DeadRequeue: AsyncParsableCommand {
 
     func run() async throws {
         let perSecond = rate.flatMap { RateLimit($0) }?.perSecond
-        try await deed.run("requeue", "requeued") { await $0.requeue($1, rate: perSecond, progress: $2) }
+        try await action.run("requeue", "requeued") { await $0.requeue($1, rate: perSecond, progress: $2) }
     }
 }

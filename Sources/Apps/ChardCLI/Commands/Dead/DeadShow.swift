@@ -1,8 +1,8 @@
 import ArgumentParser
-import CeleryMonitor
 import CeleryWorker
+import ChardDeadLetters
 
-/// `chard dead show`: all that is known of dead letters.
+/// `chard dead show`: the details of dead letters.
 struct DeadShow: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "show",
