@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardAMQP
+import ChardRabbitMQ
 import Testing
 
 @testable import CeleryWorker

@@ -1,5 +1,6 @@
 import ChardAdmin
 import ChardHTTP
+import ChardRabbitMQManagement
 import Testing
 
 struct StuckDelaysTests {

@@ -1,4 +1,6 @@
 import ChardHTTP
+import ChardRabbitMQ
+import ChardRabbitMQManagement
 import Foundation
 import Testing
 

@@ -1,5 +1,7 @@
 import ChardAMQP
 import ChardHTTP
+import ChardRabbitMQ
+import ChardRabbitMQManagement
 import Testing
 
 @testable import CeleryWorker

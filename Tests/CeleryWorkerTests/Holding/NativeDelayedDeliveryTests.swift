@@ -1,4 +1,5 @@
 import ChardAMQP
+import ChardRabbitMQ
 import Testing
 
 @testable import CeleryWorker

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardRabbitMQ
 import ChardRedis
 import Testing
 

@@ -1,6 +1,8 @@
 import CeleryProtocol
 import ChardAMQP
 import ChardHTTP
+import ChardRabbitMQ
+import ChardRabbitMQManagement
 import Testing
 
 @testable import CeleryWorker

@@ -1,4 +1,5 @@
 import ChardHTTP
+import ChardRabbitMQManagement
 import Testing
 
 @testable import CeleryWorker

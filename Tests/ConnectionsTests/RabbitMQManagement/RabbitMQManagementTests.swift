@@ -1,3 +1,4 @@
+import ChardRabbitMQManagement
 import Foundation
 import Testing
 

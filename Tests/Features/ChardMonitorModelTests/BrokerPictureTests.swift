@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardHTTP
+import ChardRabbitMQManagement
 import Foundation
 import Testing
 
