@@ -1,9 +1,6 @@
-import ChardAMQP
-import ChardRabbitMQ
 import Testing
 
-@testable import CeleryWorker
-@testable import ChardAdmin
+@testable import ChardRabbitMQ
 
 /// The names, keys and arguments of kombu's levels (`kombu/transport/native_delayed_delivery.py`): what another worker
 /// declares must be the same to the byte.

@@ -24,15 +24,15 @@ struct PublishingTests {
         let ids = try await celery.send((0..<4000).map(call))
         #expect(Set(ids).count == 4000)
         for (place, queue) in queues.enumerated() {
-            let numbers = try await celery.publisher.perform { (connection, channel) throws(AMQPError) in
+            let numbers = try await celery.publisher.perform { (broker) throws(AMQPError) in
                 var numbers: [String] = []
-                while let (batch, _) = try connection.get(queue, channel: channel) {
+                while let batch = try broker.take(from: queue) {
                     let body = batch.bytes[batch.deliveries[0].body]
                     numbers.append(
                         String(decoding: body.dropFirst(2).prefix { $0 != UInt8(ascii: "]") }, as: UTF8.self)
                     )
                 }
-                try connection.deleteQueue(queue, channel: channel)
+                try broker.delete(queue)
                 return numbers
             }
             #expect(numbers == stride(from: place, to: 4000, by: 2).map(String.init))
@@ -47,8 +47,8 @@ struct PublishingTests {
         await #expect(throws: AMQPFormatError.self) { try await celery.send(calls) }
         for queue in queues {
             await #expect(throws: AMQPError.self, "nobody has declared it") {
-                try await celery.publisher.perform { (connection, channel) throws(AMQPError) in
-                    _ = try connection.declareQueue(queue, passive: true, channel: channel)
+                try await celery.publisher.perform { (broker) throws(AMQPError) in
+                    _ = try broker.status(of: queue)
                 }
             }
         }

@@ -3,6 +3,7 @@ import ChardAMQP
 import Logging
 
 @testable import CeleryWorker
+@testable import ChardRabbitMQ
 @testable import ChardClient
 @testable import ChardConfig
 @testable import ChardEngine
@@ -50,18 +51,14 @@ struct WorkerBench: Sendable {
 
     /// How many messages wait in the queue; nil when there is no such queue.
     func messageCount(_ queue: String) async throws -> Int? {
-        do throws(AMQPError) {
-            return try await celery.publisher.perform { (connection, channel) throws(AMQPError) in
-                try connection.declareQueue(queue, passive: true, channel: channel).messages
-            }
-        } catch  where error.code == .channelClosed(404) {
-            return nil
-        }
+        try await celery.publisher.status(of: queue)?.messages
     }
 
     private func deleteQueues() async throws {
         let queue = queue
-        try await celery.publisher.perform { (connection, channel) throws(AMQPError) in
+        let admin = RabbitMQBroker(celery.configuration).publisher(name: "chard test", logger: celery.logger)
+        defer { admin.stop() }
+        try await admin.perform { (connection, channel) throws(AMQPError) in
             try connection.deleteQueue(queue.name, channel: channel)
             try connection.deleteQueue(queue.deadLetterQueue, channel: channel)
             try connection.deleteExchange(queue.exchange, channel: channel)
