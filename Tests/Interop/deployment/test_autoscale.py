@@ -4,8 +4,6 @@ On a real engine: Tests/Deployment/test_autoscaler.py.
 """
 import json
 import re
-import urllib.error
-import urllib.request
 
 import pytest
 import yaml
@@ -13,6 +11,7 @@ import yaml
 from conftest import CHARD, clean_environment
 from support.event_monitor import EventMonitor
 from support.flower_fixtures import QUEUE, _node, flower, new_node, node, place  # noqa: F401
+from support.probes import fetch
 from support.process import WorkerProcess
 from support.waiting import eventually
 
@@ -37,11 +36,7 @@ def autoscaler(request, tmp_path, place, backend_url, services):  # noqa: F811
 
 def ask(process, path):
     """(status, body) of its health server."""
-    try:
-        with urllib.request.urlopen(process.wait_for_log(ANSWERING)[0][1] + path, timeout=10) as answer:
-            return answer.status, answer.read().decode()
-    except urllib.error.HTTPError as error:
-        return error.code, error.read().decode()
+    return fetch(process.wait_for_log(ANSWERING)[0][1] + path)
 
 
 def test_it_says_that_the_engine_is_away_and_disturbs_no_monitor(autoscaler, flower, node, place, make_app):  # noqa: F811

@@ -6,8 +6,6 @@ import re
 import socket
 import subprocess
 import time
-import urllib.error
-import urllib.request
 import uuid
 
 import pytest
@@ -17,6 +15,7 @@ from support import catalogue
 from support import consul as consuls
 from support.http_server import Endpoint
 from support.ports import own_port
+from support.probes import fetch
 from support.redis_fixtures import watched  # noqa: F401 a fixture
 from support.waiting import eventually, stays
 
@@ -49,12 +48,7 @@ def member(worker, consul, queue):
 
 def ask(process, path):
     """(status, body) of its health server."""
-    url = process.wait_for_log(ANSWERING)[-1][1]
-    try:
-        with urllib.request.urlopen(url + path, timeout=10) as answer:
-            return answer.status, answer.read().decode()
-    except urllib.error.HTTPError as error:
-        return error.code, error.read().decode()
+    return fetch(process.wait_for_log(ANSWERING)[-1][1] + path)
 
 
 def run_one(make_app, queue, **options):

@@ -8,13 +8,12 @@ import os
 import re
 import signal
 import subprocess
-import urllib.error
-import urllib.request
 
 import pytest
 import yaml
 from conftest import CHARD, clean_environment
 from support.ports import own_port
+from support.probes import fetch
 from support.proc import children
 from support.process import WorkerProcess
 from support.waiting import eventually
@@ -26,11 +25,8 @@ AS_PID_1 = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"]
 
 def probe(process, path):
     url = process.wait_for_log(re.compile(r"serving health checks at (http://\S+)/health"), WAIT)[-1][1]
-    try:
-        with urllib.request.urlopen(url + path, timeout=WAIT) as answer:
-            return answer.status, json.load(answer)["checks"]
-    except urllib.error.HTTPError as error:
-        return error.code, json.load(error)["checks"]
+    status, text = fetch(url + path, WAIT)
+    return status, json.loads(text)["checks"]
 
 
 def replace(path, settings):

@@ -6,8 +6,6 @@ import json
 import re
 import sys
 import time
-import urllib.error
-import urllib.request
 import uuid
 
 import psycopg
@@ -18,6 +16,7 @@ from conftest import CHARD, EXAMPLE_WORKER
 from support import catalogue
 from support.broker import Bare
 from support.postgres import execute, new_database
+from support.probes import fetch
 from support.waiting import eventually
 
 pytestmark = pytest.mark.chard
@@ -463,11 +462,7 @@ def test_the_log_and_health_report_a_permission_that_timers_lack(vhost, worker, 
     port = process.wait_for_log(re.compile(r"http://.*:(\d+)/health"))[0][1]
 
     def health():
-        try:
-            with urllib.request.urlopen(f"http://127.0.0.1:{port}/health", timeout=WAIT) as response:
-                return response.status, response.read().decode()
-        except urllib.error.HTTPError as error:
-            return error.code, error.read().decode()
+        return fetch(f"http://127.0.0.1:{port}/health", WAIT)
 
     with psycopg.connect(url, autocommit=True) as connection:
         eventually(lambda: connection.execute("SELECT to_regclass('chard.processes')").fetchone()[0], WAIT,

@@ -19,18 +19,11 @@ from support.management import Management
 from support.monitor import Monitor
 from support.page_fixtures import LOOKS, MARKS, _browser, cells, flaws  # noqa: F401
 from support.waiting import eventually
-from test_monitor_alerts import Told, settings
+from test_monitor_alerts import settings, told  # noqa: F401
 
 pytestmark = pytest.mark.chard
 
 OPEN = {"FLOWER_UNAUTHENTICATED_API": "true"}
-
-
-@pytest.fixture
-def told():
-    server = Told()
-    yield server
-    server.endpoint.close()
 
 
 @pytest.fixture

@@ -6,8 +6,6 @@ import re
 import signal
 import sys
 import time
-import urllib.error
-import urllib.request
 import uuid
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -19,6 +17,7 @@ from redis import Redis
 from support import catalogue, loglines
 from support.broker import Bare
 from support.management import Management, quoted
+from support.probes import fetch
 from support.process import WorkerProcess
 from support.services import Services
 from support.waiting import eventually
@@ -32,11 +31,7 @@ MakeApp = Callable[..., Celery]
 def ready(process: WorkerProcess) -> tuple[int, str]:
     """The status and the text of the process's `/ready`."""
     port = process.wait_for_log(re.compile(r"serving health checks at http://.*:(\d+)/health"))[0][1]
-    try:
-        with urllib.request.urlopen(f"http://127.0.0.1:{port}/ready", timeout=10) as answer:
-            return answer.status, answer.read().decode()
-    except urllib.error.HTTPError as error:
-        return error.code, error.read().decode()
+    return fetch(f"http://127.0.0.1:{port}/ready")
 
 
 @pytest.fixture

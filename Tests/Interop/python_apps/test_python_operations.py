@@ -3,11 +3,11 @@
 import json
 import os
 import signal
-import urllib.error
 import urllib.request
 
 import pytest
 from support.ports import own_port
+from support.probes import fetch
 from support.proc import is_alive
 from support.process import WorkerProcess
 from support.python_apps import WAIT, descendants, ended
@@ -27,9 +27,7 @@ def version(wait=False):
 
 def status(port, path):
     try:
-        return urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=WAIT).status
-    except urllib.error.HTTPError as error:
-        return error.code
+        return fetch(f"http://127.0.0.1:{port}{path}", WAIT)[0]
     except OSError:
         return None
 

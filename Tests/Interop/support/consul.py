@@ -2,7 +2,6 @@
 import base64
 import json
 import os
-import shutil
 import signal
 import ssl
 import subprocess
@@ -10,14 +9,10 @@ import urllib.error
 import urllib.request
 import uuid
 
+from servers.consul import program
+
 from .ports import own_port
-from .services import ROOT
 from .waiting import eventually
-
-
-def program():
-    unpacked = ROOT / ".run" / "consul" / "usr" / "bin" / "consul"
-    return shutil.which("consul") or (str(unpacked) if unpacked.exists() else None)
 
 
 class Consul:
