@@ -9,14 +9,9 @@ import pika
 import pytest
 
 from conftest import Workers, remove
-from support import loglines
 from support.waiting import eventually
 
 WAIT = 30
-
-
-def node_of(process):
-    return process.wait_for_log(loglines.READY)[0].group(1)
 
 
 def ask(app, node, method, timeout=10, **arguments):
@@ -29,7 +24,7 @@ def node(services, tmp_path_factory):
     """The node name of a worker for all tests that harm none."""
     broker_url, backend_url = services.broker, services.backend
     workers, queue = Workers(tmp_path_factory.mktemp("node"), broker_url, backend_url), f"node-{uuid.uuid4().hex[:10]}"
-    yield node_of(workers(queue))
+    yield workers(queue).name
     workers.end()
     remove(broker_url, [queue])
 
@@ -90,7 +85,7 @@ def test_patterns(node, bare, pattern, matcher, meant):
 @pytest.mark.chard
 def test_broken_requests_do_no_harm(worker, queue, make_app, bare):
     process = worker(queue)
-    node, app, channel = node_of(process), make_app(), bare.channel
+    node, app, channel = process.name, make_app(), bare.channel
 
     def publish(body, headers=None, content_type="application/json"):
         channel.basic_publish("celery.pidbox", "", body, pika.BasicProperties(
@@ -152,7 +147,7 @@ def ping_times(app, node, count=50):
 def test_a_busy_worker_answers_at_once(worker, queue, make_app, tell):
     """Every slot burns CPU and the queue is full. An idle worker says what client, broker and machine need."""
     process = worker(queue, concurrency=4, options=["-E"])
-    node, app = node_of(process), make_app(queue)
+    node, app = process.name, make_app(queue)
     idle = ping_times(app, node)
     with app.producer_pool.acquire() as producer:
         for _ in range(8):
@@ -172,7 +167,7 @@ def test_a_busy_worker_answers_at_once(worker, queue, make_app, tell):
 def test_a_worker_that_ends_still_answers(worker, queue, make_app):
     import signal
     process = worker(queue)
-    node, app = node_of(process), make_app(queue)
+    node, app = process.name, make_app(queue)
     result = app.send_task("examples.sleep", (3,))
     process.wait_for_log("received")
     process.signal(signal.SIGTERM)
@@ -186,14 +181,14 @@ def test_a_worker_that_ends_still_answers(worker, queue, make_app):
 def test_two_workers_mingle(worker, new_queue, make_app):
     first = worker(new_queue())
     app = make_app()
-    ask(app, node_of(first), "hello", from_node="x@y")
+    ask(app, first.name, "hello", from_node="x@y")
     for _ in range(30):
-        clock = ask(app, node_of(first), "clock")["clock"]
+        clock = ask(app, first.name, "clock")["clock"]
     second = worker(new_queue())
-    first.wait_for_log(f"sync with {node_of(second)}")
+    first.wait_for_log(f"sync with {second.name}")
     second.wait_for_log("mingle: sync with")
     second.wait_for_log("mingle: sync complete")
-    assert ask(app, node_of(second), "clock")["clock"] > clock
+    assert ask(app, second.name, "clock")["clock"] > clock
 
 
 @pytest.mark.chard
@@ -202,7 +197,7 @@ def test_election(vhost, worker, new_queue, make_app):
     queue = new_queue()
     workers = [worker(queue, broker=vhost), worker(queue, broker=vhost)]
     app = make_app(queue, broker=vhost)
-    nodes = [node_of(process) for process in workers]
+    nodes = [process.name for process in workers]
     task_id = str(uuid.uuid4())
     action = app.signature("examples.add", (1, 2), task_id=task_id, queue=queue)
     app.control.election(str(uuid.uuid4()), "task", action)
@@ -217,24 +212,24 @@ def test_a_python_worker_beside_it(worker, new_queue, make_app):
     """They mingle, both ways round, and Python's worker sees the other one in its gossip."""
     first, queue = worker(new_queue()), new_queue()
     python = worker(queue, kind="python", options=["--neighbours", "-l", "debug"])
-    first.wait_for_log(f"sync with {node_of(python)}")
+    first.wait_for_log(f"sync with {python.name}")
     python.wait_for_log(re.compile(r"mingle: sync with \d+ nodes"))
-    python.wait_for_log(f"{node_of(first)} joined the party")
+    python.wait_for_log(f"{first.name} joined the party")
     third = worker(new_queue())
     third.wait_for_log(re.compile(r"mingle: sync with ([2-9]|\d\d+) nodes"))
-    python.wait_for_log(f"sync with {node_of(third)}")
+    python.wait_for_log(f"sync with {third.name}")
     app = make_app()
-    wanted = {node_of(one) for one in (first, python, third)}
+    wanted = {one.name for one in (first, python, third)}
     eventually(lambda: wanted <= {name for answer in app.control.ping(timeout=1) for name in answer}, WAIT, what="all three")
     first.stop()
-    python.wait_for_log(f"{node_of(first)} left")
+    python.wait_for_log(f"{first.name} left")
 
 
 @pytest.mark.chard
 def test_a_name_that_is_taken(worker, queue, new_queue, make_app):
     """The second one ends before it takes a task, and monitors go on to believe the first alive."""
     first = worker(queue)
-    node, app = node_of(first), make_app()
+    node, app = first.name, make_app()
     second = worker(queue, options=["-n", node], wait=False)
     assert second.wait(WAIT) == 1
     assert second.log().count("already using this process mailbox; shut down the other node") == 1
@@ -258,8 +253,8 @@ def test_a_name_that_a_lost_connection_still_has(worker, queue, make_app, bare):
 @pytest.mark.chard
 def test_exchanges_of_ones_own(worker, queue, new_queue, make_app):
     """Two applications on one virtual host do not hear each other."""
-    one = node_of(worker(queue))
-    other = node_of(worker(new_queue(), top={"broker": {"control_exchange": "shop", "event_exchange": "shopev"}}))
+    one = worker(queue).name
+    other = worker(new_queue(), top={"broker": {"control_exchange": "shop", "event_exchange": "shopev"}}).name
     ping = make_app().control.ping
     answers = set()
     eventually(lambda: answers.update(*ping(timeout=1)) or one in answers, WAIT, what="an answer")
@@ -271,4 +266,4 @@ def test_exchanges_of_ones_own(worker, queue, new_queue, make_app):
 @pytest.mark.chard
 def test_remote_control_switched_off(worker, queue, make_app):
     process = worker(queue, top={"worker": {"remote_control": False}})
-    assert not make_app().control.ping([node_of(process)], timeout=1)
+    assert not make_app().control.ping([process.name], timeout=1)

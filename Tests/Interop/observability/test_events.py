@@ -226,7 +226,7 @@ def test_heartbeat_interval(worker, queue, monitor):
 def test_switched_at_run_time(worker, queue, make_app, monitor):
     process = worker(queue)
     watch, app = monitor(), make_app(queue)
-    node = node_of(process)
+    node = process.name
 
     def ask(method):
         (answer,) = app.control.broadcast(method, destination=[node], reply=True, timeout=10, limit=1)
@@ -248,11 +248,6 @@ def test_switched_at_run_time(worker, queue, make_app, monitor):
     assert watch.types(silent) == []
 
 
-def node_of(process):
-    from support import loglines
-    return process.wait_for_log(loglines.READY)[0].group(1)
-
-
 @pytest.mark.chard
 def test_sent_events_of_the_command_line(chard, queue, new_queue, monitor, tmp_path, bare):
     """`chard call` with send_sent_event tells what Python's sender tells."""
@@ -272,7 +267,7 @@ def test_lost_connection(worker, queue, broker_url, proxy, make_app, monitor):
     """Events, heartbeats and remote control come back by themselves; what had to be dropped is counted."""
     way = proxy(broker_url)
     process = worker(queue, broker=way.url, options=["-E"])
-    node, app, watch = node_of(process), make_app(queue), monitor()
+    node, app, watch = process.name, make_app(queue), monitor()
     way.cut()
     eventually(lambda: app.control.ping([node], timeout=1, limit=1), WAIT, what="an answer")
     result = app.send_task("examples.add", (1, 2))
@@ -312,7 +307,7 @@ def test_a_python_receiver_command_line(worker, queue, broker_url, make_app):
     celery = [sys.executable, "-m", "celery", "-b", broker_url]
     done = subprocess.run([*celery, "status", "-t", "5"], capture_output=True, text=True, timeout=60,
                           env=clean_environment(), cwd=HERE)
-    assert f"{node_of(process)}: OK" in done.stdout, done.stdout + done.stderr
+    assert f"{process.name}: OK" in done.stdout, done.stdout + done.stderr
 
 
 @pytest.mark.chard
@@ -335,4 +330,4 @@ def test_dropped_events_are_counted(services, worker, queue, bare, management, m
     assert 3000 < int(line.group(1)) <= 3 * count - 20_000
     watch, app = monitor(), make_app(queue)
     told(watch, app.send_task("examples.add", (1, 2)), "task-received", "task-started", "task-succeeded")
-    assert app.control.ping([node_of(process)], timeout=5, limit=1)
+    assert app.control.ping([process.name], timeout=5, limit=1)
