@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 TESTS = Path(__file__).resolve().parent.parent / "Tests"
-PROTOCOL = "CeleryProtocolTests/Fixtures"
+PROTOCOL = "Core/CeleryProtocolTests/Fixtures"
 
 
 def fixture(path: str) -> Any:  # noqa: ANN401

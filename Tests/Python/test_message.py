@@ -14,7 +14,7 @@ from kombu.exceptions import ContentDisallowed, DecodeError
 from kombu.utils import json as kombu_json
 from support import ROOT
 
-FIXTURES = json.loads((ROOT / "Tests/CeleryProtocolTests/Fixtures/messages.json").read_text())
+FIXTURES = json.loads((ROOT / "Tests/Core/CeleryProtocolTests/Fixtures/messages.json").read_text())
 ACCEPT = {"application/json", "application/x-msgpack", "application/x-yaml"}
 JSON = {"content_type": "application/json", "content_encoding": "utf-8"}
 

@@ -1,9 +1,9 @@
 import NIOCore
 import NIOPosix
 
-@testable import ChardHTTP
-@testable import ChardIO
-@testable import ChardNIOTLS
+import ChardHTTP
+import ChardIO
+import ChardNIOTLS
 
 /// A server on this machine that answers as a test tells it, in plain bytes.
 final class HTTPTestServer: Sendable {

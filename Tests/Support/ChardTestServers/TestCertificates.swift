@@ -2,7 +2,7 @@ import ChardTestPrograms
 import Foundation
 import Testing
 
-@testable import ChardIO
+import ChardIO
 
 /// A certificate authority for one test, and what it signs; the files go with it.
 final class TestCertificates {

@@ -3,7 +3,7 @@
 Run (needs no broker and no Redis; it is deterministic for given versions):
 
     python3 -m venv venv && venv/bin/pip install 'celery[redis]==5.7.0' msgpack pyyaml backports.zstd
-    venv/bin/python Tests/CeleryProtocolTests/Fixtures/generate.py
+    venv/bin/python Tests/Core/CeleryProtocolTests/Fixtures/generate.py
 
 It writes messages.json, retries.json and results.json beside itself. Messages are what kombu hands to the AMQP channel:
 properties as py-amqp serializes them, and the body; both in hex. Expectations are what celery.worker.request makes of

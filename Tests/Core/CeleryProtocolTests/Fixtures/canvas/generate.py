@@ -3,7 +3,7 @@
 Run (needs no broker and no Redis; it is deterministic for given versions):
 
     python3 -m venv venv && venv/bin/pip install 'celery[redis]==5.7.0'
-    PYTHONHASHSEED=0 venv/bin/python Tests/CeleryProtocolTests/Fixtures/canvas/generate.py [SEED [COUNT [FILE]]]
+    PYTHONHASHSEED=0 venv/bin/python Tests/Core/CeleryProtocolTests/Fixtures/canvas/generate.py [SEED [COUNT [FILE]]]
 
 It writes canvas.json beside itself: hand-made cases, COUNT random ones from SEED, and what a worker would do next with
 the links of the messages that come of them. An id that Celery makes begins with "~"; which number it has does not

@@ -2,7 +2,7 @@
 
 Run (needs no broker; deterministic for given versions):
 
-    .run/venv/bin/python Tests/CeleryProtocolTests/Fixtures/control/generate.py
+    .run/venv/bin/python Tests/Core/CeleryProtocolTests/Fixtures/control/generate.py
 
 The event dispatcher, the mailbox and the control client are Celery's own; only clock, time, ids and channel are ours.
 Properties are as py-amqp serializes them, in hex; bodies are text.
