@@ -15,11 +15,6 @@ final class ConsumerLoop: ReactorSource {
     typealias Request = ConsumerHandle.Request
 
     private enum Pace {
-        /// How long the thread naps at most after a batch, so that the next one is larger.
-        static let longestNap: Int64 = 1_000_000
-        /// How soon after the one before a batch of several must come to be followed by a nap: a trickle is answered at
-        /// once.
-        static let stream: Int64 = 3_000_000
         /// How often the outbox is looked at while something is in flight; doubled with each look in vain up to `slow`.
         static let quick: Int64 = 1_000_000
         static let slow: Int64 = 50_000_000
@@ -80,7 +75,7 @@ final class ConsumerLoop: ReactorSource {
     var watch = ConsumptionWatch()
     private var autoscale = AutoscaleWatch()
     private(set) var napsUntil = MonotonicTime(nanoseconds: 0)
-    private var lastBatch = MonotonicTime(nanoseconds: 0)
+    private var pacing = ReadPacing()
 
     init(_ parts: Parts, session: any BrokerSession, redis: (any RedisLink)?) {
         self.parts = parts
@@ -310,14 +305,12 @@ final class ConsumerLoop: ReactorSource {
         return deadline
     }
 
-    /// What costs is wake-ups, not work: under load the thread leaves its sockets alone for a moment, and then reads,
-    /// stores and acknowledges more at once. The nap is short enough that a small prefetch window does not run dry
-    /// meanwhile.
+    /// Leaves the sockets alone for as long as ``ReadPacing`` says.
     func nap(after batch: DeliveryBatch) {
-        let now = MonotonicTime.now
-        defer { lastBatch = now }
-        guard batch.deliveries.count > 1, now.nanoseconds(since: lastBatch) < Pace.stream, !isDraining else { return }
-        napsUntil = now.advanced(byNanoseconds: min(Pace.longestNap, Int64(parts.pool.prefetch) * 1000))
+        let (now, count) = (MonotonicTime.now, batch.deliveries.count)
+        let pause = pacing.pause(afterBatchOf: count, held: unanswered, prefetch: parts.pool.prefetch, now: now)
+        guard pause > 0, !isDraining else { return }
+        napsUntil = now.advanced(byNanoseconds: pause)
         parts.outbox.isPaced.store(true, ordering: .relaxed)
     }
 }
