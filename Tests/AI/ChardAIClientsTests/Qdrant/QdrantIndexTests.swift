@@ -1,3 +1,4 @@
+import ChardTestServers
 import Synchronization
 import Testing
 
