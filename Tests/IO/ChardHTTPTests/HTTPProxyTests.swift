@@ -1,3 +1,4 @@
+import ChardTestServers
 import Foundation
 import Synchronization
 import Testing

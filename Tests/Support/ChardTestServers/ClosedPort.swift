@@ -2,11 +2,11 @@ import Foundation
 import Testing
 
 /// A port of loopback that refuses connections as long as this is there: it is taken, and nobody listens.
-final class ClosedPort: Sendable {
-    let number: UInt16
+package final class ClosedPort: Sendable {
+    package let number: UInt16
     private let socket: Int32
 
-    init() throws {
+    package init() throws {
         let socket = Foundation.socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
         var address = sockaddr_in()
         address.sin_family = sa_family_t(AF_INET)

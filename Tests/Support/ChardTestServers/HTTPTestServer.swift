@@ -6,26 +6,26 @@ import ChardIO
 import ChardNIOTLS
 
 /// A server on this machine that answers as a test tells it, in plain bytes.
-final class HTTPTestServer: Sendable {
-    struct Request: Sendable {
+package final class HTTPTestServer: Sendable {
+    package struct Request: Sendable {
         /// The first line and the headers.
-        var head: String
-        var body: String
+        package var head: String
+        package var body: String
         /// Which one it is on its connection, from 1.
-        var number: Int
+        package var number: Int
     }
 
-    struct Reply: Sendable {
-        var bytes: [UInt8]
+    package struct Reply: Sendable {
+        package var bytes: [UInt8]
         /// Whether the connection ends with it.
-        var closes = false
+        package var closes = false
 
-        init(_ text: String, closes: Bool = false) {
+        package init(_ text: String, closes: Bool = false) {
             bytes = Array(text.utf8)
             self.closes = closes
         }
 
-        static func ok(_ body: [UInt8] = Array("ok".utf8), headers: [String] = []) -> Reply {
+        package static func ok(_ body: [UInt8] = Array("ok".utf8), headers: [String] = []) -> Reply {
             var reply = Reply("HTTP/1.1 200 OK\r\nContent-Length: \(body.count)\r\n")
             for header in headers { reply.bytes += Array("\(header)\r\n".utf8) }
             reply.bytes += Array("\r\n".utf8) + body
@@ -34,15 +34,15 @@ final class HTTPTestServer: Sendable {
     }
 
     /// `http://127.0.0.1:1234`; nothing sensible for a server at a path.
-    let url: String
+    package let url: String
     /// Every connection that has ended.
-    let ends: AsyncStream<Void>
+    package let ends: AsyncStream<Void>
     private let channel: any Channel
 
     /// - Parameters:
     ///   - path: Where its socket is; nil: a port of this machine.
     ///   - answer: Nil for a request that is never answered.
-    init(
+    package init(
         at path: String? = nil,
         tls: TLSContext? = nil,
         _ answer: @escaping @Sendable (Request) async -> Reply?
@@ -66,7 +66,7 @@ final class HTTPTestServer: Sendable {
 
     deinit { channel.close(promise: nil) }
 
-    func call(_ method: String = "GET", _ path: String = "/", body: String = "") -> HTTPCall {
+    package func call(_ method: String = "GET", _ path: String = "/", body: String = "") -> HTTPCall {
         HTTPCall(
             method: method,
             url: url + path,

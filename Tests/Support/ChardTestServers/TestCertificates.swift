@@ -5,16 +5,16 @@ import Testing
 import ChardIO
 
 /// A certificate authority for one test, and what it signs; the files go with it.
-final class TestCertificates {
-    struct Pair {
-        var certificate: String
-        var key: String
+package final class TestCertificates {
+    package struct Pair {
+        package var certificate: String
+        package var key: String
     }
 
-    let folder = FileManager.default.temporaryDirectory.appending(path: "chard-tls-\(UUID().uuidString)").path
-    let authority: Pair
+    package let folder = FileManager.default.temporaryDirectory.appending(path: "chard-tls-\(UUID().uuidString)").path
+    package let authority: Pair
 
-    init() throws {
+    package init() throws {
         try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
         authority = Pair(certificate: "\(folder)/ca.pem", key: "\(folder)/ca-key.pem")
         let name = ["-subj", "/CN=Test"]
@@ -24,7 +24,7 @@ final class TestCertificates {
     deinit { try? FileManager.default.removeItem(atPath: folder) }
 
     /// - Parameter days: How long it holds; 0: it has expired when it is there.
-    func issue(_ names: String = "DNS:localhost,IP:127.0.0.1", days: Int = 2) throws -> Pair {
+    package func issue(_ names: String = "DNS:localhost,IP:127.0.0.1", days: Int = 2) throws -> Pair {
         let base = "\(folder)/\(UUID().uuidString)"
         let pair = Pair(certificate: "\(base).pem", key: "\(base)-key.pem")
         try "subjectAltName=\(names)".write(toFile: "\(base).ext", atomically: true, encoding: .utf8)
@@ -36,14 +36,14 @@ final class TestCertificates {
         return pair
     }
 
-    func server(_ pair: Pair? = nil) throws -> TLSContext {
+    package func server(_ pair: Pair? = nil) throws -> TLSContext {
         let pair = try pair ?? issue()
         return try TLSContext(certificatePath: pair.certificate, keyPath: pair.key)
     }
 
-    func client() throws -> TLSContext { try TLSContext(TLSSettings(authorityPath: authority.certificate)) }
+    package func client() throws -> TLSContext { try TLSContext(TLSSettings(authorityPath: authority.certificate)) }
 
-    func openssl(_ arguments: [String], key: String? = nil) throws {
+    package func openssl(_ arguments: [String], key: String? = nil) throws {
         let curve = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-keyout"]
         let outcome = try TestProcess("/usr/bin/openssl", arguments + (key.map { curve + [$0] } ?? [])).wait()
         try #require(outcome.status == 0, "openssl \(arguments.first ?? "") failed: \(outcome.errors)")
