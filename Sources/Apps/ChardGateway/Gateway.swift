@@ -3,7 +3,7 @@ import ChardRedis
 
 /// The parts of one replica. All state that outlives a request is in Redis, so any replica can serve any request.
 final class Gateway: Sendable {
-    let site: GatewaySite
+    let context: GatewayContext
     let access: Access
     let limits: Limits
     let environments: Environments
@@ -11,13 +11,13 @@ final class Gateway: Sendable {
     let tasks: TaskService
     let processes = ProcessService()
 
-    init(_ site: GatewaySite) throws {
-        self.site = site
-        access = try Access(site)
-        limits = Limits(site)
-        environments = try Environments(site)
-        webhooks = try Webhooks(site)
-        tasks = try TaskService(site, environments: environments.all)
+    init(_ context: GatewayContext) throws {
+        self.context = context
+        access = try Access(context)
+        limits = Limits(context)
+        environments = try Environments(context)
+        webhooks = try Webhooks(context)
+        tasks = try TaskService(context, environments: environments.all)
     }
 
     var parts: [any GatewayPart] { [access, limits, environments, webhooks, processes, tasks] }
@@ -41,7 +41,7 @@ extension GatewayPart {
 }
 
 /// The dependencies that all parts share.
-final class GatewaySite: Sendable {
+final class GatewayContext: Sendable {
     let settings: GatewaySettings
     /// The gateway's own environment. Its Redis holds the records of all clients.
     let celery: Celery

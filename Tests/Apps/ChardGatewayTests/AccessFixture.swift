@@ -20,12 +20,12 @@ enum AccessFixture {
 
     static let redisURL = ProcessInfo.processInfo.environment["CHARD_TEST_REDIS_URL"]
 
-    /// A gateway's site under a key prefix of its own in the tests' Redis.
-    static func site(_ yaml: String, clock: any EngineClock = SystemClock()) throws -> GatewaySite {
+    /// A gateway's context under a key prefix of its own in the tests' Redis.
+    static func context(_ yaml: String, clock: any EngineClock = SystemClock()) throws -> GatewayContext {
         var configuration = WorkerConfiguration()
         configuration.resultBackend.url = try RedisURL(try #require(redisURL))
         configuration.resultBackend.keyPrefix = "gateway-\(UUID().uuidString):"
-        return try GatewaySite(celery: Celery(configuration: configuration), settings: settings(yaml), clock: clock)
+        return try GatewayContext(celery: Celery(configuration: configuration), settings: settings(yaml), clock: clock)
     }
 
     /// The client `shop`, with these settings.

@@ -28,7 +28,7 @@ import Testing
             jwt: {secrets: [\(Self.secret)], issuer: id, audience: gateway}
             clients: {shop: {subjects: [web]}}
             """
-        let access = try Access(AccessFixture.site(settings, clock: clock))
+        let access = try Access(AccessFixture.context(settings, clock: clock))
         let forever: @Sendable () async throws -> Void = { [clock] in try await clock.sleep(for: .seconds(86_400)) }
         set = ConnectionSet(on: loop, load: load, maxConnections: 1) { exchange in
             var reply = Reply(200)

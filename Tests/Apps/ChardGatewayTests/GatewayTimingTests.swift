@@ -32,9 +32,9 @@ struct GatewayTimingTests {
 
 /// Rules that all replicas share follow Redis' clock.
 @Suite(.needsRedis) struct SharedTimingTests {
-    private let site: GatewaySite
+    private let context: GatewayContext
 
-    init() throws { site = try AccessFixture.site("timeout: 30s\nclients: {shop: {}}") }
+    init() throws { context = try AccessFixture.context("timeout: 30s\nclients: {shop: {}}") }
 
     /// Runs a real script of the webhook queue, to which Redis reports this time, in milliseconds.
     ///
@@ -49,9 +49,9 @@ struct GatewayTimingTests {
             end}
             \(script.source)
             """
-        let prefix = site.prefix(of: "shop")
+        let prefix = context.prefix(of: "shop")
         let keys = [prefix + "waiting", prefix + "due"]
-        return try await site.redis.evaluate(RedisScript(source), keys: keys, arguments: [prefix] + arguments).array?
+        return try await context.redis.evaluate(RedisScript(source), keys: keys, arguments: [prefix] + arguments).array?
             .count ?? 0
     }
 
@@ -79,18 +79,18 @@ struct GatewayTimingTests {
     /// Redis expires the key itself, so the test reads its expiry between two readings of Redis' clock.
     @Test func anIdempotencyKeyExpiresAfterTheRetention() async throws {
         func now() async throws -> Int {
-            let time = try await site.redis.send(RedisCommand("TIME")).array?.compactMap { Int($0.text ?? "") } ?? []
+            let time = try await context.redis.send(RedisCommand("TIME")).array?.compactMap { Int($0.text ?? "") } ?? []
             try #require(time.count == 2)
             return time[0] * 1000 + time[1] / 1000
         }
-        let (ledger, key) = (TaskLedger(site, retention: .seconds(600)), IdempotencyKey("k", body: [:]))
+        let (ledger, key) = (TaskLedger(context, retention: .seconds(600)), IdempotencyKey("k", body: [:]))
         let due = Timestamp(microsecondsSince1970: 0)
         let entry = TaskLedger.Entry(id: TaskID.make(), task: "t", environment: "", lifetime: .seconds(900), due: due)
         let before = try await now()
         _ = try await ledger.admit([entry], key: key, client: "shop", limits: "")
         let after = try await now()
-        let command = RedisCommand("PEXPIRETIME", key: site.prefix(of: "shop") + "key:" + key.name)
-        let expiry = try #require(try await site.redis.send(command).integer)
+        let command = RedisCommand("PEXPIRETIME", key: context.prefix(of: "shop") + "key:" + key.name)
+        let expiry = try #require(try await context.redis.send(command).integer)
         #expect((before...after).contains(expiry - 600_000))
     }
 }

@@ -41,12 +41,12 @@ struct LimitsInRedisTests {
             """
         )
 
-        let site: GatewaySite
+        let context: GatewayContext
         let client: GatewayClient
 
         init(_ limits: String) throws {
-            site = try AccessFixture.site("timeout: 30s\nclients: {shop: {\(limits)}}")
-            client = try #require(site.settings.access.clients["shop"])
+            context = try AccessFixture.context("timeout: 30s\nclients: {shop: {\(limits)}}")
+            client = try #require(context.settings.access.clients["shop"])
         }
 
         /// `ok`, or the reason and the milliseconds until a retry.
@@ -55,9 +55,9 @@ struct LimitsInRedisTests {
         @discardableResult
         func run(_ operation: String, _ ids: [String], at now: Int) async throws -> String {
             let arguments: [any RedisArgument] = [operation, client.limits.argument, now] + ids
-            let reply = try await site.redis.evaluate(
+            let reply = try await context.redis.evaluate(
                 Self.script,
-                keys: [site.prefix(of: "shop")],
+                keys: [context.prefix(of: "shop")],
                 arguments: arguments
             )
             guard let reason = reply.array?.first?.text else { return "ok" }
@@ -92,7 +92,7 @@ struct LimitsInRedisTests {
 
     @Test func processesCountAgainstTheQuota() async throws {
         let bench = try Bench("quota: 1/d, max_in_flight: 1")
-        let limits = Limits(bench.site)
+        let limits = Limits(bench.context)
         try await limits.start(by: bench.client)
         await limits.refundStart(by: bench.client)
         try await limits.start(by: bench.client)
@@ -102,9 +102,14 @@ struct LimitsInRedisTests {
 
     @Test func aSweepReleasesEndedAndPurgedTasks() async throws {
         let bench = try Bench("max_in_flight: 5")
-        let (celery, now) = (bench.site.celery, Int(WallClock.microseconds / 1000))
-        let (results, key) = (try #require(celery.results), bench.site.prefix(of: "shop") + "flight")
-        let sweeper = InFlightSweeper(bench.site.redis, key: key, timeout: .seconds(3600), clock: bench.site.clock)
+        let (celery, now) = (bench.context.celery, Int(WallClock.microseconds / 1000))
+        let (results, key) = (try #require(celery.results), bench.context.prefix(of: "shop") + "flight")
+        let sweeper = InFlightSweeper(
+            bench.context.redis,
+            key: key,
+            timeout: .seconds(3600),
+            clock: bench.context.clock
+        )
         func remaining() async throws -> [String] {
             #expect(try await sweeper.sweep { _ in celery })
             return try await results.client.send(RedisCommand("HKEYS", key: key)).array?.compactMap(\.text).sorted()
@@ -127,7 +132,7 @@ struct LimitsInRedisTests {
     @Test(arguments: [nil, IdempotencyKey("k", body: [:])], [true, false])
     func anAbandonedRequestLeavesNothingInEitherOrder(_ key: IdempotencyKey?, _ isLate: Bool) async throws {
         let bench = try Bench("quota: 1/d, max_in_flight: 1")
-        let (ledger, limits) = (TaskLedger(bench.site, retention: .seconds(600)), bench.client.limits.argument)
+        let (ledger, limits) = (TaskLedger(bench.context, retention: .seconds(600)), bench.client.limits.argument)
         func admits(_ id: String) async throws -> Bool {
             let due = Timestamp(microsecondsSince1970: 0)
             let entry = TaskLedger.Entry(id: id, task: "t", environment: "", lifetime: .seconds(600), due: due)
@@ -146,7 +151,7 @@ struct LimitsInRedisTests {
 
     @Test func aWithdrawnAttemptIsDiscardedAndALaterOneRuns() async throws {
         let bench = try Bench("")
-        let results = try #require(bench.site.celery.results)
+        let results = try #require(bench.context.celery.results)
         let (first, second) = (
             SendAttempt(number: 1, lifetime: .seconds(600)), SendAttempt(number: 2, lifetime: .seconds(600))
         )
@@ -157,7 +162,7 @@ struct LimitsInRedisTests {
     }
 
     @Test func aRotationKeepsTheLifetime() async throws {
-        let store = APIKeyStore(try Bench("").site)
+        let store = APIKeyStore(try Bench("").context)
         let id = try await store.create(client: "shop", note: "", lifetime: .seconds(9000)).key.id
         for (given, seconds) in [(nil, 9000.0), (nil, 9000), (.seconds(500), 500)] as [(Duration?, Double)] {
             let key = try await store.rotate(id, grace: .zero, lifetime: given).key
@@ -166,7 +171,7 @@ struct LimitsInRedisTests {
     }
 
     @Test func aRotatedKeyOverlapsWithItsSuccessor() async throws {
-        let store = APIKeyStore(try Bench("").site)
+        let store = APIKeyStore(try Bench("").context)
         let first = try await store.create(client: "shop", note: "web", lifetime: nil)
         let second = try await store.rotate(first.key.id, grace: .seconds(3600), lifetime: nil)
         #expect(try await store.all() == [second.old, second.key])

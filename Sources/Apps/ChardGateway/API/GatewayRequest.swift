@@ -68,7 +68,7 @@ final class GatewayRequest: Sendable {
     /// The time of `Prefer: wait`, at most `gateway.max_wait`.
     var wait: Duration? {
         guard parameters[Parameter.prefer.name] != nil else { return nil }
-        return Preference.wait(in: head.headers["Prefer"]).map { min($0, gateway.site.settings.maxWait) }
+        return Preference.wait(in: head.headers["Prefer"]).map { min($0, gateway.context.settings.maxWait) }
     }
 
     /// Runs `body` for at most the time of `Prefer: wait`.

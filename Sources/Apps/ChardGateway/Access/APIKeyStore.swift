@@ -15,14 +15,14 @@ package struct APIKeyStore: Sendable {
     private let redis: RedisClient
     private let hash: String
 
-    init(_ site: GatewaySite) {
-        redis = site.redis
-        hash = site.prefix + "keys"
+    init(_ context: GatewayContext) {
+        redis = context.redis
+        hash = context.prefix + "keys"
     }
 
     /// - Throws: `GatewayError` if no result backend is configured.
     package init(_ celery: Celery) throws {
-        self.init(try GatewaySite(celery: celery, settings: celery.configuration.section(GatewaySettings.self)))
+        self.init(try GatewayContext(celery: celery, settings: celery.configuration.section(GatewaySettings.self)))
     }
 
     package func create(client: String, note: String, lifetime: Duration?) async throws -> (key: APIKey, secret: String)

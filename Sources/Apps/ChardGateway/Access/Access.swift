@@ -10,18 +10,19 @@ final class Access: GatewayPart {
     private let proxies: TrustedProxies
     private let denials: DenialLog
 
-    init(_ site: GatewaySite) throws {
-        let settings = site.settings.access
+    init(_ context: GatewayContext) throws {
+        let settings = context.settings.access
         guard !settings.clients.isEmpty else {
             throw GatewayError("cannot start the gateway: it would deny every request; add a client to gateway.clients")
         }
-        clock = site.clock
-        let keys = APIKeyStore(site)
-        authenticator = Authenticator(settings, logger: site.logger, timeout: site.settings.timeout, clock: clock) {
+        clock = context.clock
+        let keys = APIKeyStore(context)
+        authenticator = Authenticator(settings, logger: context.logger, timeout: context.settings.timeout, clock: clock)
+        {
             try await keys.find($0)
         }
-        proxies = TrustedProxies(settings.proxies, setting: "gateway.proxies", logger: site.logger)
-        denials = DenialLog(site.celery)
+        proxies = TrustedProxies(settings.proxies, setting: "gateway.proxies", logger: context.logger)
+        denials = DenialLog(context.celery)
     }
 
     func run(in gateway: Gateway) async {

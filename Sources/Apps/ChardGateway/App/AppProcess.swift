@@ -35,10 +35,10 @@ final class AppProcess: Sendable {
     private static let maxRequests = 50_000
 
     private let request: SpawnRequest
-    private let site: GatewaySite
+    private let context: GatewayContext
     private let state = Mutex(State())
 
-    init(_ request: SpawnRequest, site: GatewaySite) { (self.request, self.site) = (request, site) }
+    init(_ request: SpawnRequest, context: GatewayContext) { (self.request, self.context) = (request, context) }
 
     /// Nil before `start` has returned.
     var description: AppDescription? { state.withLock { $0.description } }
@@ -78,16 +78,18 @@ final class AppProcess: Sendable {
 
     /// Replaces a process that has ended or hangs.
     func supervise() async {
-        await BackgroundLoop("running the Celery app", every: .seconds(1), for: site.celery) { [self] _ in
+        await BackgroundLoop("running the Celery app", every: .seconds(1), for: context.celery) { [self] _ in
             let (child, problem, oldest) = state.withLock {
                 ($0.child, $0.problem, $0.requests.values.lazy.map(\.sent).min())
             }
             if let child {
                 guard let oldest, oldest.advanced(by: Self.hangLimit) < .now else { return nil }
-                site.logger.error("gateway: the Celery app has not answered a request for 60 s; replacing its process")
+                context.logger.error(
+                    "gateway: the Celery app has not answered a request for 60 s; replacing its process"
+                )
                 child.kill()
             } else {
-                site.logger.warning("gateway: importing the Celery app again, because \(problem ?? "it has ended")")
+                context.logger.warning("gateway: importing the Celery app again, because \(problem ?? "it has ended")")
                 try await start()
             }
             return nil
@@ -96,7 +98,7 @@ final class AppProcess: Sendable {
 
     /// - Throws: A `Problem` if the app rejects the call, `Unavailable`, or `CeleryError.timedOut`.
     func ask(_ operation: String, _ arguments: CeleryMap, timeout: Duration? = nil) async throws -> CeleryValue {
-        let timeout = timeout ?? site.settings.timeout
+        let timeout = timeout ?? context.settings.timeout
         let (replies, reply) = AsyncThrowingStream<CeleryValue, any Error>.makeStream()
         let (child, number) = try state.withLock { state throws(Unavailable) in
             guard let child = state.child, state.problem == nil, state.requests.count < Self.maxRequests else {
@@ -108,7 +110,7 @@ final class AppProcess: Sendable {
         }
         let frame: CeleryValue = [.int(number), .string(operation), .double(timeout.secondsValue), .map(arguments)]
         child.send(JSONWriter.bytes(frame))
-        let answer = try await withDeadline(timeout, "waiting for the Celery app", clock: site.clock) {
+        let answer = try await withDeadline(timeout, "waiting for the Celery app", clock: context.clock) {
             try await replies.first { _ in true } ?? .null
         }
         if let reason = answer["refused"]?.stringValue {
@@ -117,7 +119,7 @@ final class AppProcess: Sendable {
         }
         guard let value = answer["value"] else {
             let error = Unavailable(description: answer["failed"]?.stringValue ?? "it has sent no reply")
-            site.celery.troubles.note("gateway: calling the Celery app", error, isBypassed: true)
+            context.celery.troubles.note("gateway: calling the Celery app", error, isBypassed: true)
             throw error
         }
         return value

@@ -17,14 +17,17 @@ final class Environments: GatewayPart {
     /// The gateway's own environment. Its Redis holds the gateway's records.
     var home: GatewayEnvironment { all[0] }
 
-    init(_ site: GatewaySite) throws {
-        routing = site.settings.routing
+    init(_ context: GatewayContext) throws {
+        routing = context.settings.routing
         hasFailover = routing.routes.contains(where: \.failsOver)
-        let own = site.celery.configuration
+        let own = context.celery.configuration
         let others = try routing.configurations(from: own).map {
-            GatewayEnvironment(name: $0.environment.name ?? "", celery: Celery(configuration: $0, logger: site.logger))
+            GatewayEnvironment(
+                name: $0.environment.name ?? "",
+                celery: Celery(configuration: $0, logger: context.logger)
+            )
         }
-        all = [GatewayEnvironment(name: own.environment.name ?? "", celery: site.celery)] + others
+        all = [GatewayEnvironment(name: own.environment.name ?? "", celery: context.celery)] + others
     }
 
     subscript(name: String) -> GatewayEnvironment? { all.first { $0.name == name } }

@@ -3,17 +3,17 @@ import ChardRedis
 
 /// The limits of each client, across all replicas. A client without limits costs no Redis command.
 final class Limits: GatewayPart {
-    private let site: GatewaySite
+    private let context: GatewayContext
     private let sweepers: [String: InFlightSweeper]
 
-    init(_ site: GatewaySite) {
-        self.site = site
-        sweepers = site.settings.access.clients.filter { $0.value.limits.maxInFlight != nil }.mapValues { client in
+    init(_ context: GatewayContext) {
+        self.context = context
+        sweepers = context.settings.access.clients.filter { $0.value.limits.maxInFlight != nil }.mapValues { client in
             InFlightSweeper(
-                site.redis,
-                key: site.prefix(of: client.name) + "flight",
+                context.redis,
+                key: context.prefix(of: client.name) + "flight",
                 timeout: client.limits.inFlightTimeout,
-                clock: site.clock
+                clock: context.clock
             )
         }
     }
@@ -32,7 +32,7 @@ final class Limits: GatewayPart {
                 view?.meta == nil ? .unknown : view?.hasEnded == true ? .ended : .running
             }
         }
-        return try await withDeadline(site.settings.timeout, "counting the tasks in flight", clock: site.clock) {
+        return try await withDeadline(context.settings.timeout, "counting the tasks in flight", clock: context.clock) {
             try await sweeper.sweep(inApp: inApp) { gateway.environments[$0]?.celery }
         }
     }
@@ -78,9 +78,9 @@ final class Limits: GatewayPart {
     }
 
     private func run(_ operation: String, limits: String, for client: GatewayClient) async throws {
-        let reply = try await site.redis.evaluate(
+        let reply = try await context.redis.evaluate(
             Self.script,
-            keys: [site.prefix(of: client.name)],
+            keys: [context.prefix(of: client.name)],
             arguments: [limits, operation]
         )
         guard let refusal = reply.array, let reason = refusal.first?.text else { return }

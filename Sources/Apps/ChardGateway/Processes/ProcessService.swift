@@ -24,8 +24,8 @@ final class ProcessService: GatewayPart {
             client: client,
             engine: database.engine,
             watch: database.watch,
-            timeout: gateway.site.settings.timeout,
-            clock: gateway.site.clock
+            timeout: gateway.context.settings.timeout,
+            clock: gateway.context.clock
         )
     }
 

@@ -83,7 +83,7 @@ struct ProcessStarter: Sendable {
     }
 
     private var subject: WebhookSubject { WebhookSubject(.process, id) }
-    private var redisKey: String { request.gateway.site.prefix(of: request.client.name) + "process-key:\(id)" }
+    private var redisKey: String { request.gateway.context.prefix(of: request.client.name) + "process-key:\(id)" }
 
     private func submit() async throws {
         do {
@@ -96,16 +96,16 @@ struct ProcessStarter: Sendable {
     }
 
     private func claimKey() async throws {
-        let site = request.gateway.site
+        let context = request.gateway.context
         let fingerprint = IdempotencyKey(id, body: request.body).fingerprint
-        let arguments: [any RedisArgument] = [fingerprint, Int(site.settings.retention / .milliseconds(1))]
-        let reply = try await site.redis.evaluate(Self.claimKey, keys: [redisKey], arguments: arguments)
+        let arguments: [any RedisArgument] = [fingerprint, Int(context.settings.retention / .milliseconds(1))]
+        let reply = try await context.redis.evaluate(Self.claimKey, keys: [redisKey], arguments: arguments)
         guard reply.integer == 1 else { throw Self.keyReused }
     }
 
     /// Lets the client use the key of a rejected request for a corrected one.
     private func forgetKey() async {
         guard request.idempotencyKey != nil else { return }
-        _ = try? await request.gateway.site.redis.send(RedisCommand("DEL", key: redisKey))
+        _ = try? await request.gateway.context.redis.send(RedisCommand("DEL", key: redisKey))
     }
 }

@@ -48,10 +48,10 @@ package enum GatewayReplicas {
 
     /// Reports until it is cancelled, and then removes the report.
     static func report(_ source: any HealthSource, of gateway: Gateway) async {
-        let site = gateway.site
-        let (key, id) = (site.prefix + "replicas", TaskID.make())
+        let context = gateway.context
+        let (key, id) = (context.prefix + "replicas", TaskID.make())
         let connected = ContinuousClock.now + .seconds(5)
-        await BackgroundLoop("reporting the gateway's health to Redis", every: .seconds(5), for: site.celery) { _ in
+        await BackgroundLoop("reporting the gateway's health to Redis", every: .seconds(5), for: context.celery) { _ in
             let problem = await source.health().checks.lazy.compactMap(\.problem).first
             // In its first seconds, a replica may still be connecting.
             if problem != nil, ContinuousClock.now < connected { return .milliseconds(250) }
@@ -59,10 +59,10 @@ package enum GatewayReplicas {
                 "name": .string(source.name), "problem": problem.map(CeleryValue.string) ?? .null,
                 "warning": gateway.tasks.warning.map(CeleryValue.string) ?? .null,
             ]
-            _ = try await site.redis.evaluate(script, keys: [key], arguments: [id, JSONWriter.bytes(report)])
+            _ = try await context.redis.evaluate(script, keys: [key], arguments: [id, JSONWriter.bytes(report)])
             return nil
         }.run()
-        _ = await Task { try await site.redis.send(RedisCommand("HDEL", key: key, id)) }.result
+        _ = await Task { try await context.redis.send(RedisCommand("HDEL", key: key, id)) }.result
     }
 }
 

@@ -30,29 +30,29 @@ struct ExpiryWatch: Sendable {
         """
     )
 
-    let site: GatewaySite
+    let context: GatewayContext
     /// The shortest time for which a result is kept, if it is known.
     let resultLifetime: @Sendable () -> Duration?
 
     private var interval: Duration? {
-        resultLifetime().flatMap { $0 < site.settings.retention ? max($0 / 4, .milliseconds(100)) : nil }
+        resultLifetime().flatMap { $0 < context.settings.retention ? max($0 / 4, .milliseconds(100)) : nil }
     }
 
     func add(_ entries: [(id: String, lifetime: Duration)], of client: String) async throws {
         guard let interval else { return }
         var arguments: [any RedisArgument] = [interval.milliseconds]
         for entry in entries {
-            let delay = entry.lifetime - site.settings.retention
+            let delay = entry.lifetime - context.settings.retention
             arguments += [entry.id, delay.milliseconds, entry.lifetime.milliseconds] as [any RedisArgument]
         }
-        _ = try await site.redis.evaluate(Self.register, keys: [key(client)], arguments: arguments)
+        _ = try await context.redis.evaluate(Self.register, keys: [key(client)], arguments: arguments)
     }
 
     func run(in gateway: Gateway) async {
-        await BackgroundLoop("reading results before they expire", every: .seconds(1), for: site.celery) { _ in
+        await BackgroundLoop("reading results before they expire", every: .seconds(1), for: context.celery) { _ in
             guard let interval else { return nil }
             var hasMore = false
-            for client in site.settings.clientNames where try await check(client, every: interval, in: gateway) {
+            for client in context.settings.clientNames where try await check(client, every: interval, in: gateway) {
                 hasMore = true
             }
             return hasMore ? .zero : min(interval, .seconds(5))
@@ -62,14 +62,14 @@ struct ExpiryWatch: Sendable {
     /// - Returns: Whether more tasks may be due.
     private func check(_ client: String, every interval: Duration, in gateway: Gateway) async throws -> Bool {
         let arguments = [interval.milliseconds, Self.batch]
-        let reply = try await site.redis.evaluate(Self.claim, keys: [key(client)], arguments: arguments)
+        let reply = try await context.redis.evaluate(Self.claim, keys: [key(client)], arguments: arguments)
         let ids = (reply.array ?? []).compactMap(\.text)
         // Reading a task records its end.
         let views = try await gateway.tasks.views(of: ids, client: client, in: gateway)
         let over = zip(ids, views).filter { $1?.hasEnded != false }.map(\.0)
-        if !over.isEmpty { _ = try await site.redis.send(RedisCommand("ZREM", key: key(client), arguments: over)) }
+        if !over.isEmpty { _ = try await context.redis.send(RedisCommand("ZREM", key: key(client), arguments: over)) }
         return ids.count == Self.batch
     }
 
-    private func key(_ client: String) -> String { site.prefix(of: client) + "unfinished" }
+    private func key(_ client: String) -> String { context.prefix(of: client) + "unfinished" }
 }

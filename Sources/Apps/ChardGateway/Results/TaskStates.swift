@@ -10,13 +10,13 @@ final class TaskStates: Sendable {
     private let app: AppProcess?
     private let sharesBackend: Bool
     private let subscriber: RedisSubscriber
-    private let site: GatewaySite
+    private let context: GatewayContext
     private let pollers = Atomic(0)
-    private var timeout: Duration { site.settings.timeout }
+    private var timeout: Duration { context.settings.timeout }
 
-    init(_ results: RedisResults, app: AppProcess?, site: GatewaySite) {
-        (self.results, self.app, self.site) = (results, app, site)
-        sharesBackend = site.celery.configuration.python?.sharesBackend == true
+    init(_ results: RedisResults, app: AppProcess?, context: GatewayContext) {
+        (self.results, self.app, self.context) = (results, app, context)
+        sharesBackend = context.celery.configuration.python?.sharesBackend == true
         subscriber = RedisSubscriber(url: results.client.url)
     }
 
@@ -103,7 +103,7 @@ final class TaskStates: Sendable {
             let view = TaskView(record: record, meta: try await current([record])[0])
             try await receive(view)
             if view.hasEnded { return }
-            try await site.clock.sleep(for: max(pause, .milliseconds(2) * pollers.load(ordering: .relaxed)))
+            try await context.clock.sleep(for: max(pause, .milliseconds(2) * pollers.load(ordering: .relaxed)))
             pause = min(pause * 1.25, .milliseconds(500))
         }
     }

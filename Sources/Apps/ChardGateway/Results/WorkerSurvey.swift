@@ -24,9 +24,9 @@ final class WorkerSurvey: Sendable {
     private let policies: [ClientPolicy]
     private let state = Mutex(State())
 
-    init(_ celery: Celery, site: GatewaySite) {
+    init(_ celery: Celery, context: GatewayContext) {
         self.celery = celery
-        policies = site.settings.access.clients.values.map(\.policy)
+        policies = context.settings.access.clients.values.map(\.policy)
     }
 
     var finding: String? { state.withLock { $0.findings.first } }

@@ -41,13 +41,13 @@ final class GatewayHealth: HealthSource {
     func health() async -> ProcessHealth {
         var checks: [ProcessHealth.Check] = []
         for part in gateway.parts { checks += await part.checks() }
-        checks.append(ProcessHealth.Check("work", gateway.site.celery.troubles.verdict))
+        checks.append(ProcessHealth.Check("work", gateway.context.celery.troubles.verdict))
         return ProcessHealth(checks: checks, isStopping: load.isStopping.load(ordering: .relaxed))
     }
 
     func reply(to path: HealthAnswer.Path) async -> Reply {
-        let site = gateway.site
-        let files = site.celery.configuration.certificateFiles(of: kind, servers: [kind: site.settings.tls])
+        let context = gateway.context
+        let files = context.celery.configuration.certificateFiles(of: kind, servers: [kind: context.settings.tls])
         var answer = await HealthAnswer.make(path, of: self, certificates: CertificateReport(files, isDetailed: false))
         // An impairment, such as an outage of one further environment, affects all replicas alike. A load balancer that
         // dropped them all would turn it into a full outage.

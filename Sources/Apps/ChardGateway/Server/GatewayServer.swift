@@ -25,7 +25,7 @@ package final class GatewayServer: Sendable {
             name: "gateway",
             logger: celery.logger
         )
-        gateway = try Gateway(GatewaySite(celery: celery, settings: settings))
+        gateway = try Gateway(GatewayContext(celery: celery, settings: settings))
         status = GatewayHealth(gateway)
     }
 
@@ -33,10 +33,10 @@ package final class GatewayServer: Sendable {
     ///
     /// - Parameter shutdown: Called with the gateway's URL as soon as it is listening.
     package func run(until shutdown: (_ url: String) async -> Void) async throws {
-        let settings = gateway.site.settings
+        let settings = gateway.context.settings
         defer {
             for part in gateway.parts { part.close() }
-            gateway.site.redis.close()
+            gateway.context.redis.close()
         }
         raiseFileLimit()
         try await gateway.tasks.start()
@@ -104,31 +104,31 @@ package final class GatewayServer: Sendable {
     }
 
     private func drain(_ channel: any Channel, _ sets: [ConnectionSet]) async {
-        let (load, site) = (status.load, gateway.site)
+        let (load, context) = (status.load, gateway.context)
         announceShutdown()
-        site.logger.info("gateway: shutting down; finishing the requests in progress")
-        try? await site.clock.sleep(for: site.settings.drainDelay)
+        context.logger.info("gateway: shutting down; finishing the requests in progress")
+        try? await context.clock.sleep(for: context.settings.drainDelay)
         try? await channel.close()
         for set in sets { set.drain() }
         // A request makes at most four calls to the broker and Redis.
-        let deadline = site.clock.now.advanced(by: site.settings.timeout * 4)
+        let deadline = context.clock.now.advanced(by: context.settings.timeout * 4)
         while load.requests.load(ordering: .relaxed) + load.connections.load(ordering: .relaxed) > 0 {
-            guard site.clock.now < deadline else {
+            guard context.clock.now < deadline else {
                 let count = load.connections.load(ordering: .relaxed)
-                return site.logger.warning("gateway: closing \(count) connections that did not finish in time")
+                return context.logger.warning("gateway: closing \(count) connections that did not finish in time")
             }
-            try? await site.clock.sleep(for: .milliseconds(10))
+            try? await context.clock.sleep(for: .milliseconds(10))
         }
     }
 
     /// The usual soft limit of 1,024 open files is far below `gateway.max_connections`.
     private func raiseFileLimit() {
-        let (resource, wanted) = (Int32(RLIMIT_NOFILE.rawValue), rlim_t(gateway.site.settings.maxConnections + 200))
+        let (resource, wanted) = (Int32(RLIMIT_NOFILE.rawValue), rlim_t(gateway.context.settings.maxConnections + 200))
         var limit = rlimit()
         guard getrlimit(resource, &limit) == 0, limit.rlim_cur < wanted else { return }
         limit.rlim_cur = min(wanted, limit.rlim_max)
         if setrlimit(resource, &limit) != 0 || limit.rlim_cur < wanted {
-            gateway.site.logger.warning(
+            gateway.context.logger.warning(
                 "gateway: the limit of \(limit.rlim_max) open files is too low for gateway.max_connections; raise it with ulimit -n or LimitNOFILE"
             )
         }

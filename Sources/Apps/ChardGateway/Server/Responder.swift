@@ -13,7 +13,7 @@ final class Responder: Sendable {
     init(_ gateway: Gateway, health: GatewayHealth) {
         self.gateway = gateway
         self.health = health
-        crossOrigin = CrossOrigin(origins: gateway.site.settings.corsOrigins)
+        crossOrigin = CrossOrigin(origins: gateway.context.settings.corsOrigins)
     }
 
     func respond(to exchange: Exchange) async {
@@ -74,7 +74,9 @@ final class Responder: Sendable {
             reply = problem.reply(requestID: head.id)
         }
         health.count(endpoint.id, status: reply.status, client: known?.name, since: start)
-        gateway.site.logger.debug("gateway: \(endpoint.id) \(reply.status) client=\(known?.name ?? "-") id=\(head.id)")
+        gateway.context.logger.debug(
+            "gateway: \(endpoint.id) \(reply.status) client=\(known?.name ?? "-") id=\(head.id)"
+        )
         return reply
     }
 
@@ -94,10 +96,10 @@ final class Responder: Sendable {
         if let problem = error as? Problem ?? (error as? any ProblemConvertible)?.problem { return problem }
         if error is CancellationError { return Problem(.unavailable, "the request was interrupted; try again") }
         if let problem = Problem(outage: error) {
-            gateway.site.celery.troubles.note("gateway: answering a request", error, isBypassed: true)
+            gateway.context.celery.troubles.note("gateway: answering a request", error, isBypassed: true)
             return problem
         }
-        gateway.site.logger.error("gateway: request \(head.id) failed: \(error)")
+        gateway.context.logger.error("gateway: request \(head.id) failed: \(error)")
         return Problem(.internalError, "the gateway's log has the reason under the ID of this request")
     }
 }

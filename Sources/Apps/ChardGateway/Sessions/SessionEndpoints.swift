@@ -176,8 +176,10 @@ enum SessionEndpoints {
     ) async throws -> Value {
         try request.client.policy.authorize(session: id)
         let sessions = request.gateway.environments.base(client: request.client.name).celery.sessions
-        let site = request.gateway.site
-        return try await withDeadline(site.settings.timeout, "Redis", clock: site.clock) { try await body(sessions) }
+        let context = request.gateway.context
+        return try await withDeadline(context.settings.timeout, "Redis", clock: context.clock) {
+            try await body(sessions)
+        }
     }
 
     private static func expiry(_ request: GatewayRequest) throws(Problem) -> Expiry {

@@ -31,22 +31,23 @@ final class TaskBackend: Sendable {
     private let timeout: Duration
     private let status = Mutex(Status())
 
-    init(_ environment: GatewayEnvironment, isOwn: Bool, site: GatewaySite) throws {
+    init(_ environment: GatewayEnvironment, isOwn: Bool, context: GatewayContext) throws {
         guard let results = environment.celery.results else {
             throw GatewayError(
                 "cannot start the gateway: the environment \(environment.name) has no Redis result backend"
             )
         }
         (name, celery, self.results, self.isOwn) = (environment.name, environment.celery, results, isOwn)
-        timeout = site.settings.timeout
-        let urls = site.settings.routing.targets.first { $0.name == environment.name }?.overrides ?? [:]
+        timeout = context.settings.timeout
+        let urls = context.settings.routing.targets.first { $0.name == environment.name }?.overrides ?? [:]
         let other = isOwn ? nil : (environment.name, urls["broker.url"], urls["result_backend.url"])
-        app = site.celery.configuration.python.map { AppProcess($0.gatewayRequest(in: other), site: site) }
-        appRoutes = try site.celery.configuration.python.map { try AppSettings.read($0.app.manifest).0.catalogue }
-        states = TaskStates(results, app: app, site: site)
-        survey = app == nil && site.settings.checksTaskNames ? WorkerSurvey(environment.celery, site: site) : nil
+        app = context.celery.configuration.python.map { AppProcess($0.gatewayRequest(in: other), context: context) }
+        appRoutes = try context.celery.configuration.python.map { try AppSettings.read($0.app.manifest).0.catalogue }
+        states = TaskStates(results, app: app, context: context)
+        survey =
+            app == nil && context.settings.checksTaskNames ? WorkerSurvey(environment.celery, context: context) : nil
         prober = environment.celery.broker.silentClient(name: "chard gateway health")
-        registered = site.settings.checksTaskNames ? RegisteredNames(environment.celery, timeout: timeout) : nil
+        registered = context.settings.checksTaskNames ? RegisteredNames(environment.celery, timeout: timeout) : nil
     }
 
     /// The shortest time for which a result is kept, as far as that is known.

@@ -36,14 +36,14 @@ final class TaskLedger: Sendable {
     /// How long a request may take to publish before a retry takes over.
     let lease: Duration
     let repairs = Repairs()
-    private let site: GatewaySite
+    private let context: GatewayContext
 
-    init(_ site: GatewaySite, retention: Duration) {
-        (self.site, self.retention, lease) = (site, retention, site.settings.timeout + .seconds(1))
+    init(_ context: GatewayContext, retention: Duration) {
+        (self.context, self.retention, lease) = (context, retention, context.settings.timeout + .seconds(1))
     }
 
     func admit(_ entries: [Entry], key: IdempotencyKey?, client: String, limits: String) async throws -> Decision {
-        let prefix = site.prefix(of: client)
+        let prefix = context.prefix(of: client)
         var arguments: [any RedisArgument] = [
             prefix, limits, key?.name ?? "", key?.fingerprint ?? "", retention.wholeMilliseconds,
             lease.wholeMilliseconds,
@@ -52,7 +52,7 @@ final class TaskLedger: Sendable {
             let (lifetime, due) = (entry.lifetime.wholeMilliseconds, Int(entry.due.microsecondsSince1970 / 1000))
             arguments += [entry.id, entry.environment, entry.task, lifetime, entry.queue, due] as [any RedisArgument]
         }
-        let reply = try await site.redis.evaluate(TaskScripts.admit, keys: [prefix + "tasks"], arguments: arguments)
+        let reply = try await context.redis.evaluate(TaskScripts.admit, keys: [prefix + "tasks"], arguments: arguments)
         let values = reply.array ?? []
         switch values.first?.text {
         case "mismatch": return .mismatch
@@ -76,9 +76,9 @@ final class TaskLedger: Sendable {
 
     /// - Returns: False if a later attempt has failed and removed the records meanwhile.
     func confirm(_ admission: Admission, key: IdempotencyKey, client: String) async throws -> Bool {
-        let name = site.prefix(of: client) + "key:" + key.name
+        let name = context.prefix(of: client) + "key:" + key.name
         let created = admission.records[0].created
-        return try await site.redis.evaluate(TaskScripts.confirm, keys: [name], arguments: [created]).integer == 1
+        return try await context.redis.evaluate(TaskScripts.confirm, keys: [name], arguments: [created]).integer == 1
     }
 
     /// Removes the records of tasks that the broker did not confirm, and refunds the client's limits. It is safe to repeat,
@@ -94,9 +94,9 @@ final class TaskLedger: Sendable {
         limits: String,
         isUnsent: Bool = false
     ) async throws {
-        let prefix = site.prefix(of: client)
+        let prefix = context.prefix(of: client)
         let arguments: [any RedisArgument] = [prefix, limits, key?.name ?? "", isUnsent ? 1 : 0] + ids
-        _ = try await site.redis.evaluate(TaskScripts.abandon, keys: [prefix + "tasks"], arguments: arguments)
+        _ = try await context.redis.evaluate(TaskScripts.abandon, keys: [prefix + "tasks"], arguments: arguments)
     }
 
     /// Records the new environments of tasks that are not confirmed yet.
@@ -104,10 +104,11 @@ final class TaskLedger: Sendable {
     /// - Parameter token: The ID of the first entry that was given to `admit`.
     /// - Returns: False if a later request has taken the key over.
     func move(_ entries: [Entry], token: String, key: IdempotencyKey?, client: String) async throws -> Bool {
-        let prefix = site.prefix(of: client)
+        let prefix = context.prefix(of: client)
         var arguments: [any RedisArgument] = [prefix, "", key?.name ?? "", token, lease.wholeMilliseconds]
         for entry in entries { arguments += [entry.id, entry.environment, entry.queue] }
-        return try await site.redis.evaluate(TaskScripts.move, keys: [prefix + "tasks"], arguments: arguments).integer
+        return try await context.redis.evaluate(TaskScripts.move, keys: [prefix + "tasks"], arguments: arguments)
+            .integer
             == 1
     }
 
@@ -120,17 +121,17 @@ final class TaskLedger: Sendable {
             views[$0].hasEnded && views[$0].record.end == nil && !views[$0].record.hasSucceeded
         }
         guard !places.isEmpty else { return views }
-        let prefix = site.prefix(of: views[0].record.client)
+        let prefix = context.prefix(of: views[0].record.client)
         var arguments: [any RedisArgument] = [prefix]
         for place in places {
             var end: [UInt8] = []
             if views[place].meta?.status != .success {
                 end = Self.end(of: views[place])
-                end = site.celery.configuration.encryption.keys?.encrypt(end) ?? end
+                end = context.celery.configuration.encryption.keys?.encrypt(end) ?? end
             }
             arguments += [views[place].record.id, end] as [any RedisArgument]
         }
-        let reply = try await site.redis.evaluate(TaskScripts.settle, keys: [prefix + "tasks"], arguments: arguments)
+        let reply = try await context.redis.evaluate(TaskScripts.settle, keys: [prefix + "tasks"], arguments: arguments)
         var views = views
         for (place, end) in zip(places, reply.array ?? []) {
             var record = views[place].record
@@ -152,9 +153,9 @@ final class TaskLedger: Sendable {
 
     func records(of ids: [String], client: String) async throws -> [TaskRecord?] {
         guard !ids.isEmpty else { return [] }
-        let prefix = site.prefix(of: client)
+        let prefix = context.prefix(of: client)
         let keys = ids.map { prefix + "task:" + $0 } + ids.map { prefix + "succeeded:" + $0 }
-        let values = try await site.redis.send(RedisCommand("MGET", keys: keys)).array ?? []
+        let values = try await context.redis.send(RedisCommand("MGET", keys: keys)).array ?? []
         return zip(ids, zip(values, values.dropFirst(ids.count))).map { id, stored in
             let (value, success) = stored
             let lines = (value.bytes ?? []).split(separator: 0x0A, maxSplits: 1, omittingEmptySubsequences: false)
@@ -169,7 +170,7 @@ final class TaskLedger: Sendable {
     }
 
     func remainingLifetime(of id: String, client: String) async throws -> Duration {
-        let reply = try await site.redis.send(RedisCommand("PTTL", key: site.prefix(of: client) + "task:" + id))
+        let reply = try await context.redis.send(RedisCommand("PTTL", key: context.prefix(of: client) + "task:" + id))
         return .milliseconds(max(0, reply.integer ?? 0))
     }
 
@@ -180,8 +181,8 @@ final class TaskLedger: Sendable {
         limit: Int
     ) async throws -> (records: [TaskRecord], next: String?) {
         if let position, position.wholeMatch(of: /[0-9]{13} [0-9a-f\-]{36}/) == nil { throw Cursor.invalid }
-        let (key, start) = (site.prefix(of: client) + "tasks", position.map { "(" + $0 } ?? "+")
-        let reply = try await site.redis.send(
+        let (key, start) = (context.prefix(of: client) + "tasks", position.map { "(" + $0 } ?? "+")
+        let reply = try await context.redis.send(
             RedisCommand("ZREVRANGEBYLEX", key: key, start, "-", "LIMIT", 0, limit + 1)
         )
         let members = (reply.array ?? []).compactMap(\.text)

@@ -19,7 +19,7 @@ struct TaskSender {
 
     init(_ request: GatewayRequest) {
         self.request = request
-        now = Timestamp(microsecondsSince1970: request.gateway.site.clock.wallTime)
+        now = Timestamp(microsecondsSince1970: request.gateway.context.clock.wallTime)
     }
 
     /// - Returns: The tasks, and whether an earlier request with the same idempotency key created them.
@@ -151,7 +151,7 @@ struct TaskSender {
     /// Waits while another request with the same key is publishing, so that workers without the gate, such as Celery's
     /// own, see a second message only after a fault.
     private func admit(_ entries: [TaskLedger.Entry], _ key: IdempotencyKey?) async throws -> TaskLedger.Admission {
-        let deadline = gateway.site.clock.now.advanced(by: ledger.lease + .milliseconds(500))
+        let deadline = gateway.context.clock.now.advanced(by: ledger.lease + .milliseconds(500))
         var hasMadeRoom = false
         var pause = Duration.milliseconds(5)
         while true {
@@ -169,11 +169,11 @@ struct TaskSender {
                     "the Idempotency-Key was used with a different body; use a new key for a new task"
                 )
             case .busy:
-                guard gateway.site.clock.now < deadline else {
+                guard gateway.context.clock.now < deadline else {
                     let detail = "another request with this Idempotency-Key is in progress; try again"
                     throw Problem(.conflict, detail, retryAfter: .seconds(1))
                 }
-                try await gateway.site.clock.sleep(for: pause)
+                try await gateway.context.clock.sleep(for: pause)
                 pause = min(pause * 2, .milliseconds(200))
             }
         }

@@ -9,9 +9,9 @@ final class TaskService: GatewayPart {
     private let timeout: Duration
     private let sent = Mutex<[String: Int]>([:])
 
-    init(_ site: GatewaySite, environments: [GatewayEnvironment]) throws {
-        let backends = try environments.enumerated().map { try TaskBackend($1, isOwn: $0 == 0, site: site) }
-        let settings = site.settings
+    init(_ context: GatewayContext, environments: [GatewayEnvironment]) throws {
+        let backends = try environments.enumerated().map { try TaskBackend($1, isOwn: $0 == 0, context: context) }
+        let settings = context.settings
         if settings.isRetentionSet, let shortest = backends.compactMap(\.resultLifetime).min(),
             shortest < settings.retention
         {
@@ -21,8 +21,8 @@ final class TaskService: GatewayPart {
             )
         }
         (self.backends, timeout) = (backends, settings.timeout)
-        ledger = TaskLedger(site, retention: settings.retention)
-        expiry = ExpiryWatch(site: site) { backends.compactMap(\.resultLifetime).min() }
+        ledger = TaskLedger(context, retention: settings.retention)
+        expiry = ExpiryWatch(context: context) { backends.compactMap(\.resultLifetime).min() }
     }
 
     /// Imports the app, if the gateway has one.

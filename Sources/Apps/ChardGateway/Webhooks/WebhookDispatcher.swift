@@ -25,7 +25,7 @@ final class WebhookDispatcher: Sendable {
                     running.add(1, ordering: .relaxed)
                     group.addTask { await self.work(from: attempt) }
                 }
-                try? await gateway.site.clock.sleep(for: .milliseconds(250))
+                try? await gateway.context.clock.sleep(for: .milliseconds(250))
             }
         }
     }
@@ -78,7 +78,7 @@ final class WebhookDispatcher: Sendable {
             return try await queue.settle(attempt, as: .delivering, error: reason, delay: delay)
         }
         counts.failed.add(1, ordering: .relaxed)
-        gateway.site.logger.error(
+        gateway.context.logger.error(
             """
             cannot deliver the webhook of \(attempt.subject) of client \(client.name) to \
             \(WebhookURL(attempt.url)?.origin ?? "its URL"): \(reason); attempt \(attempt.number) was the last
@@ -88,6 +88,6 @@ final class WebhookDispatcher: Sendable {
     }
 
     private func note(_ error: any Error) {
-        if !Task.isCancelled { gateway.site.celery.troubles.note("delivering webhooks", error, isBypassed: true) }
+        if !Task.isCancelled { gateway.context.celery.troubles.note("delivering webhooks", error, isBypassed: true) }
     }
 }

@@ -15,7 +15,7 @@ struct WebhookWatch: Sendable {
     private static let maxBodyBytes = 1 << 20
 
     func run() async {
-        await BackgroundLoop("checking webhooks", every: .milliseconds(250), for: gateway.site.celery) { _ in
+        await BackgroundLoop("checking webhooks", every: .milliseconds(250), for: gateway.context.celery) { _ in
             let subjects = try await queue.subjectsToCheck(limit: Self.batch)
             for (kind, subjects) in Dictionary(grouping: subjects, by: \.kind) {
                 do {
@@ -57,14 +57,14 @@ struct WebhookWatch: Sendable {
                     let body = Self.body(subject, resource)
                     try await queue.enqueue(
                         subject,
-                        body: gateway.site.celery.configuration.encryption.keys?.encrypt(body) ?? body
+                        body: gateway.context.celery.configuration.encryption.keys?.encrypt(body) ?? body
                     )
                 }
             }
         }
         guard !missing.isEmpty else { return }
-        for subject in try await queue.drop(missing, olderThan: .seconds(60) + gateway.site.settings.timeout * 4) {
-            gateway.site.logger.warning(
+        for subject in try await queue.drop(missing, olderThan: .seconds(60) + gateway.context.settings.timeout * 4) {
+            gateway.context.logger.warning(
                 "dropped the webhook of \(subject) of client \(client.name): the request failed, or the record has expired"
             )
         }

@@ -13,10 +13,10 @@ final class Webhooks: GatewayPart {
         let failed = Atomic(0)
     }
 
-    private let site: GatewaySite
+    private let context: GatewayContext
     private let counts = Counts()
 
-    init(_ site: GatewaySite) throws { self.site = site }
+    init(_ context: GatewayContext) throws { self.context = context }
 
     /// Throws if the client may not use the URL.
     func check(_ text: String, of request: GatewayRequest) throws {
@@ -39,14 +39,18 @@ final class Webhooks: GatewayPart {
     }
 
     func queue(of client: GatewayClient) -> WebhookQueue {
-        WebhookQueue(redis: site.redis, prefix: site.prefix(of: client.name), retention: site.settings.retention)
+        WebhookQueue(
+            redis: context.redis,
+            prefix: context.prefix(of: client.name),
+            retention: context.settings.retention
+        )
     }
 
     func run(in gateway: Gateway) async {
         // Apart from the health check: a replica that cannot read one database still accepts tasks.
-        let troubles = FailureTracker(logger: site.logger)
+        let troubles = FailureTracker(logger: context.logger)
         await withDiscardingTaskGroup { group in
-            for client in site.settings.access.clients.values {
+            for client in context.settings.access.clients.values {
                 guard let policy = client.webhooks else { continue }
                 let queue = queue(of: client)
                 let watch = WebhookWatch(client: client, queue: queue, gateway: gateway, troubles: troubles)
