@@ -1,5 +1,4 @@
 import CeleryWorker
-import ChardMonitorModel
 import Foundation
 import GRDB
 

@@ -1,4 +1,3 @@
-import ChardMonitorModel
 import Foundation
 
 /// How often durations of about each length came: buckets that each are a twelfth of a doubling wide, from 0.1 ms to

@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardMonitorModel
 import Foundation
 
 /// What an endpoint is asked: path parameters, the query and a posted form together as Flower reads them, and the body.

@@ -1,6 +1,5 @@
 import ChardHistory
 import ChardIO
-import ChardMonitorModel
 import Logging
 
 /// Writes down who did what: into the history, and into the log, where nobody of the monitor's users can change it.

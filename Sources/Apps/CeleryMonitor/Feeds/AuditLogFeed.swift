@@ -1,6 +1,5 @@
 import CeleryWorker
 import ChardHistory
-import ChardMonitorModel
 import Logging
 
 /// Copies command-line actions and the gateway's denials into the audit log.

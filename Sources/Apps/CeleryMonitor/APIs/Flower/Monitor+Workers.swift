@@ -1,7 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
 import ChardHistory
-import ChardMonitorModel
 import HTTPTypes
 import OrderedCollections
 

@@ -1,7 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
 import ChardIO
-import ChardMonitorModel
 import OrderedCollections
 
 /// A task to be sent, as the body of apply, async-apply and send-task has it (`flower/api/tasks.py`): `args`, `kwargs`, and
