@@ -240,7 +240,7 @@ func lastPart(_ path: String) -> String { String(path.split(separator: "/").last
 
 let sharingTheCallersExecutor = [
     "CeleryWorker", "ChardAdmin", "ChardBeat", "ChardBroker", "ChardClient", "ChardConfig", "ChardEngine", "ChardMemory",
-    "ChardRabbitMQ", "ChardTesting",
+    "ChardPython", "ChardRabbitMQ", "ChardServices", "ChardSettings", "ChardStores", "ChardTesting",
 ]
 
 for target in package.targets where target.type != .system {

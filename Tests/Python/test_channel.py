@@ -26,7 +26,7 @@ class ShortReads:
 
 
 def test_the_numbers_are_those_of_swift():
-    source = (ROOT / "Sources/Core/ChardConfig/Python/PythonFrame.swift").read_text()
+    source = (ROOT / "Sources/Worker/ChardPython/PythonFrame.swift").read_text()
     swift = {
         name: int(number) for name, number in re.findall(r"(?:case|let) (\w+) = (?:Flags\(rawValue: )?(\d+)", source)
     }

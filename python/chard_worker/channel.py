@@ -1,4 +1,4 @@
-"""Frames to and from the worker. `Sources/Core/ChardConfig/Python/PythonFrame.swift` is the other side."""
+"""Frames to and from the worker. `Sources/Worker/ChardPython/PythonFrame.swift` is the other side."""
 
 import enum
 import json

@@ -1,6 +1,6 @@
 """Keeps a Celery app inside its environment: its own virtual host, and its own prefix for result keys.
 
-The rules are those of `Sources/Core/ChardConfig/Environments/DeploymentEnvironment.swift`. They are applied to each
+The rules are those of `Sources/Core/ChardConfig/DeploymentEnvironment.swift`. They are applied to each
 connection and backend, not to the app's settings, because an app may replace those at any time.
 
 This file also runs as a script, so it has no relative imports.

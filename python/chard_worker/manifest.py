@@ -1,4 +1,4 @@
-"""Describes the app to the worker. `Sources/Core/ChardConfig/Python/PythonManifest.swift` reads it."""
+"""Describes the app to the worker. `Sources/Core/ChardSettings/Python/PythonManifest.swift` reads it."""
 
 import importlib.util
 import logging

@@ -1,6 +1,6 @@
 """Applies the `tls` blocks of queues.yaml to the app's own connections to the broker and the result backend.
 
-`Sources/Core/ChardConfig/TLS/PythonTLS.swift` passes them in a variable. They override the app's `broker_use_ssl` and
+`Sources/Worker/ChardPython/PythonTLS.swift` passes them in a variable. They override the app's `broker_use_ssl` and
 `redis_backend_use_ssl`, and apply only to connections that already use TLS.
 """
 

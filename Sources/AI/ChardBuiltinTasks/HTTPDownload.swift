@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardHTTP
+import ChardIO
 import Foundation
 
 /// Fetches a URL for a task, piece by piece, within bounds; errors are Python's exceptions.

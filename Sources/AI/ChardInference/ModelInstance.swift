@@ -1,5 +1,6 @@
 import ChardAIClients
 import ChardHTTP
+import ChardIO
 
 /// One model server, as the settings name it.
 package struct ModelInstance: Sendable, Hashable {

@@ -1,6 +1,7 @@
 import CeleryWorker
 import ChardHistory
 import ChardMonitorModel
+import ChardServices
 import Foundation
 
 /// How the monitor fares. Anybody may ask, so that it gives no reasons; the pages do.

@@ -3,6 +3,7 @@ import CeleryWorker
 import ChardBuiltinTasks
 import ChardChildProcesses
 import ChardCommit
+import ChardPython
 import Foundation
 
 /// The `chard` executable. Its subcommands stand in Commands/.

@@ -1,1 +1,1 @@
-@_exported public import ChardConfig
+@_exported public import ChardSettings

@@ -1,5 +1,6 @@
-public import ChardHTTP
+import ChardHTTP
 import ChardIO
+import ChardSettings
 import Foundation
 
 /// A client of RabbitMQ's management API: what AMQP does not tell, and the policies that AMQP can't set.

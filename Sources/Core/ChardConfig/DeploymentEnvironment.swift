@@ -9,6 +9,8 @@ public struct DeploymentEnvironment: Sendable, Hashable {
     /// The environment that the settings were written for, if they are being applied to another one.
     private let replaced: String?
 
+    package static let variable = ConfigKeys.environmentName(of: ConfigKeys.Root.environment.name)
+
     /// `default` has a meaning in the gateway's routes. The others start Redis keys when no environment is set.
     private static let reserved = ["agent", "chard", "default", "metrics", "model", "none", "null", "session"]
 
@@ -17,7 +19,7 @@ public struct DeploymentEnvironment: Sendable, Hashable {
         self.replaced = replaced
     }
 
-    init(reading root: SettingsReader, replacing replaced: String? = nil) {
+    package init(reading root: SettingsReader, replacing replaced: String? = nil) {
         self.init(Self.name(root, ConfigKeys.Root.environment), replacing: replaced)
     }
 

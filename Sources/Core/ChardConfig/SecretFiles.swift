@@ -13,14 +13,14 @@ package enum SecretFiles {
     }
 
     /// Watches the file that `variable_FILE` names, for a value that another process reads, such as a Python app.
-    static func watch(_ variable: String, in environment: [String: String]) {
+    package static func watch(_ variable: String, in environment: [String: String]) {
         guard let path = environment[variable + ConfigKeys.fileSuffix], let text = try? SettingsFile.contents(of: path)
         else { return }
         read(path, text)
     }
 
     /// For settings that are only checked: the process still uses the secrets that it read before.
-    static func withoutRecording<Value>(_ body: () -> Value) -> Value {
+    package static func withoutRecording<Value>(_ body: () -> Value) -> Value {
         let known = hashes.withLock { $0 }
         defer { hashes.withLock { $0 = known } }
         return body()
@@ -49,7 +49,7 @@ package enum SecretFiles {
     }
 
     /// The first that holds something else now. One that can't be read, or is empty, is being written.
-    static var changed: String? {
+    package static var changed: String? {
         let known = hashes.withLock { $0 }
         return known.keys.sorted().first { path in
             guard let text = try? SettingsFile.contents(of: path), !text.isEmpty else { return false }

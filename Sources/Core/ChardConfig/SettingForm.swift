@@ -1,5 +1,5 @@
 /// One way to write a setting. Readers record the forms that they accept, and ``SettingsSchema`` collects them.
-enum SettingForm: Hashable {
+package enum SettingForm: Hashable {
     /// Any single value. A more specific form of the same setting replaces this one.
     case scalar
     case flag
@@ -28,11 +28,14 @@ enum SettingForm: Hashable {
     case anyMap
     /// A map whose keys the user chooses, with one of the keys that were read.
     case names(example: String?)
+
+    /// A regular expression for a decimal number.
+    package static let decimal = "[+-]?([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]+)?"
 }
 
 extension SettingsReader {
     /// Records that the key accepts these forms. Does nothing unless a schema is being generated.
-    func accept(_ key: ConfigKey, _ forms: SettingForm...) {
+    package func accept(_ key: ConfigKey, _ forms: SettingForm...) {
         guard context.forms != nil else { return }
         context.record(forms, at: path(of: key))
     }

@@ -1,33 +1,32 @@
-import ChardHTTP
 import ChardIO
 
 /// What all readers of one load share: the layers above the file, and what was found to be wrong.
 package final class SettingsContext {
     /// The file as problems name it.
-    let file: String
+    package let file: String
     let environment: [String: String]
     /// Nil outside Kubernetes.
-    let pod: Pod?
+    package let pod: Pod?
     /// Values by setting path, each with the option that gave it; they win over the environment.
-    let overrides: [String: (text: String, option: String)]
+    package let overrides: [String: (text: String, option: String)]
     private(set) var problems: [ConfigurationProblem] = []
-    private(set) var warnings: [String] = []
+    package private(set) var warnings: [String] = []
     /// Whether `consul.url` is set; known to the sections that are read after it.
-    package internal(set) var hasConsul = false
+    package var hasConsul = false
     /// The `environment` setting, which is read before all sections.
-    package internal(set) var deployment = DeploymentEnvironment()
+    package var deployment = DeploymentEnvironment()
     /// The top-level `tls` block and `proxy`, which are read before all sections.
-    package internal(set) var sharedTLS = TLSBlock()
-    package internal(set) var proxy: HTTPProxy?
+    package var sharedTLS = TLSBlock()
+    package var proxy: HTTPProxy?
     package var tls: TLSSettings { sharedTLS.settings }
     /// The outgoing connections that were read so far.
-    var connections: [ConnectionSecurity] = []
+    package var connections: [ConnectionSecurity] = []
     /// What each section may hold, as it is read; nil when nobody wants to know.
-    var sections: [(path: String, known: [ConfigKey])]?
+    package var sections: [(path: String, known: [ConfigKey])]?
     /// The forms that each setting accepts, by path; nil unless a schema is being generated.
-    var forms: [String: [SettingForm]]?
+    package var forms: [String: [SettingForm]]?
     /// Environment variables that mean something in this load.
-    private(set) var knownVariables: Set<String> = [ConfigKeys.fileVariable, PythonProgram.variable]
+    private(set) var knownVariables: Set<String> = [ConfigKeys.fileVariable, ConfigKeys.pythonVariable]
     /// What the files named by variables hold, by variable, so that each is read and complained of once.
     private var fileTexts: [String: String?] = [:]
 
@@ -38,7 +37,7 @@ package final class SettingsContext {
         self.overrides = overrides
     }
 
-    func problem(_ message: String, key: String, line: Int?, source: String? = nil) {
+    package func problem(_ message: String, key: String, line: Int?, source: String? = nil) {
         let problem = ConfigurationProblem(source: source ?? file, line: line, key: key, message: message)
         if !problems.contains(problem) { problems.append(problem) }
     }
@@ -59,7 +58,7 @@ package final class SettingsContext {
     }
 
     /// The value of a variable, if it is set and not empty; without the line end of a file that Windows saved.
-    func variable(_ name: String) -> String? {
+    package func variable(_ name: String) -> String? {
         knownVariables.insert(name)
         guard let value = environment[name], !value.trimmed.isEmpty else { return nil }
         return Self.oneLine(value)
@@ -99,7 +98,7 @@ package final class SettingsContext {
     }
 
     /// Says which `CHARD_…` variables mean nothing, once everything has been read.
-    func warnOfUnknownVariables() {
+    package func warnOfUnknownVariables() {
         let foreign = ["CHARD_TEST_", "CHARD_BENCH_", "CHARD_INSTANCE"]
         for name in environment.keys.sorted() where name.hasPrefix("CHARD_") && !knownVariables.contains(name) {
             guard !foreign.contains(where: name.hasPrefix) else { continue }

@@ -8,7 +8,7 @@ package enum SettingsFile {
     }
 
     /// The whole text, however it was saved; empty for an empty file.
-    static func contents(of path: String) throws(Problem) -> String {
+    package static func contents(of path: String) throws(Problem) -> String {
         guard let handle = FileHandle(forReadingAtPath: path) else {
             throw Problem(description: "no such file, or permission denied")
         }
@@ -26,7 +26,7 @@ package enum SettingsFile {
     }
 
     /// False for a pipe or a device, which cannot be read twice.
-    static func isRegular(_ path: String) -> Bool {
+    package static func isRegular(_ path: String) -> Bool {
         var status = stat()
         return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
     }

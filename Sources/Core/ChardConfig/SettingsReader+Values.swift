@@ -64,18 +64,6 @@ extension SettingsReader {
         return value
     }
 
-    /// Task names and patterns; what can match no name is a problem.
-    package func routes(_ key: ConfigKey) -> [GlobPattern] {
-        (values(key) ?? []).map { value in
-            let ends = [value.text.first, value.text.last]
-            let isList = value.text.contains(",") || value.text.hasPrefix("[") && !value.text.contains("]")
-            if isList || ends.contains("\"") || ends.contains("'") {
-                problem("\(value.quoted) matches no task; write names without quotes, e.g. [mail.*, sms.*]", key, at: value)
-            }
-            return GlobPattern(value.text)
-        }
-    }
-
     /// One of the raw values of an enumeration; `-` counts as `_`.
     package func choice<Choice: RawRepresentable<String> & CaseIterable>(_ key: ConfigKey, of: Choice.Type) -> Choice? {
         accept(key, .choice(Choice.allCases.map(\.rawValue)))

@@ -17,13 +17,13 @@ package struct SettingsReader {
         /// Whether the file has the key with nothing behind it, or `null`.
         package var isNull = false
         /// With the blanks at its ends, for texts to which they may belong; nil when that is `text`.
-        var untrimmed: String?
+        package var untrimmed: String?
     }
 
     package let context: SettingsContext
     /// The path of the section, e.g. `queues.inference`; empty for the whole file.
     package let path: String
-    let line: Int?
+    package let line: Int?
     /// In the order of the file.
     private let order: [String]
     private let nodes: [String: (node: Node, line: Int?)]
@@ -117,7 +117,7 @@ package struct SettingsReader {
     }
 
     /// What the file says under the key, unread.
-    func node(_ key: ConfigKey) -> (node: Node, line: Int?)? { nodes[key.name] }
+    package func node(_ key: ConfigKey) -> (node: Node, line: Int?)? { nodes[key.name] }
 
     /// The values of a list, each with its place. A single value counts as a list of one; layers above the file
     /// separate theirs by `separator`.
@@ -158,7 +158,7 @@ package struct SettingsReader {
     }
 
     /// What the command line or the environment says, which goes before the file.
-    func value(ofLayersAbove key: ConfigKey) -> Value? { upper(key) }
+    package func value(ofLayersAbove key: ConfigKey) -> Value? { upper(key) }
 
     private func upper(_ key: ConfigKey) -> Value? {
         guard key.isScalar else { return nil }
@@ -191,7 +191,7 @@ package struct SettingsReader {
         return String(text.dropFirst().dropLast())
     }
 
-    static func join(_ path: String, _ name: String) -> String { path.isEmpty ? name : "\(path).\(name)" }
+    package static func join(_ path: String, _ name: String) -> String { path.isEmpty ? name : "\(path).\(name)" }
 
     /// The right form for the usual mistakes: a URL or a list of names in place of a section.
     private static func example(for node: Node, at path: String) -> String {
@@ -253,7 +253,7 @@ package struct SettingsReader {
 
 extension Node {
     /// A plain `null`, `~` or nothing.
-    var isNull: Bool {
+    package var isNull: Bool {
         guard let scalar, scalar.style == .plain || scalar.style == .any else { return false }
         return ["", "~", "null", "Null", "NULL"].contains(scalar.string)
     }

@@ -5,7 +5,7 @@ package enum YAMLDocument {
     /// The largest file that is read, in bytes.
     static let maxBytes = 1 << 20
     /// Stands before the first of two equal keys, so that Yams reads on and both are reported (see ``SettingsReader``).
-    static let duplicatePrefix = "chard-duplicate-key."
+    package static let duplicatePrefix = "chard-duplicate-key."
     private static let maxDuplicates = 100
 
     /// The root node; nil for an empty file, or when it can't be read, which is then noted in `context`.

@@ -1,4 +1,5 @@
 public import CeleryProtocol
+import ChardConfig
 public import Foundation
 
 /// When a periodic task runs.

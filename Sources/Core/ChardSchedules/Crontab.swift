@@ -18,7 +18,7 @@ public struct Crontab: Sendable, Hashable, CustomStringConvertible {
     private static let searchedDays = 366 * 41
 
     /// Reads `minute hour day_of_month month_of_year day_of_week` (`crontab.from_string`).
-    init(_ text: String) throws(CrontabError) {
+    package init(_ text: String) throws(CrontabError) {
         let texts = text.split(whereSeparator: \.isWhitespace).map(String.init)
         guard texts.count == 5 else {
             throw CrontabError(
@@ -35,7 +35,7 @@ public struct Crontab: Sendable, Hashable, CustomStringConvertible {
         )
     }
 
-    init(
+    package init(
         minute: String = "*",
         hour: String = "*",
         dayOfMonth: String = "*",

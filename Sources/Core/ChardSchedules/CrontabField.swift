@@ -1,10 +1,12 @@
+import ChardConfig
+
 /// One of the five fields of a crontab, and its grammar (`celery/schedules.py`, `crontab_parser`):
 ///
 ///     groups :: expr (',' expr)*      expr :: ('*' | number ('-' number)?) ('/' step)?
 ///
 /// A range whose end lies before its start wraps round, `fri-mon`, `22-2`. A step counts within its range. A single
 /// number takes no step. Names are English, of three letters or more.
-enum CrontabField: String, CaseIterable, Sendable {
+package enum CrontabField: String, CaseIterable, Sendable {
     case minute
     case hour
     case dayOfMonth = "day_of_month"
@@ -99,10 +101,10 @@ enum CrontabField: String, CaseIterable, Sendable {
 }
 
 /// Why a text is no crontab.
-struct CrontabError: Error, Sendable, Hashable, CustomStringConvertible {
+package struct CrontabError: Error, Sendable, Hashable, CustomStringConvertible {
     /// The name of the wrong field; nil when the whole is wrong.
     let field: String?
     let reason: String
 
-    var description: String { (field.map { "\($0): " } ?? "") + reason }
+    package var description: String { (field.map { "\($0): " } ?? "") + reason }
 }

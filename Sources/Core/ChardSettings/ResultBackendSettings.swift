@@ -54,3 +54,22 @@ public struct ResultBackendSettings: Sendable, Hashable {
         return reader.redisURL(value, key, tls: block)
     }
 }
+
+extension SettingsReader {
+    /// A Redis URL with the `tls` block applied. Nil if the URL is invalid.
+    func redisURL(_ value: Value, _ key: ConfigKey, tls block: TLSBlock) -> RedisURL? {
+        do {
+            let url = try RedisURL(value.text, tls: block.settings)
+            if !url.ignoredParameters.isEmpty {
+                context.warning("\(url): ignored parameters: \(url.ignoredParameters.joined(separator: ", "))")
+            }
+            if url.tls == nil { reject(block, for: value, key, fix: "use rediss://, or add ssl=true to sentinel://") }
+            if case .unix = url.endpoint { return url }
+            noteConnection(url.tls, hosts: url.servers.map(\.host))
+            return url
+        } catch {
+            problem(error.description, key, at: value)
+            return nil
+        }
+    }
+}

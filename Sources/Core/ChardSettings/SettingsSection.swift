@@ -12,11 +12,11 @@ package protocol SettingsSection: Sendable {
 }
 
 /// The sections that this program reads, registered once before the first load.
-enum SettingsSections {
+package enum SettingsSections {
     private static let registered = Mutex<[any SettingsSection.Type]>([])
 
     /// Every program reads `state`.
-    static var all: [any SettingsSection.Type] {
+    package static var all: [any SettingsSection.Type] {
         let sections = registered.withLock { $0 }
         return sections.contains { $0 == StateSettings.self } ? sections : sections + [StateSettings.self]
     }
@@ -26,7 +26,7 @@ enum SettingsSections {
     }
 
     /// The sections of `chard`; programs that do not know them leave them unread.
-    static let names = [
+    package static let names = [
         "shards", "vectors", "state", "inference", "training", "monitor", "autoscale", "relay", "processes", "gateway",
     ]
 }

@@ -1,4 +1,4 @@
-import ChardChildProcesses
+import ChardIO
 import Foundation
 
 /// The settings file as the process read it at startup.
@@ -19,7 +19,7 @@ package struct SettingsSource: Sendable {
         guard let size = ProcessInfo.processInfo.environment[variable].flatMap({ Int($0) }) else { return nil }
         unsetenv(variable)
         guard let membership = PoolMembership.current,
-            let frame = ParentSocket.firstFrame(of: size, from: membership.descriptor)
+            let frame = InheritedSocket.firstFrame(of: size, from: membership.descriptor)
         else { return nil }
         let parts = frame.split(separator: 0, maxSplits: 2, omittingEmptySubsequences: false)
             .map { $0.isEmpty ? nil : String(decoding: $0, as: UTF8.self) }

@@ -1,12 +1,14 @@
-import ChardHTTP
 import ChardIO
 import Foundation
+import Synchronization
 import Yams
 
 /// All settings of a worker or a client, from queues.yaml, the environment and the command line, checked.
 ///
 /// Layers: built-in defaults ← file ← environment (``ConfigKeys``) ← command line (``ConfigurationOverrides``).
 public struct WorkerConfiguration: Sendable {
+    package typealias Check = @Sendable (String) throws(ConfigurationError) -> Void
+
     /// The file that was read; nil when there was none.
     public var file: String?
     /// The `environment` setting. The names in the other settings already include it.
@@ -35,11 +37,11 @@ public struct WorkerConfiguration: Sendable {
     public var encryption = EncryptionSettings()
     package var kubernetes = KubernetesSettings()
     /// Whether a long-running program restarts when the file changes.
-    var reloads = false
+    package var reloads = false
     /// Nil unless the settings were loaded with ``load(overrides:environment:directory:)``.
     package var source: SettingsSource?
     /// Checks another text for the file, with the same environment and command line.
-    var check: SettingsChanges.Check?
+    package var check: Check?
     /// What ``SettingsSection``s read, by their keys.
     var sections: [String: any SettingsSection] = [:]
     /// The queues this worker consumes, after `-Q` and `-X`.
@@ -71,7 +73,7 @@ public struct WorkerConfiguration: Sendable {
     ) throws(ConfigurationError) -> WorkerConfiguration {
         let environment = environment ?? ProcessInfo.processInfo.environment
         let named = overrides.file ?? environment[ConfigKeys.fileVariable].flatMap { $0.isEmpty ? nil : $0 }
-        let app = PythonApp.current
+        let app = AppSettings.loaded.withLock { $0 }
         func read(_ source: SettingsSource) throws(ConfigurationError) -> WorkerConfiguration {
             var settings = try parse(source.text, file: source.path, app: app, overrides: overrides, environment: environment)
             settings.source = source
@@ -81,7 +83,7 @@ public struct WorkerConfiguration: Sendable {
             return settings
         }
         if let source = SettingsSource.inherited, source.requested == named { return try read(source) }
-        let folder = app?.manifest.workingDirectory ?? directory
+        let folder = app?.workingDirectory ?? directory
         let own = folder == "." ? "queues.yaml" : "\(folder)/queues.yaml"
         let files = FileManager.default
         // The machine's file describes the packaged worker, not the user's app.
@@ -129,7 +131,7 @@ public struct WorkerConfiguration: Sendable {
     private static func parse(
         _ yaml: String?,
         file: String,
-        app: PythonApp?,
+        app: PythonManifest?,
         overrides: ConfigurationOverrides,
         environment: [String: String],
         moving move: (from: String?, overrides: [String: (text: String, option: String)])? = nil
@@ -153,11 +155,11 @@ public struct WorkerConfiguration: Sendable {
             try parse(yaml, file: file, app: app, overrides: overrides, environment: environment, moving: (own, values))
         }
         configuration.python = python
-        configuration.warnings += app?.manifest.notes ?? []
+        configuration.warnings += app?.notes ?? []
         return configuration
     }
 
-    init(reading root: SettingsReader, file: String?, replacing replaced: String? = nil) {
+    package init(reading root: SettingsReader, file: String?, replacing replaced: String? = nil) {
         let keys = ConfigKeys.Root.self
         self.file = file
         environment = DeploymentEnvironment(reading: root, replacing: replaced)

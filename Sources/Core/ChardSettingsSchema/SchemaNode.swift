@@ -1,10 +1,10 @@
+import ChardSettings
+
 /// The JSON Schema of one value, which accepts every form that was allowed.
 ///
 /// A keyword constrains only values of its own type, so all forms fit into one schema. Editors report clearer errors
 /// for that than for `anyOf`.
 struct SchemaNode {
-    static let decimal = "[+-]?([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]+)?"
-
     private var types: [String] = []
     private var patterns: [String] = []
     private var choices: [CeleryValue] = []
@@ -57,7 +57,7 @@ struct SchemaNode {
     /// - Parameter units: A pattern for the text that may follow the number.
     mutating func allowNumber(_ range: ClosedRange<Double>, units: String) {
         allow("number")
-        allowString(matching: Self.decimal + units)
+        allowString(matching: SettingForm.decimal + units)
         constraints["minimum"] = Self.number(range.lowerBound)
         constraints["maximum"] = Self.number(range.upperBound)
     }

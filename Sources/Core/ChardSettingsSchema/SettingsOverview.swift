@@ -1,3 +1,5 @@
+import ChardSettings
+
 /// Every setting that this program reads, told by the readers themselves, so that none can be missing.
 package enum SettingsOverview {
     package struct Setting: Sendable, Hashable {

@@ -1,3 +1,5 @@
+import ChardSettings
+
 /// The JSON Schema of queues.yaml. Keys, types and ranges come from the readers, so they cannot drift apart.
 package struct SettingsSchema {
     private let sections: [String: [ConfigKey]]

@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardHTTP
+import ChardIO
 import ChardMonitorModel
 
 /// Which rules are looked at and who is told (`monitor.alerts:` in queues.yaml).

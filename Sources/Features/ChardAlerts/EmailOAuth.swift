@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardHTTP
+import ChardIO
 import ChardMonitorModel
 import ChardWeb
 import Foundation

@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardMonitorModel
+import ChardServices
 import GRDB
 
 extension History {

@@ -3,6 +3,7 @@ import CeleryWorker
 import ChardCrypto
 import ChardIO
 import ChardMonitorModel
+import ChardServices
 import GRDB
 
 extension History {

@@ -1,6 +1,7 @@
 import ChardConfig
 import ChardIO
 import ChardMonitorModel
+import ChardSettings
 import ChardWeb
 import Foundation
 

@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardIO
+import ChardStores
 
 /// Remembers which topologies the relay has declared, so that most batches need no round trip.
 final class OutboxDeclarations {

@@ -1,6 +1,7 @@
 import CeleryWorker
 import ChardCrypto
 import ChardIO
+import ChardStores
 import Logging
 
 /// The leader's work: publishes rows in order, and deletes each one after the broker's confirm.
@@ -137,7 +138,8 @@ final class OutboxDrain {
     ///
     /// - Returns: The tasks that can never be published.
     /// - Throws: If the broker is unreachable, so that another relay can try.
-    private func triage(_ failures: [(OutboxTask, BrokerError)], _ isAlone: Bool) async throws -> [OutboxTable.Refusal] {
+    private func triage(_ failures: [(OutboxTask, BrokerError)], _ isAlone: Bool) async throws -> [OutboxTable.Refusal]
+    {
         if failures.contains(where: { $0.1.endsConnection }) { _ = try await celery.checkBroker() }
         var refused: [OutboxTable.Refusal] = []
         var declared: Set<MessageTopology> = []

@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardIO
+import ChardStores
 
 /// A row of the outbox as a message.
 ///

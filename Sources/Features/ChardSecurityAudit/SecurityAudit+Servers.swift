@@ -1,9 +1,11 @@
 import CeleryWorker
 import ChardAdmin
+import ChardConsul
 import ChardHTTP
 import ChardIO
 import ChardRabbitMQManagement
 import ChardRedis
+import ChardServices
 
 /// Asks RabbitMQ, Redis and Consul what the configured credentials can do.
 extension SecurityAudit {

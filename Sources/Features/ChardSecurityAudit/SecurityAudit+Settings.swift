@@ -72,7 +72,7 @@ extension SecurityAudit {
     }
 
     private var appBackend: [SecurityFinding] {
-        guard let manifest = configuration.python?.app.manifest else { return [] }
+        guard let manifest = configuration.python?.manifest else { return [] }
         let unchecked = SecurityFinding(
             .note,
             "result_backend",
@@ -89,7 +89,7 @@ extension SecurityAudit {
     }
 
     private var pickle: [SecurityFinding] {
-        let types = configuration.python?.app.manifest.contentTypes ?? []
+        let types = configuration.python?.manifest.contentTypes ?? []
         guard types.contains(ContentType.pickle.mime) else { return [] }
         let isSigned = (configuration.signing?.mode ?? .optional) != .optional
         let sender = isSigned ? "every trusted signer" : "anyone who can publish to the broker"

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardConfig
+import ChardSettings
 import OrderedCollections
 
 /// Writes the OpenAPI 3.1 documents of the monitor and the gateway (https://spec.openapis.org/oas/v3.1.0).

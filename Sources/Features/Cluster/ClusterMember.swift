@@ -1,5 +1,7 @@
 public import CeleryWorker
+import ChardConsul
 import ChardHTTP
+import ChardServices
 import Logging
 import Synchronization
 

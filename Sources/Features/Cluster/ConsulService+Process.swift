@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardConsul
 import ChardHTTP
 import Foundation
 

@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardNIOTLS
+import ChardServices
 import Foundation
 import HTTPTypes
 import Hummingbird

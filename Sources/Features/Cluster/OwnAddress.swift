@@ -1,4 +1,5 @@
 import ChardHTTP
+import ChardIO
 import NIOCore
 import NIOPosix
 

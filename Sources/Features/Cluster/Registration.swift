@@ -1,4 +1,6 @@
+import ChardConsul
 import ChardHTTP
+import ChardIO
 import Logging
 import Synchronization
 

@@ -3,6 +3,7 @@ import CeleryWorker
 import ChardDurableProcesses
 import ChardIO
 import ChardPostgres
+import ChardServices
 import Logging
 import Synchronization
 

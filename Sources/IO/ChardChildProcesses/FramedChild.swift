@@ -16,7 +16,7 @@ package final class FramedChild: Sendable {
     }
 
     /// The descriptor of the socket in the child.
-    package static let childDescriptor: Int32 = 3
+    package static let childDescriptor = InheritedSocket.descriptor
 
     /// What is called on the child's thread.
     package struct Callbacks: Sendable {

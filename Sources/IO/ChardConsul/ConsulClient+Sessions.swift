@@ -1,3 +1,5 @@
+import ChardHTTP
+
 /// Sessions: what holds locks, and lets go of them when nobody renews it.
 extension ConsulClient {
     /// Makes a session that ends unless it is renewed.

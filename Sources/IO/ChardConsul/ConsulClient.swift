@@ -1,3 +1,4 @@
+import ChardHTTP
 import ChardIO
 import Foundation
 

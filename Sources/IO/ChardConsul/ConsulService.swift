@@ -1,3 +1,4 @@
+import ChardHTTP
 import ChardIO
 
 /// What a process tells Consul of itself (`PUT /v1/agent/service/register`).

@@ -1,5 +1,3 @@
-import ChardIO
-
 /// Where a Consul agent is: `http://127.0.0.1:8500` or `https://host:8501`.
 ///
 /// Without a scheme it is http, as in `CONSUL_HTTP_ADDR`. A token stands in a setting of its own, so the URL has no

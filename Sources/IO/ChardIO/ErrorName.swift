@@ -23,6 +23,7 @@ package enum ErrorName {
         "ChardClient": "CeleryWorker",
         "ChardCompression": "Connections",
         "ChardConfig": "CeleryWorker",
+        "ChardConsul": "Connections",
         "ChardDurableProcesses": "Processes",
         "ChardEngine": "CeleryWorker",
         "ChardHTTP": "Connections",
@@ -32,9 +33,13 @@ package enum ErrorName {
         "ChardMonitorModel": "CeleryMonitor",
         "ChardOutbox": "App",
         "ChardPostgres": "Connections",
+        "ChardPython": "CeleryWorker",
         "ChardRabbitMQManagement": "Connections",
         "ChardRedis": "Connections",
+        "ChardSchedules": "CeleryWorker",
+        "ChardSettings": "CeleryWorker",
         "ChardSharding": "Sharding",
+        "ChardStores": "CeleryWorker",
         "ChardTenantStore": "TenantStore",
     ]
 }

@@ -1,5 +1,3 @@
-import ChardIO
-
 /// A forward proxy for HTTP requests, and the hosts that are reached without it.
 package struct HTTPProxy: Sendable, Hashable, CustomStringConvertible, CustomReflectable {
     /// An entry of `no_proxy`.
@@ -28,9 +26,9 @@ package struct HTTPProxy: Sendable, Hashable, CustomStringConvertible, CustomRef
         }
     }
 
-    let server: ServerAddress
-    let user: String?
-    let password: String?
+    package let server: ServerAddress
+    package let user: String?
+    package let password: String?
     /// Whether the connection to the proxy itself uses TLS.
     package let isTLS: Bool
     package var tls = TLSSettings()

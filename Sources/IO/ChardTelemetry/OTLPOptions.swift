@@ -1,4 +1,5 @@
 import ChardHTTP
+import ChardIO
 
 /// Where traces go, and whose they are.
 public struct OTLPOptions: Sendable {

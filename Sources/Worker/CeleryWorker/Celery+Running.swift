@@ -1,6 +1,8 @@
 import ArgumentParser
 import ChardChildProcesses
 import ChardIO
+import ChardPython
+import ChardServices
 import Foundation
 
 extension Celery {

@@ -2,6 +2,7 @@ import CeleryProtocol
 import ChardChildProcesses
 import ChardIO
 import ChardRedis
+import ChardServices
 import Foundation
 import Logging
 public import ServiceLifecycle

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardServices
 import Logging
 import Synchronization
 

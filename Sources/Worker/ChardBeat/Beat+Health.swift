@@ -1,3 +1,4 @@
+import ChardServices
 import Synchronization
 
 /// What a beat can tell of itself.

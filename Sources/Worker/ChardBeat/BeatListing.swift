@@ -1,5 +1,6 @@
 public import CeleryProtocol
 import ChardIO
+import ChardStores
 public import Foundation
 
 /// The entries with their last and next runs, for those who look.

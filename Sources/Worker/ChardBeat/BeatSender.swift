@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardIO
+import ChardStores
 
 /// Sends the message of one run, as Celery's beat does (`celery/beat.py`, `apply_async`): an ordinary task message with
 /// the header `celery_beat_task`.

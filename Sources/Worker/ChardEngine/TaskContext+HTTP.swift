@@ -1,4 +1,5 @@
 import ChardHTTP
+import ChardIO
 
 extension TaskContext {
     /// For built-in tasks that fetch a URL from their arguments.

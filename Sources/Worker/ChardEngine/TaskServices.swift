@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardStores
 import Logging
 import Synchronization
 
@@ -6,7 +7,7 @@ import Synchronization
 package final class TaskServices: EngineComponent {
     package let resources: EngineResources
     package let context: WorkerContext
-    let results: (any ResultStore)?
+    let results: (any WorkerStore)?
     let leases: (any LeaseLedger)?
     let documents: ResultDocuments
     /// Nil without a result backend.
@@ -24,7 +25,7 @@ package final class TaskServices: EngineComponent {
         (resources, context) = (runs.resources, runs.context)
         let settings = context.configuration.resultBackend
         rpc = settings.isRPC ? RPCResults(context.celery, settings) : nil
-        results = context.celery.resultStore
+        results = context.celery.workerStore
         leases = results?.leases(context.configuration)
         middleware = RunMiddleware(context.celery)
         backend = results ?? rpc

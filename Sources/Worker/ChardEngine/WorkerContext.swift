@@ -29,7 +29,7 @@ package final class WorkerContext: Sendable {
         }
         var accept = try AcceptContent(configuration.worker.acceptContent)
         if let python = configuration.python {
-            accept.opaqueTypes = python.app.manifest.contentTypes
+            accept.opaqueTypes = python.manifest.contentTypes
             accept.nativeTasks = Set(celery.registry.all.filter { $0.python == nil }.map(\.name))
         }
         self.accept = accept

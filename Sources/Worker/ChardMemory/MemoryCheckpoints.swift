@@ -1,4 +1,5 @@
 import ChardClient
+import ChardStores
 
 struct MemoryCheckpoints: CheckpointLedger {
     typealias Stored = (bytes: [UInt8]?, after: String)

@@ -1,5 +1,6 @@
 import ChardClient
 import ChardIO
+import ChardStores
 
 /// The counterpart of `LeaseScripts`. It needs no index, because it can look at every lease.
 struct MemoryLeases: LeaseLedger {

@@ -1,4 +1,5 @@
 import ChardClient
+import ChardStores
 
 /// Runs follow each other in a test, so a step that has begun and not ended belongs to a dead run.
 struct MemoryOnce: OnceLedger {

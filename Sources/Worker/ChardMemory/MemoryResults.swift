@@ -1,8 +1,9 @@
 import ChardClient
 import ChardIO
+import ChardStores
 
 /// Results, start counts and chords in memory, under the rules of the Redis scripts.
-package struct MemoryResults: ResultStore {
+package struct MemoryResults: WorkerStore {
     package struct State: Sendable {
         struct Chord {
             var size: Int?

@@ -1,8 +1,7 @@
+import ChardSettings
 import Foundation
 
 extension DeploymentEnvironment {
-    static let variable = ConfigKeys.environmentName(of: ConfigKeys.Root.environment.name)
-
     /// The environment for a Python app that is about to be imported. An import may already send tasks, so this cannot
     /// wait for the full settings, which include the app's. Problems are reported when those load.
     ///

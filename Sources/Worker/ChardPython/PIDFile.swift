@@ -1,3 +1,4 @@
+import ChardSettings
 import Foundation
 import Synchronization
 

@@ -1,5 +1,7 @@
-package import CeleryProtocol
+import CeleryProtocol
 import ChardChildProcesses
+import ChardServices
+import ChardSettings
 import Foundation
 import Synchronization
 
@@ -7,8 +9,8 @@ import Synchronization
 package final class PythonApp: Sendable {
     private static let loaded = Mutex<PythonApp?>(nil)
 
-    /// The app of this process's command line. `WorkerConfiguration.load` takes its settings as the base layer.
-    static var current: PythonApp? { loaded.withLock { $0 } }
+    /// The app of this process's command line.
+    package static var current: PythonApp? { loaded.withLock { $0 } }
 
     package let program: PythonProgram
     /// The first loader. A reload starts another with an equal manifest.
@@ -63,6 +65,7 @@ package final class PythonApp: Sendable {
         let loader = try await PythonLoader.start(program, isChild ? .describe : .run)
         if !isChild { try await prepareProcess(loader) }
         loaded.withLock { $0 = PythonApp(program: program, loader: loader, overridesSwiftTasks: !isWorkerProgram) }
+        AppSettings.loaded.withLock { $0 = loader.manifest }
         return Array(loader.manifest.arguments.dropFirst(isWorkerProgram ? 1 : 0))
     }
 

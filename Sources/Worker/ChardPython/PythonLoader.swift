@@ -1,5 +1,7 @@
 import CeleryProtocol
 import ChardChildProcesses
+import ChardServices
+import ChardSettings
 import Synchronization
 
 /// The Python process that has imported the app. In a worker, it goes on to be Celery's main process.

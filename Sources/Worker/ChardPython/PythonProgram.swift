@@ -1,11 +1,9 @@
 import ChardChildProcesses
+import ChardSettings
 import Foundation
 
 /// How to run the `chard_worker` package in the user's Python.
 package struct PythonProgram: Sendable {
-    /// Names the interpreter. The wheel's `chard` command sets it to the Python that it was installed in.
-    static let variable = "CHARD_PYTHON"
-
     let interpreter: String
     /// Chard's command line, which the package parses with Celery's own parser.
     let arguments: [String]
@@ -14,7 +12,9 @@ package struct PythonProgram: Sendable {
     package init(interpreter: String?, arguments: [String]) {
         let environment = ProcessInfo.processInfo.environment.filter { !$0.value.isEmpty }
         self.interpreter =
-            interpreter ?? environment[Self.variable] ?? environment["VIRTUAL_ENV"].map { "\($0)/bin/python" }
+            interpreter ?? environment[ConfigKeys.pythonVariable] ?? environment["VIRTUAL_ENV"].map {
+                "\($0)/bin/python"
+            }
             ?? "python3"
         self.arguments = arguments
     }

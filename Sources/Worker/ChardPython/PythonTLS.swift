@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardIO
+import ChardSettings
 
 /// The `tls` blocks for a Python app's own connections. `python/chard_worker/tls.py` applies them.
 enum PythonTLS {

@@ -1,3 +1,4 @@
+import ChardClient
 import ChardIO
 
 /// Repeats a job until it is cancelled. Health and the log report a failure.

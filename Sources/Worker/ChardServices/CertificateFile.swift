@@ -1,4 +1,5 @@
 import ChardIO
+import ChardSettings
 
 /// A certificate or CA file that the settings name.
 package struct CertificateFile: Sendable, Hashable {

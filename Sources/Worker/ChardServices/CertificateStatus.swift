@@ -1,4 +1,5 @@
 import ChardIO
+import ChardSettings
 import Foundation
 import Synchronization
 

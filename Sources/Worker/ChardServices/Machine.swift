@@ -5,14 +5,6 @@ import OrderedCollections
 
 /// What events and health checks tell of the machine.
 package enum Machine {
-    /// Hours that local time lies west of UTC now (`celery/utils/time.py` `utcoffset`).
-    static var utcoffset: Double {
-        var now = time(nil)
-        var local = tm()
-        localtime_r(&now, &local)
-        return -Double(local.tm_gmtoff) / 3600
-    }
-
     /// The load averages of 1, 5 and 15 minutes, rounded up to two digits (`celery/utils/sysinfo.py`).
     package static var loadAverage: CeleryValue {
         .array((loads ?? [0, 0, 0]).map { .double(($0 * 100).rounded(.up) / 100) })

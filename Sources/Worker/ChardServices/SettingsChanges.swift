@@ -1,12 +1,11 @@
+import ChardSettings
 import Logging
 
 /// Watches queues.yaml for changes, for example in a mounted ConfigMap.
 package struct SettingsChanges: Sendable {
-    package typealias Check = @Sendable (String) throws(ConfigurationError) -> Void
-
     private let path: String
     private let original: String
-    private let check: Check
+    private let check: WorkerConfiguration.Check
     private let reloads: Bool
     private let logger: Logger
 

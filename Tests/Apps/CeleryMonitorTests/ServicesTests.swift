@@ -1,4 +1,5 @@
 import ChardAlerts
+import ChardConsul
 import ChardHTTP
 import ChardTestHistory
 import Testing

@@ -5,6 +5,7 @@ import Testing
 
 @testable import ChardConfig
 @testable import ChardGateway
+@testable import ChardSettings
 
 /// Reads `gateway` sections without the registry of sections, which all tests of a run share.
 enum AccessFixture {

@@ -1,6 +1,7 @@
 import CeleryWorker
 import ChardIO
 import ChardRedis
+import ChardStores
 import Foundation
 import Testing
 

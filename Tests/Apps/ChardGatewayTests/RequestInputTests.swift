@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardStores
 import NIOHTTP1
 import Testing
 

@@ -3,6 +3,7 @@ import Testing
 
 @testable import ChardConfig
 @testable import ChardGateway
+@testable import ChardSettings
 
 struct RoutingTests {
     private func read(_ routes: String, environments: String = "{qa: {}, canary: {}}") -> (RoutingSettings, [String]) {

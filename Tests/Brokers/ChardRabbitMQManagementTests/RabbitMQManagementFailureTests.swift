@@ -1,4 +1,5 @@
 import ChardRabbitMQManagement
+import ChardSettings
 import Foundation
 import NIOCore
 import NIOPosix

@@ -1,6 +1,7 @@
 import CeleryProtocol
 import ChardAMQP
 import ChardRabbitMQ
+@testable import ChardSettings
 import Testing
 
 @testable import CeleryWorker

@@ -1,3 +1,4 @@
+import ChardSettings
 import Testing
 
 @testable import ChardRabbitMQ

@@ -1,10 +1,12 @@
 import CeleryProtocol
 import ChardAMQP
+import ChardTestSettings
 import Testing
 
 @testable import CeleryWorker
 @testable import ChardClient
 @testable import ChardConfig
+@testable import ChardSettings
 
 /// Many tasks with one call.
 @Suite(

@@ -10,6 +10,7 @@ import Testing
 @testable import ChardClient
 @testable import ChardConfig
 @testable import ChardCrypto
+@testable import ChardSettings
 @testable import ChardState
 @testable import ProcessEngine
 

@@ -1,4 +1,6 @@
 import CeleryProtocol
+@testable import ChardSettings
+import ChardTestSettings
 import Foundation
 import Testing
 

@@ -1,6 +1,9 @@
+import ChardSettingsSchema
+import ChardTestSettings
 import Testing
 
 @testable import ChardConfig
+@testable import ChardSettings
 
 @Suite("Settings errors give a next step and no password")
 struct ConfigurationHintTests {

@@ -2,6 +2,8 @@ import ChardAMQP
 import ChardHTTP
 import ChardIO
 import ChardRedis
+@testable import ChardSettings
+import ChardTestSettings
 import Foundation
 import Testing
 

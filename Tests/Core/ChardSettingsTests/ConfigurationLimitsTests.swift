@@ -1,3 +1,5 @@
+@testable import ChardSettings
+import ChardTestSettings
 import Testing
 
 @testable import CeleryWorker

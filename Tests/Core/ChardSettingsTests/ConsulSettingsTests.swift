@@ -1,4 +1,7 @@
 import ChardHTTP
+@testable import ChardSettings
+import ChardIO
+import ChardServices
 import Testing
 
 @testable import CeleryWorker

@@ -1,9 +1,11 @@
 import ChardAMQP
+import ChardTestSettings
 import Foundation
 import Testing
 
 @testable import CeleryWorker
 @testable import ChardConfig
+@testable import ChardSettings
 
 struct EnvironmentTests {
     @Test func changesNothingWithoutTheSetting() throws {

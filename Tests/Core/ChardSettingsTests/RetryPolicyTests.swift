@@ -1,3 +1,4 @@
+@testable import ChardSettings
 import Testing
 
 @testable import CeleryWorker

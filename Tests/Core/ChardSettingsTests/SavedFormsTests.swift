@@ -1,9 +1,11 @@
 import ChardAMQP
+import ChardTestSettings
 import Foundation
 import Testing
 
 @testable import CeleryWorker
 @testable import ChardConfig
+@testable import ChardSettings
 
 /// Settings as editors, Windows, word processors and web pages save or paste them.
 @Suite("Settings: as people save them")

@@ -1,6 +1,8 @@
 import ChardAMQP
 import ChardHTTP
 import ChardRedis
+@testable import ChardSettings
+import ChardTestSettings
 import Foundation
 import Testing
 

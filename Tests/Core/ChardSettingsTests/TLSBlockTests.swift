@@ -2,9 +2,11 @@ import ChardAMQP
 import ChardHTTP
 import ChardIO
 import ChardRedis
+import ChardTestSettings
 import Testing
 
 @testable import ChardConfig
+@testable import ChardSettings
 
 /// The `tls` blocks and `proxy`. The files only have to be readable.
 struct TLSBlockTests {

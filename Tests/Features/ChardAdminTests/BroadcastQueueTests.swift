@@ -7,6 +7,7 @@ import Testing
 @testable import ChardAdmin
 @testable import ChardConfig
 @testable import ChardEngine
+@testable import ChardSettings
 
 /// Tasks that each worker runs.
 struct BroadcastQueueTests {

@@ -1,6 +1,8 @@
 import ChardHTTP
 import ChardRabbitMQ
 import ChardRabbitMQManagement
+@testable import ChardSettings
+import ChardTestSettings
 import Foundation
 import Testing
 

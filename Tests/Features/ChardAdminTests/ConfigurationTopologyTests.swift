@@ -2,6 +2,8 @@ import ChardAMQP
 import ChardHTTP
 import ChardRabbitMQ
 import ChardRabbitMQManagement
+@testable import ChardSettings
+import ChardTestSettings
 import Testing
 
 @testable import CeleryWorker

@@ -5,6 +5,7 @@ import Testing
 @testable import CeleryWorker
 @testable import ChardAdmin
 @testable import ChardConfig
+@testable import ChardSettings
 
 /// What plain clients get from RabbitMQ when they declare a queue.
 struct DefaultQueueTypeTests {

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardSettings
 import Foundation
 
 @testable import ChardConfig

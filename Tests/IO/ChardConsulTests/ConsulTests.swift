@@ -1,3 +1,4 @@
+import ChardConsul
 import Foundation
 import Testing
 

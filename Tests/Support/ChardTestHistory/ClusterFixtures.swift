@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardConsul
 import ChardHTTP
 import ChardMonitorModel
 import Foundation

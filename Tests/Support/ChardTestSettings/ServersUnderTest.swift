@@ -1,5 +1,6 @@
 import ChardAMQP
 import ChardRedis
+@testable import ChardSettings
 import Foundation
 import Testing
 

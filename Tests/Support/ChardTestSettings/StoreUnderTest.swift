@@ -1,9 +1,11 @@
 import ChardMemory
+import ChardStores
 import Testing
 
 @testable import CeleryWorker
 @testable import ChardClient
 @testable import ChardConfig
+@testable import ChardSettings
 
 /// The conformance suites run against both, so that the memory stores cannot drift from Redis.
 enum StoreUnderTest: Sendable, CaseIterable {
@@ -15,7 +17,7 @@ enum StoreUnderTest: Sendable, CaseIterable {
 
     /// - Parameter body: Gets a name that no other test uses.
     func use<Value>(
-        _ body: (any HoldStore, any ResultStore, _ name: String) async throws -> Value
+        _ body: (any HoldStore, any WorkerStore, _ name: String) async throws -> Value
     ) async throws -> Value {
         let name = TaskID.make()
         let celery =

@@ -5,6 +5,7 @@ import Testing
 @testable import CeleryWorker
 @testable import ChardBeat
 @testable import ChardConfig
+@testable import ChardSettings
 
 @Suite("Importing schedules")
 struct ForeignScheduleTests {

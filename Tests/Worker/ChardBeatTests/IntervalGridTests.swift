@@ -4,6 +4,7 @@ import Testing
 
 @testable import ChardBeat
 @testable import ChardConfig
+@testable import ChardSettings
 
 struct IntervalGridTests {
     private let store = MemoryBeatStore()

@@ -1,10 +1,12 @@
 import CeleryProtocol
+import ChardTestSettings
 import Foundation
 import Testing
 
 @testable import CeleryWorker
 @testable import ChardBeat
 @testable import ChardConfig
+@testable import ChardSettings
 
 /// Periodic tasks that are set while beats run.
 @Suite struct LiveEntryTests {

@@ -2,6 +2,8 @@ import Testing
 
 @testable import CeleryWorker
 @testable import ChardConfig
+@testable import ChardPython
+@testable import ChardSettings
 
 struct PythonCommandLineTests {
     private func line(_ text: String) -> PythonCommandLine? {

@@ -1,9 +1,12 @@
 import ChardRedis
+import ChardServices
+import ChardTestWaiting
 import Testing
 
 @testable import CeleryWorker
 @testable import ChardClient
 @testable import ChardConfig
+@testable import ChardSettings
 
 struct BackgroundLoopTests {
     @Test(arguments: [true, false]) func aFailingJobIsReportedOnceAndRepeated(stopsWork: Bool) async throws {

@@ -1,10 +1,13 @@
 import CeleryProtocol
+import ChardStores
+import ChardTestSettings
 import Testing
 
 @testable import CeleryWorker
 @testable import ChardClient
 @testable import ChardConfig
 @testable import ChardMemory
+@testable import ChardSettings
 
 /// Messages that share a task ID share a lease. Each must run, in Redis and in memory.
 struct LeaseIdentityTests {

@@ -1,5 +1,8 @@
 import CeleryProtocol
 import ChardRedis
+@testable import ChardSettings
+@testable import ChardStores
+import ChardTestSettings
 import Testing
 
 @testable import CeleryWorker

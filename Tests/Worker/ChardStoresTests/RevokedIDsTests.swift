@@ -1,3 +1,4 @@
+import ChardStores
 import Testing
 
 @testable import CeleryWorker

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardStores
 import Testing
 
 @testable import CeleryWorker

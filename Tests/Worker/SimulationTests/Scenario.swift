@@ -1,6 +1,7 @@
 import ChardEngine
 
 @testable import ChardConfig
+@testable import ChardSettings
 
 /// The settings, tasks and events of one history, all derived from its seed. Times are milliseconds.
 struct Scenario: Sendable {

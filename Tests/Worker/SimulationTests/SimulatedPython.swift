@@ -1,8 +1,10 @@
 import CeleryProtocol
+import ChardPython
 
 @testable import ChardClient
 @testable import ChardConfig
 @testable import ChardEngine
+@testable import ChardSettings
 
 /// Does what Celery's tracer and `Request` do in a Python app's children and main process, and reports it as they do.
 final class SimulatedPython: PythonHost, PythonExecutor {

@@ -4,6 +4,7 @@ import Synchronization
 
 @testable import ChardConfig
 @testable import ChardEngine
+@testable import ChardSettings
 
 struct TimedTask: CeleryTask {
     typealias Output = Int

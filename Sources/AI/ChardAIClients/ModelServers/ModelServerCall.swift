@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardHTTP
+import ChardIO
 import Foundation
 import Synchronization
 

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardHTTP
+import ChardIO
 import Synchronization
 
 /// A server with Ollama's own API (https://github.com/ollama/ollama/blob/main/docs/api.md).

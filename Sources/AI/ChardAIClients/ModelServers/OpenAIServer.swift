@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardHTTP
+import ChardIO
 import Synchronization
 
 /// A server that speaks OpenAI's API (https://platform.openai.com/docs/api-reference), such as vLLM or llama.cpp's.

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardServices
 import Foundation
 
 /// Measures the machine, and says when a number is bad.

@@ -1,6 +1,7 @@
 import CeleryWorker
 import ChardAIClients
 import ChardHTTP
+import ChardIO
 import ChardInference
 
 /// `inference:` in queues.yaml: the model servers, and how they are used.

@@ -3,6 +3,7 @@ import CeleryWorker
 import ChardAdmin
 import ChardHistory
 import ChardMonitorModel
+import ChardStores
 
 /// Redaction of records whose secrets are not in plain values or strings.
 extension Redaction {

@@ -1,6 +1,7 @@
 import CeleryProtocol
 import CeleryWorker
 import ChardMonitorModel
+import ChardStores
 
 /// Records whether a `once` step in doubt took effect.
 struct ResolveStep: Action {

@@ -4,6 +4,7 @@ import ChardAlerts
 import ChardDeadLetters
 import ChardHistory
 import ChardMonitorModel
+import ChardStores
 import ProcessEngine
 
 /// Whether and how a task can be retried.

@@ -2,6 +2,7 @@ import CeleryProtocol
 import CeleryWorker
 import ChardHistory
 import ChardMonitorModel
+import ChardStores
 import OrderedCollections
 
 /// What is sent when a task is sent once more: the same name and arguments, to its queue, under a new id.

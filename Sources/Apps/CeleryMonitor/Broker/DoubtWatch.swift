@@ -3,6 +3,7 @@ import ChardAlerts
 import ChardHistory
 import ChardIO
 import ChardMonitorModel
+import ChardStores
 import Synchronization
 
 /// Looks for `once` steps in doubt in the background, so that the Overview and the menu do not wait for Redis.

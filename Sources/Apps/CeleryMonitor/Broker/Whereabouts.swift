@@ -5,6 +5,7 @@ import ChardDeadLetters
 import ChardHistory
 import ChardIO
 import ChardMonitorModel
+import ChardStores
 
 /// Where a task is that has not run, as far as anybody can tell.
 struct Whereabouts: Sendable {

@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardHistory
+import ChardServices
 import Logging
 
 /// Copies command-line actions and the gateway's denials into the audit log.

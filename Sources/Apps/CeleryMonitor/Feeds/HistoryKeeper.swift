@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardHistory
+import ChardServices
 
 /// Keeps the history within its limits, a small step at a time, so that events need not wait long.
 struct HistoryKeeper: Sendable {

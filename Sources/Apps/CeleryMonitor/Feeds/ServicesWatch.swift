@@ -1,7 +1,9 @@
 import CeleryWorker
+import ChardConsul
 import ChardHTTP
 import ChardIO
 import ChardMonitorModel
+import ChardServices
 import Synchronization
 
 /// Asks Consul again and again what it knows, and who leads, and keeps the newest answer. While Consul is away, what it

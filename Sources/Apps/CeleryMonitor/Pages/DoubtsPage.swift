@@ -1,6 +1,7 @@
 import CeleryWorker
 import ChardAlerts
 import ChardMonitorModel
+import ChardStores
 
 /// The `once` steps that were interrupted, with forms that resolve them.
 struct DoubtsPage: Page {

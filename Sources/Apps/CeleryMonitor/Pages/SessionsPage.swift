@@ -2,6 +2,7 @@ import CeleryProtocol
 import CeleryWorker
 import ChardAlerts
 import ChardMonitorModel
+import ChardStores
 import Foundation
 
 /// Looks up one session or agent state, and shows how many sessions each worker holds.

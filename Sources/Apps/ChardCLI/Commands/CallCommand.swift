@@ -1,5 +1,6 @@
 import ArgumentParser
 import CeleryWorker
+import ChardServices
 
 /// `chard call`: sends a task by its name.
 struct CallCommand: AsyncParsableCommand {

@@ -4,6 +4,7 @@ import ChardAdmin
 import ChardGateway
 import ChardIO
 import ChardNIOTLS
+import ChardServices
 
 /// What `chard check` reports about certificate files.
 enum CheckCertificates {

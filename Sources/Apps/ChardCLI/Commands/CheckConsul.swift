@@ -1,6 +1,8 @@
 import CeleryWorker
 import ChardAdmin
+import ChardConsul
 import ChardHTTP
+import ChardServices
 
 /// The part of `chard check` for Consul.
 enum CheckConsul {

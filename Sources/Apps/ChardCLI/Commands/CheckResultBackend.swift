@@ -13,7 +13,7 @@ enum CheckResultBackend {
             return [.init(.note, subject, "rpc://: results are sent only to each producer's reply queue")]
         }
         guard let url = settings.url else {
-            if configuration.python?.app.manifest.hasForeignBackend == true {
+            if configuration.python?.manifest.hasForeignBackend == true {
                 return [.init(.note, subject, "not checked: only the app connects to it")]
             }
             return [.init(.note, subject, "none: results are not stored, so clients cannot wait for them")]

@@ -1,6 +1,7 @@
 import ArgumentParser
 import CeleryWorker
 import ChardHTTP
+import ChardServices
 
 /// `--json`, for scripts. Notes then go to standard error.
 struct JSONOption: ParsableArguments {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import CeleryMonitor
 import CeleryWorker
+import ChardStores
 
 /// `chard once`: the steps of `once` that are in doubt.
 struct OnceCommand: AsyncParsableCommand {

@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardRedis
+import ChardStores
 
 /// One partition as broker and Redis show it.
 struct PartitionRow {

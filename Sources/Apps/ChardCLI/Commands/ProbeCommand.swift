@@ -4,6 +4,7 @@ import CeleryWorker
 import ChardGateway
 import ChardHTTP
 import ChardIO
+import ChardServices
 
 /// `chard probe`: a health check for callers that cannot present a client certificate, such as Docker and the kubelet.
 struct ProbeCommand: AsyncParsableCommand {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import CeleryWorker
+import ChardServices
 import Foundation
 
 /// `--wait[=SECONDS]`, and how a result is shown.

@@ -1,6 +1,7 @@
 import ArgumentParser
 import CeleryWorker
 import ChardDurableProcesses
+import ChardSettingsSchema
 
 /// `chard schema`: JSON Schemas for editors and linters.
 struct SchemaCommand: ParsableCommand {

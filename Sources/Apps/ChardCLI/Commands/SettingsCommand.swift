@@ -1,5 +1,7 @@
 import ArgumentParser
 import CeleryWorker
+import ChardServices
+import ChardSettingsSchema
 
 /// `chard settings`: a reference of the settings in queues.yaml.
 struct SettingsCommand: ParsableCommand {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import CeleryWorker
+import ChardServices
 import Foundation
 
 /// What `chard status`, `inspect` and `control` have in common.

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardServices
 import Synchronization
 
 /// Writes denials to the log, and to Redis for the monitor's audit log. A request never waits for it.

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardServices
 
 /// Turns denials into a bounded number of audit entries, in which every denial is counted.
 ///

@@ -1,6 +1,7 @@
 import CeleryWorker
 import ChardChildProcesses
 import ChardIO
+import ChardServices
 import Synchronization
 
 /// The Python process that has imported the app of `-A`. `python/chard_worker/gateway` is the other side.

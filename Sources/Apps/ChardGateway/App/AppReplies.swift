@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardRedis
+import ChardServices
 import Synchronization
 
 /// Stores the states that an app with `rpc://` receives, so that every replica can read them more than once.

@@ -1,6 +1,7 @@
 import CeleryWorker
 import ChardIO
 import ChardRedis
+import ChardStores
 
 /// Releases the ended tasks of one client.
 ///

@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardRedis
+import ChardServices
 
 /// The running replicas of the gateway, which report to Redis so that the monitor and `chard check` can find them.
 package enum GatewayReplicas {

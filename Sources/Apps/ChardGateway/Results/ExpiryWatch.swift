@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardRedis
+import ChardServices
 
 /// Reads unfinished tasks before their results can expire. A result that expired unseen would look like a queued task.
 ///

@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardIO
+import ChardServices
 import Synchronization
 
 /// The health checks and metrics of a replica.

@@ -1,6 +1,8 @@
 import CeleryWorker
 import ChardIO
+import ChardPython
 import ChardRedis
+import ChardStores
 import Synchronization
 
 /// The broker and the result backend of one environment, and whether they work.
@@ -41,8 +43,8 @@ final class TaskBackend: Sendable {
         timeout = context.settings.timeout
         let urls = context.settings.routing.targets.first { $0.name == environment.name }?.overrides ?? [:]
         let other = isOwn ? nil : (environment.name, urls["broker.url"], urls["result_backend.url"])
-        app = context.celery.configuration.python.map { AppProcess($0.gatewayRequest(in: other), context: context) }
-        appRoutes = try context.celery.configuration.python.map { try AppSettings.read($0.app.manifest).0.catalogue }
+        app = context.celery.configuration.python?.gatewayRequest(in: other).map { AppProcess($0, context: context) }
+        appRoutes = try context.celery.configuration.python.map { try AppSettings.read($0.manifest).0.catalogue }
         states = TaskStates(results, app: app, context: context)
         survey =
             app == nil && context.settings.checksTaskNames ? WorkerSurvey(environment.celery, context: context) : nil

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardStores
 
 /// Cancels a task in one environment. It also works while no worker is running.
 struct TaskCanceller: Sendable {

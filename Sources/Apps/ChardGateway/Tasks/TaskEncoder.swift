@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardStores
 
 /// The messages of one task.
 struct TaskMessages: Sendable {

@@ -1,6 +1,7 @@
 import CeleryWorker
 import ChardIO
 import ChardRedis
+import ChardStores
 
 /// Sends the tasks of one request: authorize, route, encode, admit and record, publish, record the confirm.
 ///

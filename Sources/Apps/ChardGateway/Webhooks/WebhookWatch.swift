@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardCrypto
+import ChardServices
 import ChardWeb
 import Foundation
 import ProcessEngine

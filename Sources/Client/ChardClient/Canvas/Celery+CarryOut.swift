@@ -24,8 +24,7 @@ extension Celery {
         let (groups, chords) = plan.records
         let results = groups.isEmpty && chords.isEmpty ? nil : resultStore
         if signatures.isEmpty, results == nil { return }
-        let settings = configuration.resultBackend
-        if settings.isRPC, plan.hasChord { try RPCResults(self, settings).ensureChordsAllowed() }
+        if configuration.resultBackend.isRPC, plan.hasChord { throw ExceptionRecord.chordsNotSupportedByRPC }
         let now = Timestamp(microsecondsSince1970: now)
         let chain = middleware.chain
         try await SendSpans.during { spans in

@@ -1,5 +1,6 @@
 public import CeleryProtocol
 import ChardIO
+import Glibc
 import Logging
 import Synchronization
 
@@ -116,5 +117,13 @@ extension Celery {
 }
 
 extension EventFormat {
-    package init(nodename: String, pid: Int) { self.init(hostname: nodename, utcoffset: Machine.utcoffset, pid: pid) }
+    package init(nodename: String, pid: Int) { self.init(hostname: nodename, utcoffset: Self.localOffset, pid: pid) }
+
+    /// Hours that local time lies west of UTC now (`celery/utils/time.py` `utcoffset`).
+    private static var localOffset: Double {
+        var now = time(nil)
+        var local = tm()
+        localtime_r(&now, &local)
+        return -Double(local.tm_gmtoff) / 3600
+    }
 }

@@ -177,7 +177,7 @@ extension Celery {
     var flowStore: FlowStore? { results.map { FlowStore($0, place: place) } }
 
     /// Separates the keys of virtual hosts. Empty for the default one.
-    var place: String {
+    package var place: String {
         let host = configuration.broker.urls.first?.virtualHost ?? "/"
         return host == "/" ? "" : "\(host):"
     }

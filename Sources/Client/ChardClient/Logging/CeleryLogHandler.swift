@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardChildProcesses
 import ChardIO
 import Foundation
 public import Logging

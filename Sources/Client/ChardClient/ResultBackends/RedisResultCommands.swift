@@ -21,9 +21,9 @@ package struct RedisResultCommands: Sendable {
     private let keyPrefix: [UInt8]
     /// Seconds; nil for ever.
     package let expiry: Int?
-    let isCluster: Bool
+    package let isCluster: Bool
     /// Nil without encryption.
-    let keys: KeyRing?
+    package let keys: KeyRing?
 
     /// What stands before the key of a first state, and between it and the key that is published to.
     private let firstHead: [UInt8]
@@ -45,6 +45,9 @@ package struct RedisResultCommands: Sendable {
         firstHead = RESPWriter.begun(3 + end.count, "SET")
         firstEnd = end.flatMap(RESPWriter.encoded) + RESPWriter.begun(3, "PUBLISH")
     }
+
+    /// What stands before every key: `global_keyprefix`, separated.
+    package var globalPrefix: String { String(key(of: "").dropLast(Self.taskPrefix.count)) }
 
     package func key(of id: String) -> String { String(decoding: keyPrefix, as: UTF8.self) + id }
 

@@ -20,26 +20,6 @@ extension RedisResults: ResultStore {
         """
     )
 
-    package func checkpoints(_ settings: WorkerSettings) -> any CheckpointLedger {
-        CheckpointStore(
-            client: client,
-            results: commands,
-            expires: settings.checkpointExpires,
-            limit: settings.checkpointLimit
-        )
-    }
-
-    package var onceLedger: any OnceLedger { OnceStore(client: client, results: commands) }
-
-    package func leases(_ configuration: WorkerConfiguration) -> (any LeaseLedger)? {
-        LeaseStore(
-            client: client,
-            results: commands,
-            duration: configuration.worker.leaseDuration,
-            virtualHost: configuration.broker.urls.first?.virtualHost ?? "/"
-        )
-    }
-
     // MARK: Groups and chords
 
     package func prepare(groups: [ResultTuple], chords sizes: [(group: String, size: Int)]) async throws {
@@ -99,5 +79,9 @@ extension RedisResults: ResultStore {
 
     package func abandonChord(_ group: String) async throws {
         _ = try await client.send(RedisCommand("DEL", key: chords.key(group, ".s")))
+    }
+
+    private func call(_ call: ChordCommands.RedisCall) async throws(RedisError) -> RedisValue {
+        try await client.evaluate(call.script, keys: call.keys, arguments: call.arguments)
     }
 }

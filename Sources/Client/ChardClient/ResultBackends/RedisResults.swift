@@ -177,7 +177,7 @@ package final class RedisResults: ResultReader {
         return try await meta(of: id, maxBytes: maxBytes)
     }
 
-    func listener() -> RedisSubscriber {
+    package func listener() -> RedisSubscriber {
         subscriber.withLock { subscriber in
             if let subscriber { return subscriber }
             let new = RedisSubscriber(url: url)

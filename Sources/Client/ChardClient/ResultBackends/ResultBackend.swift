@@ -21,3 +21,14 @@ extension RedisResults {
         _ = try await client.send(RedisCommand("DEL", key: commands.key(of: id)))
     }
 }
+
+extension ExceptionRecord {
+    package static var chordsNotSupportedByRPC: ExceptionRecord {
+        .builtin(
+            "NotImplementedError",
+            "The \"rpc\" result backend does not support chords!\n\nNote that a group chained with a task is also "
+                + "upgraded to be a chord,\nas this pattern requires synchronization.\n\nResult backends that "
+                + "supports chords: Redis, Database, Memcached, and more."
+        )
+    }
+}

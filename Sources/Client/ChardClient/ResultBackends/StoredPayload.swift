@@ -6,7 +6,7 @@ import ChardRedis
 
 /// What Celery's Redis backend keeps under a key: text, or the same compressed by a Python worker with `result_compression`
 /// (`celery/backends/base.py`, `decompress_payload`).
-enum StoredPayload {
+package enum StoredPayload {
     /// Before the compression's type, a zero byte and the compressed text. No serializer's output begins with a zero byte.
     private static let mark = Array("\0celery-compressed\0".utf8)
 
@@ -19,14 +19,14 @@ enum StoredPayload {
     ///
     /// - Throws: `ResultTooLarge` when it has more bytes than `maxBytes`; `CompressionError` when it can't be unpacked;
     ///   `DecryptionError`.
-    static func text(_ bytes: [UInt8], maxBytes: Int = DecodingLimits().maxBodyBytes) throws -> [UInt8] {
+    package static func text(_ bytes: [UInt8], maxBytes: Int = DecodingLimits().maxBodyBytes) throws -> [UInt8] {
         try EncryptedResult.decrypt(decompressed(bytes, maxBytes: maxBytes))
     }
 
     /// Nil if it can never be read.
     ///
     /// - Throws: `DecryptionError` for a missing key, which an operator can still add.
-    static func value(_ bytes: [UInt8]) throws -> CeleryValue? {
+    package static func value(_ bytes: [UInt8]) throws -> CeleryValue? {
         do {
             return try JSONParser.parse(text(bytes))
         } catch let error as DecryptionError where error.isMissingKey {

@@ -43,10 +43,6 @@ package protocol ResultStore: ResultBackend, ResultReader {
     func finishChord(_ group: String, token: String) async throws
     /// The body will never run.
     func abandonChord(_ group: String) async throws
-
-    func checkpoints(_ settings: WorkerSettings) -> any CheckpointLedger
-    var onceLedger: any OnceLedger { get }
-    func leases(_ configuration: WorkerConfiguration) -> (any LeaseLedger)?
 }
 
 extension ResultStore {

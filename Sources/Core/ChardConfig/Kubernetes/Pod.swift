@@ -1,12 +1,12 @@
 /// The Kubernetes pod that a process runs in.
 package struct Pod: Sendable, Hashable {
-    static let serviceAccount = "/var/run/secrets/kubernetes.io/serviceaccount"
+    package static let serviceAccount = "/var/run/secrets/kubernetes.io/serviceaccount"
 
     package var name: String
     /// Nil if neither `POD_NAMESPACE` nor a service account names it.
     package var namespace: String?
     /// The API server, as the kubelet announces it.
-    var apiURL: String
+    package var apiURL: String
 
     /// Nil outside Kubernetes.
     init?(environment: [String: String]) {
@@ -19,5 +19,5 @@ package struct Pod: Sendable, Hashable {
     }
 
     /// Pod names are unique only within a namespace, but several namespaces can share a broker.
-    var nodename: String? { namespace.map { "celery@\(name).\($0)" } }
+    package var nodename: String? { namespace.map { "celery@\(name).\($0)" } }
 }

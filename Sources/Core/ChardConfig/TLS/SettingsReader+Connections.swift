@@ -1,6 +1,4 @@
-import ChardHTTP
 import ChardIO
-import ChardRedis
 
 /// What the sections of all outgoing connections share.
 extension SettingsReader {
@@ -59,22 +57,5 @@ extension SettingsReader {
 
     package func httpClient(_ key: ConfigKey, url: String?) -> HTTPClientSettings {
         httpClient(key, isTLS: url?.lowercased().hasPrefix("https://"), host: url.flatMap { try? URLParts($0).host })
-    }
-
-    /// A Redis URL with the `tls` block applied. Nil if the URL is invalid.
-    func redisURL(_ value: Value, _ key: ConfigKey, tls block: TLSBlock) -> RedisURL? {
-        do {
-            let url = try RedisURL(value.text, tls: block.settings)
-            if !url.ignoredParameters.isEmpty {
-                context.warning("\(url): ignored parameters: \(url.ignoredParameters.joined(separator: ", "))")
-            }
-            if url.tls == nil { reject(block, for: value, key, fix: "use rediss://, or add ssl=true to sentinel://") }
-            if case .unix = url.endpoint { return url }
-            noteConnection(url.tls, hosts: url.servers.map(\.host))
-            return url
-        } catch {
-            problem(error.description, key, at: value)
-            return nil
-        }
     }
 }

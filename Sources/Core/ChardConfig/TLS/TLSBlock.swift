@@ -12,7 +12,7 @@ package struct TLSBlock: Sendable, Hashable {
     package init() {}
 
     /// The top-level block.
-    init(shared root: SettingsReader) {
+    package init(shared root: SettingsReader) {
         let keys = ConfigKeys.TLS.self
         let reader = root.section(ConfigKeys.Root.tls, known: keys.shared)
         settings.read(reader)

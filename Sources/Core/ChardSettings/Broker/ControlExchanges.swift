@@ -25,3 +25,15 @@ package struct ControlExchanges: Sendable, Hashable {
 extension WorkerConfiguration {
     package var exchanges: ControlExchanges { ControlExchanges(broker) }
 }
+
+extension Hostname {
+    /// The node name, if it fits into that of the queue for its remote control.
+    package static func checked(_ nodename: String, _ exchanges: ControlExchanges) throws(ConfigurationError) -> String
+    {
+        let most = 255 - exchanges.mailbox(of: "").utf8.count
+        guard nodename.utf8.count > most else { return nodename }
+        let message =
+            "the node name must be at most \(most) bytes long, not \(nodename.utf8.count); choose a shorter one with -n"
+        throw ConfigurationError(problems: [ConfigurationProblem(source: "worker.hostname", key: "", message: message)])
+    }
+}

@@ -1,4 +1,3 @@
-public import ChardHTTP
 import ChardIO
 
 /// RabbitMQ's management API, for policies and for what the broker knows about itself (`management:` in queues.yaml).

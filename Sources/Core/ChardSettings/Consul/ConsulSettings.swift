@@ -1,4 +1,3 @@
-public import ChardHTTP
 public import ChardIO
 import Foundation
 
@@ -12,7 +11,7 @@ public struct ConsulSettings: Sendable, Hashable {
     public var datacenter: String?
     public var timeout: Duration = .seconds(10)
     public var tls = TLSSettings()
-    var proxy: HTTPProxy?
+    package var proxy: HTTPProxy?
     /// Whether this process registers as a service.
     public var registers = true
     /// nil: by the kind of the process.
@@ -39,26 +38,6 @@ public struct ConsulSettings: Sendable, Hashable {
     package var settingsPrefix: String { "\(keyPrefix)settings/" }
     /// Before the keys of the locks that decide who leads.
     package var leadersPrefix: String { "\(keyPrefix)leaders/" }
-
-    /// A client of the agent; nil when none is configured.
-    ///
-    /// - Throws: `ServiceError`, when the file of the token or a certificate can't be read.
-    package func client() throws(ServiceError) -> ConsulClient? {
-        guard let url else { return nil }
-        return try ConsulClient(url, token: try readToken(), datacenter: datacenter, tls: tls, proxy: proxy, timeout: timeout)
-    }
-
-    private func readToken() throws(ServiceError) -> String? {
-        guard let tokenFile else { return token }
-        guard let text = try? SettingsFile.contents(of: tokenFile) else {
-            throw ServiceError(
-                code: .unauthorized,
-                attempt: "reading Consul's token from \(tokenFile)",
-                reason: "the file is not readable; check its path and permissions"
-            )
-        }
-        return text.trimmed
-    }
 }
 
 /// Which services stand for the servers of the settings (`consul.discover`).

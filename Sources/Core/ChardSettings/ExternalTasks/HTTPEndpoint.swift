@@ -1,4 +1,4 @@
-import ChardHTTP
+import ChardIO
 import Foundation
 
 /// Where and how the request for a task is made.

@@ -1,9 +1,9 @@
 import CeleryProtocol
-import ChardChildProcesses
 import ChardCrypto
 import ChardRedis
 import Foundation
 import OrderedCollections
+import Synchronization
 import Yams
 
 /// The settings of a Python app, as the layer below queues.yaml.
@@ -12,23 +12,26 @@ package struct AppSettings: Sendable {
     private static let source = "the Celery app"
 
     /// Celery's own variables, which the app reads.
-    static let urlVariables = ["CELERY_BROKER_URL", "CELERY_RESULT_BACKEND"]
+    package static let urlVariables = ["CELERY_BROKER_URL", "CELERY_RESULT_BACKEND"]
 
-    package let app: PythonApp
+    /// The manifest of the app on this process's command line. `WorkerConfiguration.load` takes it as the base layer.
+    package static let loaded = Mutex<PythonManifest?>(nil)
+
+    package let manifest: PythonManifest
     package let tasks: [PythonTask]
     /// Whether Chard and the app store results in the same Redis, in the same format.
     package private(set) var sharesBackend = false
     private let broker: BrokerSettings
-    private let backend: ResultBackendSettings
+    package let backend: ResultBackendSettings
     private let deployment: DeploymentEnvironment
     private let encryption: EncryptionSettings
     private let signing: SigningSettings?
-    private let fileText: String?
+    package let fileText: String?
 
-    init(_ app: PythonApp, fileText: String?) throws(ConfigurationError) {
-        self.app = app
+    init(_ manifest: PythonManifest, fileText: String?) throws(ConfigurationError) {
+        self.manifest = manifest
         self.fileText = fileText
-        let (own, tasks) = try Self.read(app.manifest)
+        let (own, tasks) = try Self.read(manifest)
         self.tasks = tasks
         signing = own.signing
         encryption = own.encryption
@@ -51,29 +54,6 @@ package struct AppSettings: Sendable {
         return (own, tasks)
     }
 
-    /// Starts the app for the gateway.
-    ///
-    /// - Parameter other: The name and the URLs of an environment that is not the gateway's own.
-    package func gatewayRequest(in other: (name: String, broker: String?, results: String?)?) -> SpawnRequest {
-        var request = app.program.request(.gateway)
-        guard let other else { return request }
-        request.environment[DeploymentEnvironment.variable] = other.name
-        // If the app's backend is not Redis, that URL names only Chard's own Redis.
-        for (variable, url) in zip(Self.urlVariables, [other.broker, backend.url == nil ? nil : other.results]) {
-            guard let url else { continue }
-            request.environment[variable] = url
-            request.environment[variable + ConfigKeys.fileSuffix] = nil
-        }
-        return request
-    }
-
-    /// Whether queues.yaml, a secret's file or the program itself has changed since startup.
-    package func haveFilesChanged(_ file: String?) -> Bool {
-        let path = file ?? "\(app.manifest.workingDirectory ?? ".")/queues.yaml"
-        return (try? SettingsFile.contents(of: path)) != fileText || SecretFiles.changed != nil
-            || ProcessImage.isReplaced
-    }
-
     /// The environment without Celery's own variables, which the app has read already. They may name what only Python
     /// can use, such as `django-db`.
     static func environment(_ environment: [String: String]) -> [String: String] {
@@ -82,9 +62,9 @@ package struct AppSettings: Sendable {
 
     /// The file's settings on top of the app's.
     func layered(below file: Node?) -> Node {
-        var base = app.manifest.settings
+        var base = manifest.settings
         var file = file
-        for section in app.manifest.givenURLs where base[section]?["url"] != nil && file?[section]?.mapping != nil {
+        for section in manifest.givenURLs where base[section]?["url"] != nil && file?[section]?.mapping != nil {
             file?[section]?.mapping?["url"] = nil
             file?[section]?.mapping?["urls"] = nil
         }
@@ -149,7 +129,7 @@ package struct AppSettings: Sendable {
         }
         let (backend, appBackend) = (final.resultBackend, self.backend)
         sharesBackend =
-            app.manifest.sharesBackend && backend.url?.endpoint == appBackend.url?.endpoint
+            manifest.sharesBackend && backend.url?.endpoint == appBackend.url?.endpoint
             && backend.url?.database == appBackend.url?.database && backend.keyPrefix == appBackend.keyPrefix
         guard backend.url == nil else { return }
         for task in tasks where task.options.leased || !FlowRules(task.options, nil).isEmpty {

@@ -20,7 +20,7 @@ package struct PythonManifest: Sendable, Equatable {
 
     private let value: CeleryMap
 
-    init(_ value: CeleryValue) throws(CeleryError) {
+    package init(_ value: CeleryValue) throws(CeleryError) {
         if let error = value["error"]?.stringValue { throw .notRunning(error) }
         guard let map = value.mapValue, map["protocol"]?.intValue == Self.version else {
             throw .notRunning("the chard_worker Python package does not match this program; install the same version")
@@ -29,14 +29,14 @@ package struct PythonManifest: Sendable, Equatable {
     }
 
     /// The command line for Chard's own parser.
-    var arguments: [String] { strings("arguments") }
+    package var arguments: [String] { strings("arguments") }
     /// A command that must run instead of Chard; empty for none.
-    var replacement: [String] { strings("replacement") }
+    package var replacement: [String] { strings("replacement") }
     /// The app's settings, in the shape of queues.yaml.
-    var settings: CeleryMap { value["settings"]?.mapValue ?? [:] }
+    package var settings: CeleryMap { value["settings"]?.mapValue ?? [:] }
     var tasks: CeleryMap { value["tasks"]?.mapValue ?? [:] }
     /// Settings and options that are not honoured, each with its reason.
-    var notes: [String] { strings("notes") }
+    package var notes: [String] { strings("notes") }
     /// For the first line of the log.
     package var summary: String { value["summary"]?.stringValue ?? "" }
     /// Nil unless the command is `worker`.
@@ -57,12 +57,12 @@ package struct PythonManifest: Sendable, Equatable {
     var givenURLs: [String] { strings("given_urls") }
     package var asyncConcurrency: Int { value["async_concurrency"]?.intValue ?? 1 }
     package var disablesPrefetch: Bool { value["disable_prefetch"]?.boolValue ?? false }
-    var workingDirectory: String? { value["workdir"]?.stringValue }
-    var logFile: String? { value["logfile"]?.stringValue }
-    var pidFile: String? { value["pidfile"]?.stringValue }
+    package var workingDirectory: String? { value["workdir"]?.stringValue }
+    package var logFile: String? { value["logfile"]?.stringValue }
+    package var pidFile: String? { value["pidfile"]?.stringValue }
 
     /// The user that `--uid` and `--gid` name.
-    var user: (user: UInt32, group: UInt32, groups: [UInt32])? {
+    package var user: (user: UInt32, group: UInt32, groups: [UInt32])? {
         guard let ids = value["user"]?.arrayValue?.compactMap({ $0.intValue.flatMap(UInt32.init(exactly:)) }),
             ids.count >= 2
         else { return nil }

@@ -155,3 +155,17 @@ extension QueueArgument {
         }
     }
 }
+
+extension SettingsReader {
+    /// Task names and patterns; what can match no name is a problem.
+    package func routes(_ key: ConfigKey) -> [GlobPattern] {
+        (values(key) ?? []).map { value in
+            let ends = [value.text.first, value.text.last]
+            let isList = value.text.contains(",") || value.text.hasPrefix("[") && !value.text.contains("]")
+            if isList || ends.contains("\"") || ends.contains("'") {
+                problem("\(value.quoted) matches no task; write names without quotes, e.g. [mail.*, sms.*]", key, at: value)
+            }
+            return GlobPattern(value.text)
+        }
+    }
+}

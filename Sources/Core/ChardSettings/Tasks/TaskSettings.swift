@@ -63,7 +63,7 @@ public struct TaskSettings: Sendable, Hashable {
 
     private static func rateLimit(_ reader: SettingsReader) -> OptionalSetting<RateLimit>? {
         let key = ConfigKeys.Task.rateLimit
-        reader.accept(key, .number(0...1e15), .pattern("\(SchemaNode.decimal) */ *[smh]"), .noneWord)
+        reader.accept(key, .number(0...1e15), .pattern("\(SettingForm.decimal) */ *[smh]"), .noneWord)
         guard let value = reader.value(key) else { return nil }
         guard !value.isNone, value.text != "0" else { return .off }
         guard let limit = RateLimit(value.text) else {

@@ -1,4 +1,4 @@
-import ChardHTTP
+import ChardIO
 import Foundation
 
 /// What is told of this process to whoever watches traces (`telemetry:` in queues.yaml).

@@ -1,4 +1,4 @@
-import ChardChildProcesses
+import ChardIO
 import Foundation
 import Glibc
 
@@ -9,7 +9,7 @@ import Glibc
 package struct PoolMembership: Sendable, Hashable {
     package static let variable = "CHARD_POOL_CHILD"
 
-    package var descriptor = FramedChild.childDescriptor
+    package var descriptor = InheritedSocket.descriptor
     package var parent: Int32
     /// Counts the children of a worker from 1.
     var number: Int
@@ -39,5 +39,5 @@ package struct PoolMembership: Sendable, Hashable {
     package var text: String { "\(descriptor):\(parent):\(number)" }
 
     /// As log lines name the process, `MainProcess` for one that is no child.
-    static let processName = current.map { "PoolWorker-\($0.number)" } ?? "MainProcess"
+    package static let processName = current.map { "PoolWorker-\($0.number)" } ?? "MainProcess"
 }

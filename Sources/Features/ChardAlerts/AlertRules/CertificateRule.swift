@@ -1,6 +1,7 @@
 import CeleryProtocol
 import CeleryWorker
 import ChardMonitorModel
+import ChardServices
 
 /// Certificates of the monitor and of Chard workers that were not renewed in time.
 package enum CertificateRule: AlertRule {

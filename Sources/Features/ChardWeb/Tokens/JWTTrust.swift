@@ -1,5 +1,7 @@
 import ChardConfig
 import ChardHTTP
+import ChardIO
+import Logging
 
 /// The issuer whose JSON Web Tokens a server accepts, and the keys that verify them.
 package struct JWTTrust: Sendable {

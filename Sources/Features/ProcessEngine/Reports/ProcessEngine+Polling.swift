@@ -2,6 +2,7 @@ import CeleryProtocol
 import CeleryWorker
 import ChardDurableProcesses
 import ChardPostgres
+import ChardStores
 
 /// Finds tasks that ended without a report: Celery calls no errback for revoked, expired and unknown tasks.
 ///

@@ -2,6 +2,7 @@ import CeleryProtocol
 import CeleryWorker
 import ChardDurableProcesses
 import ChardPostgres
+import ChardStores
 import Logging
 
 extension ProcessEngine {

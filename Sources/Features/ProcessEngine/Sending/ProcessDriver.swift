@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardPostgres
+import ChardServices
 import Synchronization
 
 /// The registration of this engine. While its heartbeat continues, no other engine sends its messages.

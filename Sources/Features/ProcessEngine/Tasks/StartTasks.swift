@@ -1,6 +1,7 @@
 import CeleryProtocol
 import CeleryWorker
 import ChardDurableProcesses
+import ChardStores
 import Logging
 import OrderedCollections
 

@@ -1,3 +1,5 @@
+import ChardServices
+
 extension Celery {
     /// Waits until the program should restart: queues.yaml has changed, or it is failing and a secret's file has changed.
     ///

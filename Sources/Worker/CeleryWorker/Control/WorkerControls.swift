@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardChildProcesses
+import ChardServices
 import OrderedCollections
 
 /// What the control commands need of the other parts of a worker, each thing in one line.

@@ -1,6 +1,7 @@
 import CeleryProtocol
 import ChardChildProcesses
 import ChardIO
+import ChardServices
 import OrderedCollections
 import Synchronization
 

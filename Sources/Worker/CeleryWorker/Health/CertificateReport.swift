@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardServices
 
 /// The state of a program's certificate files, for its health checks, metrics and `inspect stats`.
 package struct CertificateReport: Sendable {

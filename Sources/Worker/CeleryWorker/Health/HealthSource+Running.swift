@@ -1,4 +1,5 @@
 import ChardChildProcesses
+import ChardIO
 import Foundation
 import Logging
 import UnixSignals

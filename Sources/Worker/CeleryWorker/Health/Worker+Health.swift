@@ -1,4 +1,5 @@
 import ChardRedis
+import ChardServices
 import Synchronization
 
 extension Worker: HealthSource {

@@ -1,3 +1,4 @@
+import ChardServices
 import Logging
 import Synchronization
 

@@ -1,6 +1,7 @@
 import ChardIO
 import ChardRedis
 import ChardState
+import ChardStores
 import Logging
 import Synchronization
 

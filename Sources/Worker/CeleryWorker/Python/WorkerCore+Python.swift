@@ -1,5 +1,7 @@
 import CeleryProtocol
 import ChardChildProcesses
+import ChardPython
+import ChardServices
 import Logging
 import OrderedCollections
 import Synchronization

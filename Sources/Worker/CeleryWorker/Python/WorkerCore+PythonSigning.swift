@@ -1,4 +1,5 @@
 import ChardConfig
+import ChardServices
 import Logging
 
 extension WorkerCore {

@@ -1,3 +1,5 @@
+import ChardServices
+
 extension Celery {
     /// A lock that the processes with the same prefix share; nil when there is no Redis, or no Consul, to keep it in.
     ///

@@ -1,5 +1,6 @@
 public import CeleryProtocol
 import ChardIO
+import ChardStores
 
 /// What a backfill does with one scheduled time.
 public enum BackfillProgress: Sendable, Hashable {

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardStores
 import Logging
 
 /// Gives an entry's runs their turn, one at a time, whether the scheduler, `trigger` or `backfill` sends them.

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardStores
 
 /// Looks for a run in the result backend, in the broker and on the workers, whether they are Chard's or Celery's.
 struct RunFinder: Sendable {

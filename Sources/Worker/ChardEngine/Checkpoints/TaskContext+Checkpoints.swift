@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardStores
 import Synchronization
 
 extension TaskContext {

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardIO
+import ChardServices
 import Logging
 import Synchronization
 

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardStores
 import Logging
 
 /// Runs only one of the messages that the gateway has published for a task, and none after a cancel. See `SendAttempt`.

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardIO
+import ChardStores
 import Logging
 import OrderedCollections
 import Synchronization

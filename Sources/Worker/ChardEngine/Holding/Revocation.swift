@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardStores
 
 /// Why a message is not run although nothing is wrong with it.
 enum Revocation: Sendable, Hashable {

@@ -1,6 +1,8 @@
 import CeleryProtocol
 import ChardIO
 import ChardRedis
+import ChardServices
+import ChardStores
 import Logging
 import Synchronization
 

@@ -1,4 +1,5 @@
 package import CeleryProtocol
+import ChardStores
 import OrderedCollections
 
 extension TaskMessage {

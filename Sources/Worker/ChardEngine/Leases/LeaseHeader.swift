@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardStores
 import OrderedCollections
 
 /// What a message says that was enqueued because of a lease: `x-chard-lease: <fence>/<starts>`.

@@ -1,3 +1,4 @@
+import ChardStores
 import Synchronization
 
 /// A run's claim to its message when the broker does not hold it: a lease in Redis.

@@ -1,5 +1,7 @@
 import CeleryProtocol
 import ChardIO
+import ChardServices
+import ChardStores
 import Logging
 import Synchronization
 

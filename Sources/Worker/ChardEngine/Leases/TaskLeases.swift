@@ -1,6 +1,7 @@
 import CeleryProtocol
 import ChardIO
 import ChardRedis
+import ChardStores
 import Logging
 import Synchronization
 

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardStores
 import OrderedCollections
 import Synchronization
 

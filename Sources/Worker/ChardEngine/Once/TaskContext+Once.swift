@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardStores
 
 extension TaskContext {
     /// The steps that the calling code is inside of, outermost first.

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardIO
+import ChardPython
 import Logging
 import Synchronization
 

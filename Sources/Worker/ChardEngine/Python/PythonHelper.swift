@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardChildProcesses
+import ChardPython
 import Logging
 import OrderedCollections
 import Synchronization

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardPython
 
 /// What the engine asks of a Python app's main process. The simulation has a second implementation.
 protocol PythonHost: Sendable {

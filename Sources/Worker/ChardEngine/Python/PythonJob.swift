@@ -1,4 +1,5 @@
 import ChardChildProcesses
+import ChardPython
 import Synchronization
 
 /// What a Python child is for. The raw value is `Role` in `python/chard_worker/channel.py`.

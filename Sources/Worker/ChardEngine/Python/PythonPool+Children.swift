@@ -1,5 +1,6 @@
 import ChardChildProcesses
 import ChardIO
+import ChardPython
 import Logging
 import Synchronization
 

@@ -1,6 +1,8 @@
 import CeleryProtocol
 import ChardChildProcesses
 import ChardIO
+import ChardPython
+import ChardServices
 import Logging
 import OrderedCollections
 import Synchronization

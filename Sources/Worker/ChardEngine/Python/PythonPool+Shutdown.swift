@@ -1,4 +1,5 @@
 import ChardChildProcesses
+import ChardPython
 import DequeModule
 import Logging
 import Synchronization

@@ -1,5 +1,6 @@
 import ChardChildProcesses
 import ChardIO
+import ChardPython
 import DequeModule
 import Foundation
 import Logging
@@ -50,8 +51,10 @@ package final class PythonPool: Sendable {
     ///
     /// - Parameter size: How many tasks may run at once.
     init?(_ configuration: WorkerConfiguration, size: Int, logger: Logger) {
-        guard let python = configuration.python, let kind = python.app.manifest.pool else { return nil }
-        app = python.app
+        guard let python = configuration.python, let app = PythonApp.current, let kind = python.manifest.pool else {
+            return nil
+        }
+        self.app = app
         self.kind = kind
         settings = configuration.worker
         self.logger = logger

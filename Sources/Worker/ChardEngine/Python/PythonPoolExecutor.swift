@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardChildProcesses
+import ChardPython
 import Synchronization
 
 /// Hands a task to a child of the ``PythonPool``, and serves its calls while it runs.

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardPython
 import OrderedCollections
 
 extension TaskRules {
@@ -24,7 +25,8 @@ extension Celery {
     /// tasks inline.
     func registerPythonTasks() {
         guard let python = configuration.python else { return }
-        for task in python.tasks where python.app.overridesSwiftTasks || registry[task.name]?.type == nil {
+        let overrides = PythonApp.current?.overridesSwiftTasks == true
+        for task in python.tasks where overrides || registry[task.name]?.type == nil {
             let registered = RegisteredTask(
                 name: task.name,
                 options: task.options,

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardChildProcesses
+import ChardPython
 import Synchronization
 
 /// Runs the tasks of the Python app. Celery's own code stores their states and continues their workflows.

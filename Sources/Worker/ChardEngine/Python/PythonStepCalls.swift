@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardStores
 import Synchronization
 
 /// Serves one Python task's calls for `once`. No call waits for another run, so Python can wait without a thread.

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardStores
 
 /// Results that are messages take the place of storing: after what the task causes, before the acknowledgement.
 struct ResultMessages: Sendable {

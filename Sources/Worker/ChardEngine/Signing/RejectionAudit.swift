@@ -1,4 +1,5 @@
 import ChardIO
+import ChardServices
 import Logging
 import Synchronization
 

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardRedis
+import ChardStores
 import Logging
 import OrderedCollections
 

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardStores
 import Logging
 import OrderedCollections
 import Synchronization

@@ -1,3 +1,4 @@
+import ChardClient
 import ChardCompression
 import ChardCrypto
 import ChardRedis

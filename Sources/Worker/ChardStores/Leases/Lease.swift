@@ -1,4 +1,4 @@
-package import CeleryProtocol
+import CeleryProtocol
 
 /// One holder's lease on an attempt of a task.
 package struct Lease: Sendable, Hashable {

@@ -1,4 +1,4 @@
-package import CeleryProtocol
+import CeleryProtocol
 
 /// The leases of long tasks, which hold a message in place of the broker. ``LeaseScripts`` describes their states.
 ///

@@ -1,4 +1,5 @@
-package import CeleryProtocol
+import CeleryProtocol
+import ChardClient
 import OrderedCollections
 
 /// The queues and exchanges that a message needs. Those that exist are used as they are.

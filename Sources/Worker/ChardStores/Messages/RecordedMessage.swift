@@ -1,4 +1,5 @@
-package import CeleryProtocol
+import CeleryProtocol
+import ChardClient
 import ChardIO
 import Foundation
 

@@ -1,3 +1,4 @@
+import ChardClient
 import ChardCrypto
 import ChardRedis
 

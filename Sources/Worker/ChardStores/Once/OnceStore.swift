@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardClient
 import ChardCrypto
 import ChardIO
 import ChardRedis

@@ -1,15 +1,6 @@
 import CeleryProtocol
+import ChardClient
 import OrderedCollections
-
-/// Which tasks share the name of a step in `TaskContext.once`.
-public enum OnceScope: String, Sendable {
-    /// Tasks of the same tenant and the same gateway client.
-    case client
-    /// Tasks of the same tenant, whoever sent them.
-    case tenant
-    /// All tasks. Use it for names that are unique across tenants.
-    case global
-}
 
 /// The tenant and the gateway client that a step belongs to.
 package struct StepOwner: Sendable, Hashable {

@@ -1,3 +1,4 @@
+import ChardClient
 import ChardRedis
 
 /// What the workers know together of the partitions: a table in Redis that every worker reads and changes in one step.

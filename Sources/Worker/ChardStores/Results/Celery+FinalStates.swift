@@ -1,4 +1,5 @@
-package import CeleryProtocol
+import CeleryProtocol
+import ChardClient
 import ChardRedis
 
 /// The final state of a task, as the result backend holds it.

@@ -1,4 +1,5 @@
-package import CeleryProtocol
+import CeleryProtocol
+import ChardClient
 import ChardRedis
 
 /// A place where a task can be that neither its queue nor a worker shows.

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardClient
 import ChardCrypto
 import ChardIO
 
@@ -40,12 +41,5 @@ package struct RPCResults: ResultBackend {
         try await celery.publisher.publish([reply], timeout: celery.configuration.broker.publishTimeout)
     }
 
-    package func ensureChordsAllowed() throws(ExceptionRecord) {
-        throw ExceptionRecord.builtin(
-            "NotImplementedError",
-            "The \"rpc\" result backend does not support chords!\n\nNote that a group chained with a task is also "
-                + "upgraded to be a chord,\nas this pattern requires synchronization.\n\nResult backends that "
-                + "supports chords: Redis, Database, Memcached, and more."
-        )
-    }
+    package func ensureChordsAllowed() throws(ExceptionRecord) { throw .chordsNotSupportedByRPC }
 }

@@ -1,5 +1,5 @@
 import CeleryProtocol
-import ChardRedis
+import ChardClient
 import OrderedCollections
 
 /// Why a chord's body does not run.
@@ -15,12 +15,6 @@ package struct ChordFailure: Error {
     }
 
     package var exception: ExceptionRecord { .chordError(text) }
-}
-
-extension RedisResults {
-    func call(_ call: ChordCommands.RedisCall) async throws(RedisError) -> RedisValue {
-        try await client.evaluate(call.script, keys: call.keys, arguments: call.arguments)
-    }
 }
 
 /// Reads what the parts of a chord have returned.

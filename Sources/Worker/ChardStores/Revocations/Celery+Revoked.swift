@@ -1,3 +1,4 @@
+import ChardClient
 import ChardIO
 import ChardRedis
 

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardClient
 import ChardIO
 import ChardRedis
 
@@ -90,9 +91,4 @@ package struct RevocationStore: Sendable {
         guard case .array(let pair) = pair, pair.count == 2, case .string(let header) = pair[0] else { return nil }
         return RevokedStamps.Stamp(header: header, value: pair[1])
     }
-}
-
-extension RedisResultCommands {
-    /// What stands before every key: `global_keyprefix`, separated.
-    package var globalPrefix: String { String(key(of: "").dropLast(Self.taskPrefix.count)) }
 }

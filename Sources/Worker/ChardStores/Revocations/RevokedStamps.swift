@@ -1,5 +1,6 @@
 import CeleryProtocol
 import DequeModule
+import OrderedCollections
 
 /// Stamped headers whose tasks are revoked (`celery/worker/state.py`, revoked_stamps). They do not expire; of too many
 /// the oldest go.

@@ -1,5 +1,7 @@
 import CeleryProtocol
 import ChardRedis
+@testable import ChardSettings
+import ChardTestSettings
 import Logging
 import Testing
 

@@ -4,6 +4,7 @@ import Testing
 @testable import CeleryWorker
 @testable import ChardClient
 @testable import ChardConfig
+@testable import ChardSettings
 
 struct InheritedPriorityTests {
     private let parent = Result { try TaskMessage.sample { $0.priority = 7 } }

@@ -4,6 +4,7 @@ import Testing
 @testable import ChardClient
 @testable import ChardConfig
 @testable import ChardEngine
+@testable import ChardSettings
 
 struct DuplicateKeyTests {
     private static func all(_ args: [CeleryValue], _ kwargs: CeleryMap = [:]) -> String {

@@ -4,6 +4,7 @@ import Testing
 @testable import CeleryWorker
 @testable import ChardClient
 @testable import ChardConfig
+@testable import ChardSettings
 
 struct FlowRulesTests {
     private static func configuration(_ tasks: String) throws -> WorkerConfiguration {

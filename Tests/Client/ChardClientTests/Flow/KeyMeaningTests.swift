@@ -4,6 +4,7 @@ import Testing
 @testable import CeleryWorker
 @testable import ChardClient
 @testable import ChardConfig
+@testable import ChardSettings
 
 struct KeyMeaningTests {
     private static func arguments(_ kwargs: CeleryMap, headers: CeleryMap = [:]) -> FlowArguments {

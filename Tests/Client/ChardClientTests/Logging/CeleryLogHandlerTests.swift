@@ -4,6 +4,7 @@ import Testing
 
 @testable import CeleryWorker
 @testable import ChardConfig
+@testable import ChardSettings
 
 struct CeleryLogHandlerTests {
     private func event(_ text: String, _ metadata: Logger.Metadata? = nil) -> LogEvent {

@@ -1,6 +1,8 @@
 import CeleryProtocol
 import ChardIO
 import ChardRedis
+@testable import ChardSettings
+import ChardTestSettings
 import Testing
 
 @testable import CeleryWorker

@@ -1,11 +1,14 @@
 import CeleryProtocol
 import ChardCompression
 import ChardRedis
+import ChardStores
+import ChardTestSettings
 import Testing
 
 @testable import CeleryWorker
 @testable import ChardClient
 @testable import ChardConfig
+@testable import ChardSettings
 
 /// States that Python workers have compressed (`result_compression`).
 struct StoredPayloadTests {

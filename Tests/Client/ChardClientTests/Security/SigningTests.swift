@@ -8,6 +8,7 @@ import Testing
 
 @testable import ChardClient
 @testable import ChardConfig
+@testable import ChardSettings
 
 /// A folder with a key, its certificate and `trusted/`.
 private final class SigningFolder {

@@ -1,8 +1,10 @@
+import ChardTestSettings
 import Testing
 
 @testable import CeleryWorker
 @testable import ChardClient
 @testable import ChardConfig
+@testable import ChardSettings
 
 struct HoldStoreTests {
     private static let hour = Duration.seconds(3600)

@@ -1,8 +1,11 @@
+import ChardStores
+import ChardTestSettings
 import Testing
 
 @testable import CeleryWorker
 @testable import ChardClient
 @testable import ChardConfig
+@testable import ChardSettings
 
 struct ResultStoreTests {
     private static func document(_ id: String, _ status: TaskState, began: Int64? = nil) -> ResultDocument {

@@ -1,11 +1,13 @@
 import ChardMemory
 import ChardRedis
 import ChardState
+import ChardTestSettings
 import Testing
 
 @testable import CeleryWorker
 @testable import ChardClient
 @testable import ChardConfig
+@testable import ChardSettings
 
 /// The public API and the writes of tasks, in memory and in Redis.
 @Suite(.timeLimit(.minutes(5)))

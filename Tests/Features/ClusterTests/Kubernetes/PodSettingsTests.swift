@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardIO
+import ChardServices
 import Testing
 
 @testable import ChardClient

@@ -1,4 +1,7 @@
 import CeleryProtocol
+@testable import ChardSettings
+import ChardServices
+import ChardTestWaiting
 import Testing
 
 @testable import CeleryWorker

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardIO
+@testable import ChardSettings
 import OrderedCollections
 import Testing
 

@@ -1,3 +1,4 @@
+@testable import ChardSettings
 import Logging
 import Testing
 

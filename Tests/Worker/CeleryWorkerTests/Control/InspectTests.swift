@@ -3,6 +3,7 @@ import ChardAMQP
 import ChardChildProcesses
 import ChardIO
 import ChardRedis
+@testable import ChardSettings
 import Testing
 
 @testable import CeleryWorker

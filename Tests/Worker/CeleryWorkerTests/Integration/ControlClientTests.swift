@@ -1,5 +1,7 @@
 import CeleryProtocol
 import ChardAMQP
+@testable import ChardSettings
+import ChardTestSettings
 import Testing
 
 @testable import CeleryWorker

@@ -1,5 +1,8 @@
 import CeleryProtocol
 import ChardAMQP
+@testable import ChardSettings
+import ChardTestSettings
+import ChardTestWaiting
 import Logging
 
 @testable import CeleryWorker

@@ -1,3 +1,4 @@
+import ChardTestWaiting
 import Foundation
 import Synchronization
 import Testing

@@ -1,5 +1,7 @@
 import CeleryProtocol
 import ChardAMQP
+@testable import ChardSettings
+import ChardTestWaiting
 import Logging
 
 @testable import CeleryWorker

@@ -1,3 +1,4 @@
+import ChardConsul
 import ChardHTTP
 import Foundation
 import Testing

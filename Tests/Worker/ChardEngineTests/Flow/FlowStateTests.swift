@@ -4,6 +4,7 @@ import Testing
 @testable import ChardClient
 @testable import ChardConfig
 @testable import ChardEngine
+@testable import ChardSettings
 
 /// Nothing with a limit begins for seconds when Redis has forgotten a queue, so a new queue must not be taken for one.
 struct FlowStateTests {

@@ -1,4 +1,6 @@
 import CeleryProtocol
+@testable import ChardSettings
+@testable import ChardStores
 import Testing
 
 @testable import CeleryWorker

@@ -1,4 +1,5 @@
 import CeleryProtocol
+@testable import ChardDurableProcesses
 import Testing
 
 @testable import CeleryWorker

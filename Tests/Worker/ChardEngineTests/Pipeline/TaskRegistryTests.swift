@@ -5,6 +5,7 @@ import Testing
 @testable import ChardClient
 @testable import ChardConfig
 @testable import ChardEngine
+@testable import ChardSettings
 
 struct TaskRegistryTests {
     private struct Bill: RunnableTask {

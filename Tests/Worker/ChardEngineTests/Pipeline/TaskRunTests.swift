@@ -1,4 +1,6 @@
 import CeleryProtocol
+@testable import ChardDurableProcesses
+@testable import ChardSettings
 import Testing
 
 @testable import CeleryWorker

@@ -1,6 +1,8 @@
 import CeleryProtocol
 import ChardAMQP
 import ChardChildProcesses
+@testable import ChardSettings
+import ChardTestWaiting
 import Foundation
 import Testing
 

@@ -4,6 +4,7 @@ import Testing
 @testable import CeleryWorker
 @testable import ChardConfig
 @testable import ChardEngine
+@testable import ChardSettings
 
 /// Python has stored the state and continued the workflow, so the worker must not do so again.
 struct PythonJobResultTests {

@@ -1,4 +1,5 @@
 import ChardAMQP
+import ChardTestWaiting
 import Foundation
 import Testing
 

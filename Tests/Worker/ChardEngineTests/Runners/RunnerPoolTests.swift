@@ -1,4 +1,5 @@
 import ChardAMQP
+import ChardTestWaiting
 import Dispatch
 import Glibc
 import Synchronization

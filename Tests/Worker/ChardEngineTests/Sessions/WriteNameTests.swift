@@ -3,6 +3,7 @@ import ChardState
 import Foundation
 import Testing
 
+@testable import ChardDurableProcesses
 @testable import ChardEngine
 
 /// `Tests/Python/test_state.py` reads the same fixture.

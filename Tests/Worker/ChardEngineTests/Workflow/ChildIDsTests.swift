@@ -1,4 +1,5 @@
 import CeleryProtocol
+@testable import ChardSettings
 import Testing
 
 @testable import CeleryWorker

@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardAlerts
+import ChardStores
 
 extension Dependency {
     /// `chard beat`, if any periodic task is enabled: whether one leads, and whether it sends on time.

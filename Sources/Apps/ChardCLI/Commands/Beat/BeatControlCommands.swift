@@ -1,5 +1,6 @@
 import ArgumentParser
 import CeleryWorker
+import ChardServices
 
 /// The periodic task that a command applies to.
 struct BeatEntryArgument: ParsableArguments {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import CeleryWorker
 import ChardRedis
+import ChardServices
 import Foundation
 
 /// `chard beat import`: imports the periodic tasks of other schedulers.

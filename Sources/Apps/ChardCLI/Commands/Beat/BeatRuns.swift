@@ -1,6 +1,7 @@
 import ArgumentParser
 import CeleryWorker
 import ChardIO
+import ChardServices
 import Foundation
 
 /// `chard beat runs`: the last runs of a periodic task.

@@ -1,6 +1,7 @@
 import ArgumentParser
 import CeleryWorker
 import ChardDeadLetters
+import ChardServices
 import Foundation
 
 /// The selection, dry run, confirmation and report that requeueing and dropping share.

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardServices
 
 /// Warns about a name that is probably misspelt. It is not an error, because its worker may start later.
 struct NameHints {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import CeleryMonitor
 import CeleryWorker
+import ChardServices
 
 /// `chard pause`: stops all workers from starting the tasks of a queue, name or customer.
 struct PauseCommand: AsyncParsableCommand {

@@ -2,6 +2,7 @@ import ArgumentParser
 import CeleryWorker
 import ChardChildProcesses
 import ChardGateway
+import ChardIO
 import Cluster
 import Foundation
 import Logging

@@ -1,6 +1,7 @@
 import ArgumentParser
 import CeleryWorker
 import ChardGateway
+import ChardServices
 
 /// `chard gateway keys`: manages the API keys in Redis, which all replicas use without a restart.
 struct GatewayKeysCommand: AsyncParsableCommand {

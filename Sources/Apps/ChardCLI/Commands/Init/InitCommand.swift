@@ -1,5 +1,7 @@
 import ArgumentParser
 import CeleryWorker
+import ChardPython
+import ChardServices
 import Foundation
 
 /// `chard init`: writes a first queues.yaml, or one that matches an existing Celery app.

@@ -1,6 +1,7 @@
 import ArgumentParser
 import CeleryWorker
 import ChardDurableProcesses
+import ChardServices
 import ProcessEngine
 
 /// `chard process approvals`.

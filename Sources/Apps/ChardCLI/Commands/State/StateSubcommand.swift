@@ -1,5 +1,6 @@
 import ArgumentParser
 import CeleryWorker
+import ChardServices
 import ChardState
 import Foundation
 

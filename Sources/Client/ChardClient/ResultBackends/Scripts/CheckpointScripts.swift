@@ -5,7 +5,7 @@ import ChardRedis
 ///
 /// Whoever was started before the last one that has read or written it is refused. A run with a lease is refused when the
 /// lease is not its own any more.
-enum CheckpointScripts {
+package enum CheckpointScripts {
     static let all = [write, read]
 
     /// -1 for a run that is fenced off.
@@ -20,7 +20,7 @@ enum CheckpointScripts {
         """
 
     /// Keys: checkpoint, lease if there is one. Arguments: fence, seconds that it is kept, data, format, size, after.
-    static let write = RedisScript(
+    package static let write = RedisScript(
         check + """
             redis.call('HSET', KEYS[1], 'fence', ARGV[1], 'data', ARGV[3], 'format', ARGV[4], 'size', ARGV[5], 'after', ARGV[6])
             redis.call('EXPIRE', KEYS[1], ARGV[2])
@@ -30,7 +30,7 @@ enum CheckpointScripts {
 
     /// Keys: as above. Arguments: fence, seconds that it is kept, after. Answers the fields data, format, after; from here on
     /// earlier runs are refused.
-    static let read = RedisScript(
+    package static let read = RedisScript(
         check + """
             redis.call('HSET', KEYS[1], 'fence', ARGV[1])
             redis.call('HSETNX', KEYS[1], 'after', ARGV[3])

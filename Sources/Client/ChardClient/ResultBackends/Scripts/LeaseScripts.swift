@@ -80,7 +80,7 @@ package enum LeaseScripts {
     )
 
     /// Keys: lease. Arguments: the message's digest.
-    static let confirm = RedisScript("return redis.call('HDEL', KEYS[1], 'receipt:' .. ARGV[1])")
+    package static let confirm = RedisScript("return redis.call('HDEL', KEYS[1], 'receipt:' .. ARGV[1])")
 
     /// Keys: lease. Arguments: fence, milliseconds. The new expiry; 0: another has it, -1: there is no such lease.
     package static let renew = RedisScript(

@@ -4,7 +4,7 @@ import ChardRedis
 /// 1970), and `answer` is set when the step is done. The other fields describe it to operators.
 ///
 /// Keys: the step, and for a step with an owner the key that it had in format 3, which knew no owners.
-enum OnceScripts {
+package enum OnceScripts {
     static let all = [begin, renew, doubt, finish, leave, track, tracked, resolve]
 
     private static let clock = FlowScripts.clock
@@ -22,7 +22,7 @@ enum OnceScripts {
     /// Arguments: token, milliseconds that the run counts as alive, the lifetime, the token that it may take over from, the
     /// step's name, then more fields and their values. Returns `done` and the answer, `wait`, or `run` or `doubt` with the
     /// key and the token.
-    static let begin = RedisScript(
+    package static let begin = RedisScript(
         clock + place + """
             if step[2] then return {'done', step[2]} end
             if step[3] and tonumber(step[3]) > now then return {'wait'} end
@@ -40,7 +40,7 @@ enum OnceScripts {
     )
 
     /// Arguments: token, milliseconds that the run counts as alive from now, the lifetime.
-    static let renew = RedisScript(
+    package static let renew = RedisScript(
         clock + place + """
             if isOpen and not step[4] then
               redis.call('HSET', key, 'until', now + ARGV[2])
@@ -51,7 +51,7 @@ enum OnceScripts {
     )
 
     /// Arguments: token, reason.
-    static let doubt = RedisScript(
+    package static let doubt = RedisScript(
         place + """
             if isOpen and not step[4] then redis.call('HSET', key, 'until', 0, 'reason', ARGV[2]) end
             return 1
@@ -59,7 +59,7 @@ enum OnceScripts {
     )
 
     /// Arguments: token, the answer, the lifetime. Returns the first answer.
-    static let finish = RedisScript(
+    package static let finish = RedisScript(
         place + """
             if step[2] then return step[2] end
             if not step[1] then redis.call('HSET', key, 'format', 4) end
@@ -70,7 +70,7 @@ enum OnceScripts {
     )
 
     /// Arguments: token.
-    static let leave = RedisScript(
+    package static let leave = RedisScript(
         place + """
             if isOpen then redis.call('DEL', key) end
             return 1
@@ -78,7 +78,7 @@ enum OnceScripts {
     )
 
     /// Arguments: token, and the answer if the step took effect. Returns 0 unless that run is still in doubt.
-    static let resolve = RedisScript(
+    package static let resolve = RedisScript(
         clock + place + """
             if not isOpen or tonumber(step[3]) > now then return 0 end
             if not ARGV[2] then return redis.call('DEL', key) end
@@ -89,7 +89,7 @@ enum OnceScripts {
     )
 
     /// Keys: the sorted set of unfinished steps, scored by expiry. Arguments: a member, milliseconds that it is kept.
-    static let track = RedisScript(
+    package static let track = RedisScript(
         clock + """
             redis.call('ZREMRANGEBYSCORE', KEYS[1], 0, now)
             redis.call('ZADD', KEYS[1], now + ARGV[2], ARGV[1])
@@ -99,5 +99,5 @@ enum OnceScripts {
     )
 
     /// Keys: as for `track`. Arguments: the last index. Returns the time and the members.
-    static let tracked = RedisScript(clock + "return {now, redis.call('ZRANGE', KEYS[1], 0, ARGV[1])}")
+    package static let tracked = RedisScript(clock + "return {now, redis.call('ZRANGE', KEYS[1], 0, ARGV[1])}")
 }

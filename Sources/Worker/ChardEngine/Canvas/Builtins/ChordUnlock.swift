@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardStores
 import OrderedCollections
 
 /// `celery.chord_unlock`: looks again and again whether all tasks of a chord's header have ended, and then sends the

@@ -1,0 +1,32 @@
+import ChardConsul
+import ChardHTTP
+import ChardSettings
+
+extension ConsulSettings {
+    /// A client of the agent; nil when none is configured.
+    ///
+    /// - Throws: `ServiceError`, when the file of the token or a certificate can't be read.
+    package func client() throws(ServiceError) -> ConsulClient? {
+        guard let url else { return nil }
+        return try ConsulClient(
+            url,
+            token: try readToken(),
+            datacenter: datacenter,
+            tls: tls,
+            proxy: proxy,
+            timeout: timeout
+        )
+    }
+
+    private func readToken() throws(ServiceError) -> String? {
+        guard let tokenFile else { return token }
+        guard let text = try? SettingsFile.contents(of: tokenFile) else {
+            throw ServiceError(
+                code: .unauthorized,
+                attempt: "reading Consul's token from \(tokenFile)",
+                reason: "the file is not readable; check its path and permissions"
+            )
+        }
+        return text.trimmed
+    }
+}

@@ -1,0 +1,34 @@
+import ChardClient
+
+/// A result store that also holds what only running tasks need.
+package protocol WorkerStore: ResultStore {
+    func checkpoints(_ settings: WorkerSettings) -> any CheckpointLedger
+    var onceLedger: any OnceLedger { get }
+    func leases(_ configuration: WorkerConfiguration) -> (any LeaseLedger)?
+}
+
+extension Celery {
+    package var workerStore: (any WorkerStore)? { resultStore as? any WorkerStore }
+}
+
+extension RedisResults: WorkerStore {
+    package func checkpoints(_ settings: WorkerSettings) -> any CheckpointLedger {
+        CheckpointStore(
+            client: client,
+            results: commands,
+            expires: settings.checkpointExpires,
+            limit: settings.checkpointLimit
+        )
+    }
+
+    package var onceLedger: any OnceLedger { OnceStore(client: client, results: commands) }
+
+    package func leases(_ configuration: WorkerConfiguration) -> (any LeaseLedger)? {
+        LeaseStore(
+            client: client,
+            results: commands,
+            duration: configuration.worker.leaseDuration,
+            virtualHost: configuration.broker.urls.first?.virtualHost ?? "/"
+        )
+    }
+}
