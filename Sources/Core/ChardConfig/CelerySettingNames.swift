@@ -1,4 +1,4 @@
-/// Leads from the name of a Celery setting to Chard's. docs/celery-settings.md has the full list.
+/// Maps the name of a Celery setting to Chard's. docs/celery-settings.md has the full list.
 package enum CelerySettingNames {
     package static let manual = "docs/celery-settings.md lists the equivalents of Celery's settings"
 

@@ -1,18 +1,18 @@
 import ChardIO
 import Synchronization
 
-/// What brokers said to this process' logins, whichever connection they were for.
+/// Records when a broker last refused a login of this process, on any connection.
 ///
-/// Who lives on the connections that are still open may otherwise learn of a new password long after it is in force.
+/// A process whose other connections stay open would otherwise notice a changed password late.
 package enum RefusedLogins {
     /// Longer than the longest wait between two attempts.
     private static let patience = Duration.seconds(30)
-    /// In nanoseconds of `MonotonicTime`; 0: none was refused.
+    /// In nanoseconds of `MonotonicTime`; 0 if none was refused.
     private static let last = Atomic<Int64>(0)
 
     package static func note() { last.store(MonotonicTime.now.nanoseconds, ordering: .relaxed) }
 
-    /// Whether one was refused a moment ago.
+    /// Whether a login was refused recently.
     package static var areRecent: Bool {
         let last = last.load(ordering: .relaxed)
         return last > 0 && MonotonicTime.now.nanoseconds - last < patience.nanoseconds

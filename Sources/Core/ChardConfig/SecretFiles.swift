@@ -4,7 +4,7 @@ import Synchronization
 
 /// The files that `…_FILE` variables named when this process read its settings.
 ///
-/// A password is changed by writing the new one there. Who is refused a login then starts anew.
+/// To rotate a password, write the new one to its file. A process whose login is then refused restarts.
 package enum SecretFiles {
     private static let hashes = Mutex<[String: [UInt8]]>([:])
 
@@ -30,10 +30,10 @@ package enum SecretFiles {
 
     static var areUsed: Bool { hashes.withLock { !$0.isEmpty } }
 
-    /// Waits until somebody has changed one while a broker refuses a login or this process can't do its work, and says so.
-    /// False, at once, without such files, and when the task is cancelled.
+    /// Waits until a file has changed while a broker refuses a login or the process is failing, and logs that. Returns
+    /// false if there are no such files, or if the task is cancelled.
     ///
-    /// - Parameter trouble: What it can't do, for the log.
+    /// - Parameter trouble: What is failing, for the log.
     package static func haveChanged(
         _ trouble: String,
         logger: Logger,
@@ -48,7 +48,7 @@ package enum SecretFiles {
         return false
     }
 
-    /// The first that holds something else now. One that can't be read, or is empty, is being written.
+    /// The first file whose content has changed. An unreadable or empty file is assumed to be still being written.
     package static var changed: String? {
         let known = hashes.withLock { $0 }
         return known.keys.sorted().first { path in

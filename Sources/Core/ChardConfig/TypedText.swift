@@ -1,7 +1,7 @@
-/// What people type, or paste, that nobody sees: blanks of other widths, byte order marks, line ends; and quotes that are
-/// part of a value.
+/// Finds and removes characters that slip into typed or pasted text: unusual spaces, byte order marks, line endings and
+/// stray quotes.
 enum TypedText {
-    /// Characters without any width that come along with copied text.
+    /// Zero-width characters that come with copied text.
     private static let invisible: Set<Unicode.Scalar> = {
         let ranges: [ClosedRange<UInt32>] = [0x200b...0x200f, 0x202a...0x202e, 0x2060...0x2064, 0x2066...0x2069]
         return Set((ranges.flatMap(Array.init) + [0xad, 0xfeff]).compactMap(Unicode.Scalar.init))
@@ -14,12 +14,12 @@ enum TypedText {
         scalar.properties.isWhitespace || scalar.value < 0x20 || invisible.contains(scalar)
     }
 
-    /// A blank that is not the plain one, a tab or a line end.
+    /// White space other than a plain space, a tab or a line ending.
     static func isOddBlank(_ scalar: Unicode.Scalar) -> Bool {
         !scalar.isASCII && scalar.properties.generalCategory == .spaceSeparator
     }
 
-    /// The first character that can't be told from nothing or from a plain blank, e.g. `a no-break space (U+00A0)`.
+    /// The first character that is invisible or looks like a plain space, e.g. `a no-break space (U+00A0)`.
     static func oddity(in text: String) -> String? {
         let isOdd = { isOddBlank($0) || invisible.contains($0) || $0.value < 0x20 } as (Unicode.Scalar) -> Bool
         guard let odd = text.unicodeScalars.first(where: isOdd) else { return nil }
@@ -37,7 +37,7 @@ enum TypedText {
 
     static func hasTypographicQuotes(_ text: String) -> Bool {
         guard let first = text.first, let last = text.last else { return false }
-        // An apostrophe may end a text.
+        // A string may end with an apostrophe.
         return typographicQuotes.contains(first) || typographicQuotes.contains(last) && last != "\u{2019}"
     }
 
@@ -47,7 +47,7 @@ enum TypedText {
         return String(start.prefix(start.count - start.reversed().prefix(while: typographicQuotes.contains).count))
     }
 
-    /// What stands between the plain quotes around the whole text; nil when there are none.
+    /// The text inside the plain quotes that enclose it; nil if there are none.
     static func unquoted(_ text: String) -> String? {
         guard text.count >= 2, let quote = text.first, quote == "\"" || quote == "'", text.last == quote else {
             return nil
@@ -63,8 +63,8 @@ enum TypedText {
         case text
     }
 
-    /// Blanks that word processors and web pages put in the place of plain ones, made plain where YAML reads structure: in
-    /// front of a line's text, and behind its `-` and its key.
+    /// Replaces the unusual spaces of word processors and web pages where YAML reads structure: in the indentation, and
+    /// after a `-` or a key.
     static func withPlainIndentation(_ yaml: String) -> String {
         guard yaml.unicodeScalars.contains(where: isOddBlank) else { return yaml }
         var scalars = Array(yaml.unicodeScalars)
@@ -86,7 +86,7 @@ enum TypedText {
 }
 
 extension StringProtocol {
-    /// Without white space, and what nobody sees, at both ends.
+    /// Without white space and invisible characters at both ends.
     package var trimmed: String {
         let scalars = unicodeScalars.drop(while: TypedText.isMargin)
         guard let end = scalars.lastIndex(where: { !TypedText.isMargin($0) }) else { return "" }

@@ -9,7 +9,7 @@ package struct SettingsSource: Sendable {
     /// Nil if there was no file.
     package var text: String?
 
-    /// Tells a pool child the size of the first frame, which holds its parent's source.
+    /// Passes a pool child the size of the first frame, which holds its parent's source.
     package static let variable = "CHARD_POOL_SETTINGS"
 
     package var frame: [UInt8] { Array([requested ?? "", path, text ?? ""].joined(separator: "\0").utf8) }

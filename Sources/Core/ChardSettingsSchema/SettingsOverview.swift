@@ -1,19 +1,19 @@
 import ChardSettings
 
-/// Every setting that this program reads, told by the readers themselves, so that none can be missing.
+/// Every setting that this program reads. The readers record them, so none can be missing.
 package enum SettingsOverview {
     package struct Setting: Sendable, Hashable {
         /// As in `queues.Q.concurrency`, with a letter for a name of the user's choice.
         package let path: String
         package let key: ConfigKey
 
-        /// The variable that overrides it; nil for what no variable can carry.
+        /// The environment variable that overrides it; nil unless it is a single value.
         package var environment: String? {
             key.isScalar ? key.environment ?? ConfigKeys.environmentName(of: path) : nil
         }
     }
 
-    /// Has one of each thing that users name, and the keys without which a reader skips the others.
+    /// Has one entry in each map of user-chosen names, and the keys without which a reader skips the others.
     static let example = """
         defaults: {}
         queues: {Q: {bindings: [{exchange: a}]}}

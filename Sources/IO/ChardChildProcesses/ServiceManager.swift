@@ -1,8 +1,8 @@
 import Foundation
 
-/// The service manager that started this process, which waits to hear from it (`Type=notify`, sd_notify(3)).
+/// The service manager that started this process and waits for its notifications (`Type=notify`, sd_notify(3)).
 package enum ServiceManager {
-    /// Says that the service does its work now. Nothing happens where nobody asked for it.
+    /// Reports that the service is ready. Does nothing without a service manager.
     package static func tellReady() { tell("READY=1") }
 
     /// Sets the line that `systemctl status` shows.

@@ -8,7 +8,7 @@ struct StreamEncoder: ~Copyable {
         case gzip(UnsafeMutablePointer<z_stream>)
     }
 
-    /// 512 KiB: a large page of the monitor fits in several times. Browsers take up to 8 MiB (RFC 9659).
+    /// 512 KiB: several times a large page of the monitor. Browsers accept up to 8 MiB (RFC 9659).
     private static let windowLog: Int32 = 19
     private let context: Context
 
@@ -67,7 +67,7 @@ struct StreamEncoder: ~Copyable {
         }
     }
 
-    /// Ends when all of the input can be read at the other side.
+    /// Flushes, so that the receiver can decode all of the input.
     private func step(
         _ input: UnsafeBufferPointer<UInt8>,
         _ output: UnsafeMutableBufferPointer<UInt8>,
@@ -94,7 +94,7 @@ struct StreamEncoder: ~Copyable {
             return StreamStep(
                 consumed: input.count - Int(stream.pointee.avail_in),
                 produced: output.count - Int(stream.pointee.avail_out),
-                // Room that is left says that nothing is held back.
+                // Unused output space means that nothing is still buffered.
                 ended: isLast ? status == Z_STREAM_END : stream.pointee.avail_out > 0
             )
         }

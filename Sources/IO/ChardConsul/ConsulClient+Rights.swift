@@ -1,12 +1,12 @@
 import Foundation
 
-/// A right that Consul's access lists grant or refuse.
+/// A permission that Consul's ACLs grant or deny.
 package struct ConsulRight: Sendable, Hashable, Codable, CustomStringConvertible {
     package enum Access: String, Sendable, Codable { case read, write }
 
     /// `service`, `key`, `session`, …
     var resource: String
-    /// What of it: a service's name, a key.
+    /// The name of the service or the key.
     /// Consul's response omits an empty one.
     var segment: String?
     var access: Access
@@ -31,14 +31,14 @@ package struct ConsulRight: Sendable, Hashable, Codable, CustomStringConvertible
 }
 
 extension ConsulClient {
-    /// Those that the token does not have, as the question of Consul's own pages answers it; nothing is changed.
+    /// The permissions that the token lacks, from the endpoint that Consul's UI uses. Nothing is changed.
     package func missing(_ rights: [ConsulRight]) async throws -> [ConsulRight] {
         let attempt = "checking the token's permissions"
         let answer = try await send(
             "POST",
             "internal/acl/authorize",
             bytes: [UInt8](try JSONEncoder().encode(rights)),
-            // There are no access lists.
+            // ACLs are disabled.
             allowed: [401],
             attempt: attempt
         )

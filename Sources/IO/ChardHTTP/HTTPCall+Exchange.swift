@@ -4,7 +4,7 @@ import Foundation
 extension HTTPCall {
     private static let mostRedirects = 20
 
-    /// Sends it and lets `read` have the answer. When that returns, the rest of the answer is not waited for.
+    /// Sends the request and passes the response to `read`. When that returns, the rest of the response is discarded.
     func exchange<Value>(_ read: (HTTPHead, HTTPTransfer) async throws -> Value) async throws -> Value {
         var call = self
         call.url = ServerDirectory.shared.moved(url)
@@ -13,7 +13,7 @@ extension HTTPCall {
         return try await read(head, transfer)
     }
 
-    /// Sends it and waits for the head of the answer; its transfer is for the caller to end.
+    /// Sends the request and waits for the response head. The caller must end the transfer.
     private func begin() async throws -> (HTTPHead, HTTPTransfer) {
         var call = self
         for _ in 0...Self.mostRedirects {
@@ -32,7 +32,7 @@ extension HTTPCall {
         throw Failure.unreachable("more than \(Self.mostRedirects) redirects")
     }
 
-    /// The same call at the address that an answer names. Another server gets no headers: they may hold secrets.
+    /// The same call for a redirect's location. Another server gets no headers, because they may hold secrets.
     private func redirected(by head: HTTPHead) -> HTTPCall? {
         guard followsRedirects, [301, 302, 303, 307, 308].contains(head.status),
             let location = head.header("location"), let here = URL(string: url)
@@ -44,7 +44,7 @@ extension HTTPCall {
         return call
     }
 
-    /// The URL, with what it may not contain encoded.
+    /// The URL, with forbidden characters percent-encoded.
     ///
     /// - Throws: `Failure.invalid`
     func checkedURL() throws(Failure) -> URL {

@@ -3,7 +3,7 @@ import Foundation
 import Tracing
 
 extension HTTPCall {
-    /// Sends it as a part of the task's trace, if the task has one: the span ends with the head of the answer.
+    /// Sends the request in the task's trace, if there is one. The span ends with the response head.
     func traced<Value>(_ send: (HTTPCall) async throws -> (HTTPHead, Value)) async throws -> (HTTPHead, Value) {
         guard isTraced, ServiceContext.current != nil else { return try await send(self) }
         return try await withSpan(method, ofKind: .client) { span in
@@ -17,7 +17,7 @@ extension HTTPCall {
         }
     }
 
-    /// Under the names that AsyncHTTPClient uses, which the requests of tasks' own clients have.
+    /// The attribute names are those of AsyncHTTPClient, which tasks may use for their own requests.
     private func describe(in span: any Span) {
         span.attributes["http.request.method"] = method
         span.attributes["http.request.body.size"] = body.count

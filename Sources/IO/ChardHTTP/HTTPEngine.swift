@@ -1,13 +1,13 @@
 import ChardIO
 import Synchronization
 
-/// Sends all HTTP requests of the process, on one thread, which begins with the first.
+/// Sends all HTTP requests of the process on one thread, which starts with the first request.
 final class HTTPEngine: Sendable {
     enum Order: Sendable {
         case start(HTTPTransfer)
         /// The task has caught up.
         case resume(HTTPTransfer)
-        /// The task wants no more of it, if it has not ended anyway.
+        /// Cancels the transfer, unless it has ended.
         case end(HTTPTransfer)
         /// The addresses of a host.
         case found(String, Result<[String], LookupFailure>)

@@ -3,27 +3,27 @@ import ChardIO
 import Foundation
 
 extension HTTPHandle {
-    /// Says what is to be sent, and what libcurl may do for it. Redirects, cookies and `.netrc` are not among it.
+    /// Sets the request and libcurl's options. Redirects, cookies and `.netrc` stay off.
     func setOptions(_ call: HTTPCall) throws(HTTPCall.Failure) {
         curl.set(CURLOPT_URL, url.absoluteString)
         curl.set(CURLOPT_PATH_AS_IS, 1)
         curl.set(CURLOPT_PROTOCOLS_STR, "http,https")
-        // A connection for each request, so that none waits for the bytes of another.
+        // One connection for each request, so that none blocks another.
         curl.set(CURLOPT_HTTP_VERSION, CURL_HTTP_VERSION_1_1)
-        // Whatever the environment says.
+        // Ignores the environment's proxy.
         curl.set(CURLOPT_PROXY, "")
         curl.set(CURLOPT_NOSIGNAL, 1)
         curl.set(CURLOPT_TCP_KEEPALIVE, 1)
         curl.set(CURLOPT_CONNECTTIMEOUT_MS, max(1, Int(call.connectTimeout / .milliseconds(1))))
-        // In seconds: a server that has moved is found again.
+        // In seconds, so that a changed address is noticed.
         curl.set(CURLOPT_DNS_CACHE_TIMEOUT, 2)
-        // Should it look up a name by itself, it does not wait for the answer when the request is over.
+        // If libcurl resolves a name itself, it does not wait for the lookup when the request ends.
         curl.set(CURLOPT_QUICK_EXIT, 1)
         if let socket = call.socket { curl.set(CURLOPT_UNIX_SOCKET_PATH, socket) }
         if let address = call.address {
             curl.set(CURLOPT_CONNECT_TO, [address.contains(":") ? "::[\(address)]:" : "::\(address):"])
         }
-        // All that this libcurl knows.
+        // All encodings that this libcurl supports.
         if call.isUnpacked { curl.set(CURLOPT_ACCEPT_ENCODING, "") }
         setBody(call)
         curl.set(CURLOPT_HTTPHEADER, try headers(call))
@@ -42,16 +42,16 @@ extension HTTPHandle {
         curl.set(CURLOPT_CUSTOMREQUEST, call.method)
     }
 
-    /// Requests that are not expected to have a body, and name no length of one that is empty.
+    /// Methods that normally have no body, and send no length for an empty one.
     private static let bodiless: Set = ["GET", "DELETE", "OPTIONS", "TRACE"]
 
-    /// The lines to send. A name without a value takes out what libcurl would add.
+    /// The header lines. A name without a value removes a header that libcurl would add.
     private func headers(_ call: HTTPCall) throws(HTTPCall.Failure) -> [String] {
         guard Self.isToken(call.method) else { throw .invalid("\(call.method) is not a valid HTTP method") }
         var lines: [String] = []
         var left: Set = ["accept", "accept-encoding", "content-type", "expect"]
         for (name, value) in call.headers where !["content-length", "transfer-encoding"].contains(name.lowercased()) {
-            // What follows a line's end would be another header.
+            // A line break would inject another header.
             guard Self.isToken(name), !value.utf8.contains(where: { $0 < 0x20 && $0 != 0x09 || $0 == 0x7F }) else {
                 throw .invalid("the header \(name) contains invalid characters")
             }
@@ -61,7 +61,7 @@ extension HTTPHandle {
         return lines + left.map { "\($0):" }
     }
 
-    /// Whether it can be a method or the name of a header (RFC 9110 §5.6.2).
+    /// Whether it is a valid method or header name (RFC 9110 §5.6.2).
     private static func isToken(_ text: String) -> Bool {
         let marks = "!#$%&'*+-.^_`|~".utf8
         return !text.isEmpty

@@ -2,7 +2,7 @@ import CChardCurl
 import ChardIO
 
 extension HTTPHandle {
-    /// How it ended, in a person's words where it failed.
+    /// The result of the transfer, with a readable reason if it failed.
     func result(_ code: CURLcode) -> Result<Void, any Error> {
         code == CURLE_OK && hasHead ? .success(()) : .failure(failure(code))
     }

@@ -2,7 +2,7 @@ import CChardCurl
 import ChardIO
 import Foundation
 
-/// One request at libcurl.
+/// One request's libcurl handle and callbacks.
 ///
 /// It belongs to the thread of `HTTPMulti`, which keeps it as long as libcurl may call back.
 final class HTTPHandle {
@@ -11,7 +11,7 @@ final class HTTPHandle {
     let url: URL
     /// Nil for a direct connection.
     let proxy: HTTPProxy?
-    /// Whether it was stopped because the host's addresses have to be found first.
+    /// Whether it was stopped because the host must be resolved first.
     private(set) var needsAddresses = false
     private var hasAddresses = false
     private var head = HTTPHead()
@@ -19,8 +19,8 @@ final class HTTPHandle {
     private var wasSent = false
     private let hold: (HTTPHandle) -> Void
 
-    /// - Parameter hold: Called when the task is behind.
-    /// - Throws: `Failure.invalid` for what can't be sent.
+    /// - Parameter hold: Called when the reading task falls behind.
+    /// - Throws: `Failure.invalid` for a request that cannot be sent.
     init(_ transfer: HTTPTransfer, hold: @escaping (HTTPHandle) -> Void) throws(HTTPCall.Failure) {
         url = try transfer.call.checkedURL()
         let isProxied = transfer.call.socket == nil && transfer.call.proxy?.isUsed(for: url.server.host) == true
@@ -46,38 +46,38 @@ final class HTTPHandle {
 
     var easy: UnsafeMutableRawPointer { curl.pointer }
 
-    /// The one that was given to libcurl as context.
+    /// The handle that was passed to libcurl as a callback's context.
     static func at(_ context: UnsafeMutableRawPointer?) -> HTTPHandle {
         Unmanaged.fromOpaque(context!).takeUnretainedValue()
     }
 
     // MARK: Addresses
 
-    /// libcurl would begin a thread for each request, and wait for it when the request is cancelled.
+    /// libcurl would start a thread for each request, and wait for it when the request is cancelled.
     private var mayLookUp: Bool {
         needsAddresses = !hasAddresses
         return hasAddresses
     }
 
-    /// Lets it be started once more; for a moment libcurl uses the addresses for other requests too.
+    /// Allows the request to start again. libcurl briefly caches the addresses for other requests too.
     func use(_ addresses: [String]) {
         (needsAddresses, hasAddresses) = (false, true)
-        // Those of a single network card cannot be given to libcurl.
+        // libcurl does not accept addresses with a zone ID.
         let usable = addresses.filter { !$0.contains("%") }.joined(separator: ",")
         if !usable.isEmpty { curl.set(CURLOPT_RESOLVE, ["+\(peer.host):\(peer.port):\(usable)"]) }
     }
 
-    // MARK: What libcurl calls
+    // MARK: Callbacks
 
-    /// When a kept connection turns out to be broken, libcurl sends the request once more. The server may have acted on
-    /// the first one, so that is left to callers who know that it is harmless.
+    /// When a reused connection is broken, libcurl sends the request again. The server may have acted on the first one,
+    /// so only callers who know that it is safe may retry.
     private var mayBeSent: Bool {
         defer { wasSent = true }
         return !wasSent || !["POST", "PATCH"].contains(transfer.call.method)
     }
 
     private func takeLine(_ line: UnsafeRawBufferPointer) -> Int {
-        // What follows a body are headers too.
+        // Trailers arrive here too.
         if !hasHead, head.add(line) {
             hasHead = true
             transfer.begin(head)
@@ -91,7 +91,7 @@ final class HTTPHandle {
         case .hold:
             hold(self)
             return bytes.count
-        // Any other number than that of the bytes ends the transfer.
+        // Returning anything but the byte count aborts the transfer.
         case .stop: return -1
         }
     }

@@ -1,27 +1,27 @@
 import Foundation
 
-/// The beginning of an answer: its status and its headers.
+/// The status and headers of a response.
 struct HTTPHead: Sendable {
     private(set) var status = 0
     private(set) var reason = ""
     private var headers: [(name: String, value: String)] = []
 
-    /// For servers that leave it out (RFC 9110 §15).
+    /// For servers that omit the reason phrase (RFC 9110 §15).
     private static let reasons = [
         400: "Bad Request", 401: "Unauthorized", 403: "Forbidden", 404: "Not Found", 405: "Method Not Allowed",
         409: "Conflict", 413: "Content Too Large", 422: "Unprocessable Content", 429: "Too Many Requests",
         500: "Internal Server Error", 502: "Bad Gateway", 503: "Service Unavailable", 504: "Gateway Timeout",
     ]
 
-    /// The first header of that name, in any case.
+    /// The first header with that name, ignoring case.
     func header(_ name: String) -> String? {
         let name = name.lowercased()
         return headers.first { $0.name == name }?.value
     }
 
-    /// Takes the next line.
+    /// Parses the next line.
     ///
-    /// - Returns: Whether the head is complete. One that only says that the answer will follow (1xx) never is.
+    /// - Returns: Whether the head is complete. An informational (1xx) head never is.
     mutating func add(_ line: some Collection<UInt8>) -> Bool {
         var text = Substring(String(decoding: line, as: UTF8.self))
         while text.last?.isNewline == true { text.removeLast() }

@@ -2,28 +2,28 @@ import CChardCurl
 import ChardIO
 import Foundation
 
-/// All HTTP requests of the process at libcurl, and the connections that are kept for the next ones.
+/// The libcurl multi handle: all HTTP requests of the process, and the pool of idle connections.
 ///
-/// libcurl tells for which sockets it waits; epoll tells which are ready, at the same cost for one and for thousands.
+/// libcurl reports which sockets it waits for, and epoll which are ready, at a cost that does not grow with their number.
 final class HTTPMulti: ReactorSource {
     private let engine: HTTPEngine
     private let poller = chard_poller()
-    /// libcurl's; nil, and with it all connections closed, when there were no requests for a while.
+    /// Nil after an idle period, which closes all connections.
     private var multi: UnsafeMutableRawPointer?
     private var handles: [ObjectIdentifier: HTTPHandle] = [:]
-    /// Those that wait for the addresses of a host.
+    /// The requests that wait for a host lookup.
     private var lookups: [String: [HTTPHandle]] = [:]
-    /// Those whose tasks have fallen behind since libcurl was called.
+    /// The requests whose tasks have fallen behind since libcurl was called.
     private var behind: [HTTPHandle] = []
-    /// When libcurl wants to be called at the latest.
+    /// The deadline of libcurl's timer.
     private var due = MonotonicTime.distantFuture
     private var lastEnd = MonotonicTime.now
 
-    /// How many connections are kept that are not in use, and for how long when none is.
+    /// The limit on idle connections, and how long they are kept without any request.
     private static let mostResting = 256
     private static let longestRest = Duration.seconds(60)
 
-    /// To be made on the thread that will use it.
+    /// Must be created on the thread that uses it.
     init(_ engine: HTTPEngine) {
         self.engine = engine
         precondition(poller >= 0, "cannot create an epoll: errno \(errno)")
@@ -49,9 +49,9 @@ final class HTTPMulti: ReactorSource {
         close()
     }
 
-    /// Closes the kept connections when they were not used for long.
+    /// Closes the pooled connections after an idle period.
     ///
-    /// - Returns: When to look again.
+    /// - Returns: When to check again.
     private func rest(_ now: MonotonicTime) -> MonotonicTime {
         guard multi != nil, handles.isEmpty else { return .distantFuture }
         let end = lastEnd.advanced(by: Self.longestRest)
@@ -125,7 +125,7 @@ final class HTTPMulti: ReactorSource {
 
     private func useSockets() {
         var what: Int32 = 0
-        // Then it is the turn of orders again.
+        // The limit lets new orders be handled in between.
         for _ in 0..<256 {
             let socket = chard_poller_next(poller, &what)
             guard socket >= 0 else { return }
@@ -133,14 +133,14 @@ final class HTTPMulti: ReactorSource {
         }
     }
 
-    /// Lets libcurl do what it can now.
+    /// Lets libcurl make progress.
     private func run(_ socket: Int32, _ what: Int32) {
         guard let multi else { return }
         var count: Int32 = 0
-        // It counts those in use too.
+        // libcurl counts busy connections too.
         chard_curl_keep(multi, handles.count + Self.mostResting)
         curl_multi_socket_action(multi, socket, what, &count)
-        // From within its callbacks libcurl would keep, and unpack, all that it has read.
+        // If paused inside a callback, libcurl would buffer and decompress all that it has read.
         for handle in behind { curl_easy_pause(handle.easy, CURLPAUSE_RECV) }
         behind = []
         while let message = curl_multi_info_read(multi, &count)?.pointee {
@@ -156,7 +156,7 @@ final class HTTPMulti: ReactorSource {
 
     // MARK: Addresses
 
-    /// One thread for each host, however many wait for it.
+    /// One lookup thread for each host, shared by all of its requests.
     private func lookUp(_ handle: HTTPHandle) {
         let host = handle.peer.host
         lookups[host, default: []].append(handle)

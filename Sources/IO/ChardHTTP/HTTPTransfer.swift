@@ -1,27 +1,27 @@
 import Synchronization
 
-/// What one request brings, between the thread of `HTTPMulti`, which writes, and the task that reads.
+/// Buffers one response between the thread of `HTTPMulti`, which writes, and the task that reads.
 final class HTTPTransfer: Sendable {
     private struct State {
         var head: HTTPHead?
-        /// What came of the body and was not read yet.
+        /// Body bytes that were received but not read yet.
         var unread: [UInt8] = []
         var total = 0
         var isHeld = false
         var end: Result<Void, any Error>?
-        /// Whether anything changed since the task looked last.
+        /// Whether anything has changed since the task last checked.
         var hasNews = false
         var reader: CheckedContinuation<Void, Never>?
     }
 
     enum Flow {
         case on
-        /// The task is behind: nothing more is to be read until the engine is told to resume.
+        /// The task has fallen behind, so reading pauses until the engine gets a resume order.
         case hold
         case stop
     }
 
-    /// Beyond that many bytes the server has to wait for the task.
+    /// Above this many buffered bytes, the transfer pauses.
     private static let mostUnread = 256 << 10
 
     let call: HTTPCall
@@ -39,7 +39,7 @@ final class HTTPTransfer: Sendable {
         }
     }
 
-    /// The next bytes of the body, all that are there; nil at its end.
+    /// All body bytes that are buffered; nil at the end.
     func next() async throws -> [UInt8]? {
         let (bytes, wasHeld) = try await first { state -> ([UInt8], Bool)? in
             guard state.unread.isEmpty else {
@@ -54,10 +54,10 @@ final class HTTPTransfer: Sendable {
         return bytes.isEmpty ? nil : bytes
     }
 
-    /// What `look` finds as soon as it finds something.
+    /// Waits until `look` returns a value.
     private func first<Found: Sendable>(_ look: (inout State) throws -> Found?) async throws -> Found {
         while true {
-            // Otherwise a task that always finds something would go on.
+            // Otherwise a cancelled task would continue while data keeps arriving.
             try Task.checkCancellation()
             if let found = try state.withLock({ try look(&$0) }) { return found }
             await withTaskCancellationHandler {
@@ -101,7 +101,7 @@ final class HTTPTransfer: Sendable {
         }
     }
 
-    /// Notes how it ended; what came before stays to be read. Only the first call counts.
+    /// Records the result. Buffered bytes stay readable, and only the first call counts.
     func finish(_ end: Result<Void, any Error>) {
         change { state in
             if state.end == nil { state.end = end }

@@ -1,7 +1,7 @@
 import Foundation
 
 extension HTTPCall.Answer {
-    /// How long the server asks to wait before the next try.
+    /// How long the server asks clients to wait before the next attempt.
     package var retryDelay: Duration? { retryAfter.flatMap { Self.retryDelay($0, now: Date()) } }
 
     /// A `Retry-After` header: seconds, or a date (RFC 9110 §10.2.3).

@@ -1,25 +1,25 @@
-// The compiler counts `pollfd` among the first C module that includes it.
+// The compiler attributes `pollfd` to the first C module that includes it.
 import CChardReactor
 import Glibc
 import Synchronization
 
-/// Standard error for log lines: to write one neither ends the process nor holds it up, whatever becomes of the disk, or of
-/// the program that reads. What can't be written is counted, and the count is told when it can be again.
+/// Writes log lines to standard error, and never blocks or ends the process if the disk or the reader fails. Dropped
+/// lines are counted, and the count is logged when writing works again.
 package final class LogOutput: Sendable {
     package static let standardError = LogOutput(descriptor: STDERR_FILENO)
 
     private struct State {
         var lost = 0
         var reason: Int32 = 0
-        /// Whether the line that failed has begun.
+        /// Whether part of the failed line was written.
         var isMidLine = false
     }
 
     private let descriptor: Int32
     private let state = Mutex(State())
-    /// Milliseconds that a line waits for a reader that is slow; those after it wait no more.
+    /// How many milliseconds a line waits for a slow reader. Later lines do not wait.
     private static let patience: Int32 = 200
-    /// A pipe that can be written to takes so much at once (POSIX, PIPE_BUF).
+    /// A writable pipe accepts this many bytes at once (POSIX, PIPE_BUF).
     private static let piece = 4096
 
     package init(descriptor: Int32) { self.descriptor = descriptor }
@@ -59,8 +59,8 @@ package final class LogOutput: Sendable {
 }
 
 package enum BrokenPipes {
-    /// For processes that serve: output that nobody takes, or that a limit of the file's size refuses, is no reason to end.
-    /// Programs that such a process starts have the usual signals.
+    /// For servers: a closed pipe or the file size limit must not end the process. Programs that it starts get the
+    /// default signal handling.
     package static func areSurvived() {
         signal(SIGPIPE, SIG_IGN)
         signal(SIGXFSZ, SIG_IGN)

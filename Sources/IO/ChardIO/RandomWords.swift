@@ -1,7 +1,7 @@
 import Glibc
 import Synchronization
 
-/// The kernel's random numbers, many with one call: a call for each costs more than all else that an id takes.
+/// Buffers the kernel's random numbers, because a system call for each would dominate the cost of an ID.
 package enum RandomWords {
     private static let store = Mutex<[UInt64]>([])
 
@@ -13,7 +13,7 @@ package enum RandomWords {
     }
 
     private static func fresh() -> [UInt64] {
-        // As much as getentropy(3) gives at once.
+        // The most that getentropy(3) returns at once.
         var words = [UInt64](repeating: 0, count: 32)
         let status = words.withUnsafeMutableBytes { getentropy($0.baseAddress!, $0.count) }
         precondition(status == 0, "cannot get random numbers from the kernel")

@@ -1,4 +1,4 @@
-/// Patterns of people: `*` stands for any characters, everything else for itself.
+/// Wildcard patterns: `*` matches any characters, and everything else matches itself.
 package enum StarPattern {
     package static func matches(_ text: String, _ pattern: String) -> Bool {
         matches(Array(text.utf8), Array(pattern.utf8))

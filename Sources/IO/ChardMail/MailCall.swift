@@ -1,11 +1,11 @@
 import ChardIO
 
-/// One mail for a mail server (RFC 5321), encrypted (RFC 3207) and with a login (RFC 4954) where that is asked for.
+/// Sends one email by SMTP (RFC 5321), optionally with TLS (RFC 3207) and a login (RFC 4954).
 ///
-/// What is asked for is insisted on: a server that offers no STARTTLS is not used in clear instead.
+/// The chosen mode is required: there is no fallback to plain text if a server lacks STARTTLS.
 package struct MailCall: Sendable {
     package enum Security: Sendable, Hashable {
-        /// The connection begins in clear and is encrypted before anything is told.
+        /// The connection starts in plain text, and is upgraded before any data is sent.
         case starttls
         /// Encrypted from the first byte.
         case tls
@@ -14,7 +14,7 @@ package struct MailCall: Sendable {
 
     package enum Login: Sendable, Hashable {
         case password(user: String, String)
-        /// An access token of OAuth 2 (RFC 7628).
+        /// An OAuth 2 access token (RFC 7628).
         case bearer(user: String, String)
     }
 
@@ -22,13 +22,13 @@ package struct MailCall: Sendable {
     package var security: Security
     package var tls = TLSSettings()
     package var login: Login?
-    /// What the client calls itself in EHLO: its name in the DNS, or an address in brackets.
+    /// The client's name in EHLO: a DNS name, or an address in brackets.
     package var hello: String
     package var from: String
     package var to: [String]
-    /// Header and body, with CRLF at the ends of lines.
+    /// Header and body, with CRLF line endings.
     package var message: [UInt8]
-    /// For all of it.
+    /// For the whole exchange.
     package var timeout = Duration.seconds(30)
 
     package init(
@@ -43,34 +43,34 @@ package struct MailCall: Sendable {
         (self.from, self.to, self.message) = (from, to, message)
     }
 
-    /// An address that the server did not take.
+    /// A recipient that the server rejected.
     package struct Refusal: Sendable, Hashable, CustomStringConvertible {
         package let address: String
-        /// 4xx: it may take it later.
+        /// 4xx: the server may accept it later.
         package let code: Int
-        /// In the server's words; may be empty.
+        /// The server's message; may be empty.
         package let reason: String
 
         package var isFinal: Bool { code >= 500 }
         package var description: String { "\(address) (\(code)\(reason.isEmpty ? "" : " \(reason)"))" }
     }
 
-    /// Why nobody gets it; one line without secrets.
+    /// Why the email reached no recipient, in one line without secrets.
     package enum Failure: Error, Sendable, Hashable {
         case timedOut
-        /// None of the addresses was taken.
+        /// All recipients were rejected.
         case noRecipient([Refusal])
-        /// The server refused a command, or the mail itself.
+        /// The server rejected a command or the message.
         case refused(String, code: Int)
-        /// It can't do what is insisted on.
+        /// The server lacks a required feature.
         case unable(String)
         /// No connection, or a broken one.
         case unreachable(String)
     }
 
-    /// Hands it over; cancelled with the task.
+    /// Sends the email. Cancelling the task aborts the transfer.
     ///
-    /// - Returns: The addresses that were refused while others were taken.
+    /// - Returns: The rejected recipients, if others were accepted.
     /// - Throws: `Failure`, or `CancellationError`.
     package func send() async throws -> [Refusal] {
         let transfer = MailTransfer(self)

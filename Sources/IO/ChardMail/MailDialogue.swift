@@ -1,19 +1,19 @@
-/// What client and server of a mail have said to each other, as far as it tells what was refused.
+/// Follows the SMTP commands and replies, to find out what the server rejected.
 struct MailDialogue: Sendable {
     private let recipients: [String]
-    /// How many of them the server was told of.
+    /// How many recipients were sent to the server.
     private var told = 0
-    /// The last command, without what stands behind it: that may be a secret.
+    /// The last command, without its arguments, which may be secret.
     private var command = "the connection"
-    /// The first line of a reply that goes on.
+    /// The first line of a multiline reply.
     private var beginning: String?
     private(set) var refusals: [MailCall.Refusal] = []
-    /// The last command that was refused, except for recipients.
+    /// The last rejected command, other than a recipient.
     private(set) var refused: (command: String, code: Int)?
 
     init(to recipients: [String]) { self.recipients = recipients }
 
-    /// Takes a line of the client's. Parts of a login are no commands.
+    /// Records a line from the client. The lines of a login are not commands.
     mutating func said(_ line: String) {
         let known = ["EHLO", "HELO", "STARTTLS", "AUTH", "MAIL FROM", "RCPT TO", "DATA", "QUIT"]
         guard let name = known.first(where: { line == $0 || line.hasPrefix("\($0) ") || line.hasPrefix("\($0):") })
@@ -22,7 +22,7 @@ struct MailDialogue: Sendable {
         if name == "RCPT TO" { told += 1 }
     }
 
-    /// Takes a line of the server's. What it says to a goodbye is of no interest.
+    /// Records a line from the server. The reply to QUIT is ignored.
     mutating func heard(_ line: String) {
         guard command != "QUIT", let code = Int(line.prefix(3)), (200..<600).contains(code) else { return }
         let text = beginning ?? String(line.dropFirst(4))
@@ -38,7 +38,7 @@ struct MailDialogue: Sendable {
         }
     }
 
-    /// Short, and without anything that a terminal would obey.
+    /// Truncated, and without control characters.
     private static func plain(_ text: String) -> String {
         String(String.UnicodeScalarView(text.unicodeScalars.filter { (32..<127).contains($0.value) }.prefix(120)))
     }

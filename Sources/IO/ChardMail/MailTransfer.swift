@@ -4,7 +4,7 @@ import ChardIO
 import Foundation
 import Synchronization
 
-/// One mail at libcurl, on a thread of its own: mails are few, and each takes as long as its server likes.
+/// Sends one email with libcurl, on its own thread, because emails are rare and servers can be slow.
 final class MailTransfer: Sendable {
     typealias Outcome = Result<[MailCall.Refusal], MailCall.Failure>
 
@@ -13,7 +13,7 @@ final class MailTransfer: Sendable {
 
     init(_ call: MailCall) { self.call = call }
 
-    /// libcurl asks about every second.
+    /// libcurl checks it about once a second.
     func cancel() { isCancelled.store(true, ordering: .relaxed) }
 
     func start(_ continuation: CheckedContinuation<Outcome, Never>) {
@@ -22,14 +22,14 @@ final class MailTransfer: Sendable {
             let session = Session(call) { self.isCancelled.load(ordering: .relaxed) }
             var curl = CurlTransfer()
             continuation.resume(returning: curl.map(session.run) ?? .failure(.unreachable("out of memory")))
-            // libcurl still says goodbye, and the session hears it.
+            // libcurl still sends QUIT, which calls back into the session.
             withExtendedLifetime(session) { curl = nil }
         }
         thread.name = "chard-mail"
         thread.start()
     }
 
-    /// What libcurl calls back, on its thread alone.
+    /// The state of libcurl's callbacks, used only on its thread.
     private final class Session {
         private let call: MailCall
         private let isCancelled: () -> Bool
@@ -67,7 +67,7 @@ final class MailTransfer: Sendable {
             curl.set(CURLOPT_PROTOCOLS_STR, "smtp,smtps")
             if call.security == .starttls { curl.set(CURLOPT_USE_SSL, chard_curl_always_tls) }
             curl.trust(call.tls)
-            // Whatever the environment says.
+            // Ignores the environment's proxy.
             curl.set(CURLOPT_PROXY, "")
             curl.set(CURLOPT_NOSIGNAL, 1)
             curl.set(CURLOPT_CONNECTTIMEOUT_MS, 10_000)
@@ -105,7 +105,7 @@ final class MailTransfer: Sendable {
             }
         }
 
-        // MARK: What libcurl calls
+        // MARK: Callbacks
 
         private static func at(_ context: UnsafeMutableRawPointer?) -> Session {
             Unmanaged.fromOpaque(context!).takeUnretainedValue()

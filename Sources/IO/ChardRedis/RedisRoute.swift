@@ -1,13 +1,13 @@
 import ChardIO
 
-/// What a connection has to find out before it can connect. Both may take a while: a name server to answer, and the
-/// files of a hundred certificate authorities to be read.
+/// The addresses and the TLS context that a connection needs first. Both can be slow: one needs a DNS lookup, and the
+/// other may read a hundred CA files.
 struct RedisRoute: Sendable {
     let addresses: [RedisAddress]
-    /// Nil without TLS. Made anew for each attempt, so that certificates may be renewed while we run.
+    /// Nil without TLS. Created for each attempt, so that renewed certificates take effect.
     let tls: TLSContext?
 
-    /// Blocks, so for a `Lookup`'s thread only.
+    /// Blocks, so call it only on a `Lookup`'s thread.
     init(from source: RedisLocation.Source, _ settings: TLSSettings?) throws(LookupFailure) {
         tls = try Self.context(settings)
         switch source {

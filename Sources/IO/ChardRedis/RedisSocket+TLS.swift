@@ -1,8 +1,8 @@
 import ChardIO
 
-/// TLS between the descriptor and those who send commands and receive replies.
+/// The TLS layer between the descriptor and the commands and replies.
 extension RedisSocket {
-    /// As much as one record of TLS carries (RFC 8446 §5.1).
+    /// The maximum size of a TLS record (RFC 8446 §5.1).
     private static let recordSize = 16 << 10
 
     static func session(_ context: TLSContext?, host: String) throws(Failure) -> TLSSession? {
@@ -10,14 +10,15 @@ extension RedisSocket {
         do throws(TLSError) { return try TLSSession(context, host: host) } catch { throw Failure(error) }
     }
 
-    /// Goes on with the handshake as far as that is possible without waiting.
+    /// Continues the handshake as far as possible without blocking.
     ///
-    /// - Returns: Whether commands can be sent; at once without TLS.
+    /// - Returns: Whether commands can be sent; always true without TLS.
     func handshake() throws(Failure) -> Bool {
         guard let tls else { return true }
         repeat {
             let result = Result { () throws(TLSError) in try tls.handshake() }
-            // Also after an error: the server hears why. A broken socket shows when what it still holds has been read.
+            // Also after an error, so that the server gets the alert. A broken socket is detected after its remaining
+            // input is read.
             _ = try? flush(tls)
             do throws(TLSError) { if try result.get() { return true } } catch { throw Failure(error) }
         } while try take(from: read(), for: tls)
@@ -29,10 +30,9 @@ extension RedisSocket {
         return count > 0
     }
 
-    /// Sends one record at a time: of one that the socket has taken in part the server can read nothing, so its bytes
-    /// do not count as sent.
+    /// Sends one record at a time. The server cannot read a partly written record, so its bytes do not count as sent.
     ///
-    /// - Returns: As `send` does. After 0 the next call must begin with the same bytes.
+    /// - Returns: The same as `send`. After 0, the next call must begin with the same bytes.
     func send(_ bytes: UnsafeRawBufferPointer, sealedBy tls: TLSSession) throws(Failure) -> Int {
         if sealedCount == 0 {
             let record = UnsafeRawBufferPointer(rebasing: bytes.prefix(Self.recordSize))
@@ -44,7 +44,7 @@ extension RedisSocket {
         return sealedCount
     }
 
-    /// Writes what TLS has to say, as far as the socket takes it.
+    /// Writes as much pending TLS output as the socket accepts.
     ///
     /// - Returns: Whether nothing is left.
     private func flush(_ tls: TLSSession) throws(Failure) -> Bool {
@@ -65,9 +65,9 @@ extension RedisSocket {
         try bytes.span.bytes.withUnsafeBytes { (bytes) throws(Failure) in try write(bytes) }
     }
 
-    /// Gives the parser what the bytes in the buffer say.
+    /// Decrypts the bytes in the buffer, and passes them to the parser.
     ///
-    /// - Returns: Why nothing follows, if that is so. What came before it counts.
+    /// - Returns: Why the stream has ended, if it has. Earlier bytes stay valid.
     func open(_ count: Int, sealedBy tls: TLSSession) throws(Failure) -> Failure? {
         _ = take(from: count, for: tls)
         while true {
@@ -81,9 +81,9 @@ extension RedisSocket {
         }
     }
 
-    /// Tells the server that we go, or it would take the connection for a broken one.
+    /// Sends close_notify, so that the server does not treat the connection as broken.
     func endTLS() {
-        // The rest of an unfinished record stays here: its commands count as unsent and go out by the next connection.
+        // The rest of an unfinished record is not sent. Its commands count as unsent, and use the next connection.
         guard let tls, sealedCount == 0 else { return }
         tls.close()
         _ = try? flush(tls)

@@ -3,10 +3,10 @@ import ChardIO
 /// The parameters about TLS, named and read as by redis-py (`SSLConnection` and `to_bool` in `redis/connection.py`) and
 /// Celery (`_params_from_url` in `celery/backends/redis.py`).
 ///
-/// A scheme that begins with `rediss` asks for TLS, and so does `ssl=true`, which sentinels need because their scheme
-/// has no such form. Celery demands `ssl_cert_reqs`; here, as in redis-py, the server has to prove who it is by default.
+/// A scheme that begins with `rediss` enables TLS, and so does `ssl=true`, which sentinels need because their scheme
+/// has no such form. Celery requires `ssl_cert_reqs`; here, as in redis-py, the server is verified by default.
 extension RedisURL {
-    /// Takes these parameters out of a query.
+    /// Removes these parameters from a query.
     ///
     /// - Returns: Nil when the URL does not ask for TLS.
     static func takeTLS(
@@ -46,7 +46,7 @@ extension RedisURL {
         }
         query = others
         guard isWanted else {
-            // As in Celery: whoever names certificates does not want a connection that anybody can read.
+            // As in Celery, certificates in a URL without TLS are a mistake.
             guard let name = given.first else { return nil }
             throw ConnectionURLError(
                 url: text,

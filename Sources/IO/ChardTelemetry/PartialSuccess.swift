@@ -1,10 +1,10 @@
-/// What a receiver says of spans that it did not take while it took the others: an `ExportTraceServiceResponse`
+/// The spans that a receiver rejected while it accepted the others: an `ExportTraceServiceResponse`
 /// (https://opentelemetry.io/docs/specs/otlp/#partial-success-1).
 struct PartialSuccess: Sendable, Hashable {
     private(set) var rejected = 0
     private(set) var message = ""
 
-    /// nil when it has taken all, or says nothing of it.
+    /// Nil if the receiver accepted all spans, or did not report any.
     init?(_ response: [UInt8]) {
         guard let body = Self.fields(of: response[...])?.first(where: { $0.number == 1 })?.bytes,
             let fields = Self.fields(of: body)
@@ -18,7 +18,7 @@ struct PartialSuccess: Sendable, Hashable {
 
     private typealias Field = (number: UInt64, value: UInt64, bytes: ArraySlice<UInt8>)
 
-    /// The fields of a message in Protobuf's encoding, as far as this one has their kinds; nil: it is none.
+    /// The fields of a Protobuf message, for the wire types that this one uses. Nil if it is malformed.
     private static func fields(of bytes: ArraySlice<UInt8>) -> [Field]? {
         var fields: [Field] = []
         var rest = bytes

@@ -3,9 +3,9 @@ import ChardHTTP
 import ChardSettings
 
 extension ConsulSettings {
-    /// A client of the agent; nil when none is configured.
+    /// A client for the agent; nil if none is configured.
     ///
-    /// - Throws: `ServiceError`, when the file of the token or a certificate can't be read.
+    /// - Throws: `ServiceError` if the token file or a certificate cannot be read.
     package func client() throws(ServiceError) -> ConsulClient? {
         guard let url else { return nil }
         return try ConsulClient(

@@ -1,10 +1,10 @@
-/// The keys of the metadata that this library puts into log lines.
+/// The metadata keys of this library's log lines.
 package enum LogKeys {
     /// The name of the task that a line is about.
     package static let taskName = "task_name"
-    /// Its id.
+    /// The task's ID.
     package static let taskID = "task_id"
-    /// Which try it is, from 1.
+    /// The attempt, counted from 1.
     package static let attempt = "attempt"
     package static let queue = "queue"
     /// `celery@host`.

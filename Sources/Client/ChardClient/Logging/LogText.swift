@@ -1,9 +1,9 @@
-/// Other people's text in log lines.
+/// Makes untrusted text safe for log lines.
 package enum LogText {
-    /// Without control characters, at which programs take a log for binary, but for ends of lines and tabs.
+    /// Escapes control characters other than newlines and tabs, which make tools treat a log as binary.
     static func printable(_ text: String) -> String { escaped(text) { $0 != 0x0a && $0 != 0x09 } }
 
-    /// In one line, so that nobody forges another.
+    /// Escapes newlines too, so that the text cannot forge a log line.
     package static func line(_ text: String) -> String { escaped(text) { _ in true } }
 
     private static func escaped(_ text: String, _ isEscaped: (UInt8) -> Bool) -> String {

@@ -1,4 +1,4 @@
-/// The whole of a value.
+/// A single-value container that decodes a `CeleryValue`.
 struct ValueSingleContainer: SingleValueDecodingContainer {
     let value: CeleryValue
     let path: CodingPath
@@ -12,7 +12,7 @@ struct ValueSingleContainer: SingleValueDecodingContainer {
     func decode(_ type: UInt128.Type) throws -> UInt128 { try ValueDecoder.decode(type, value, path) }
 }
 
-/// The whole of a JSON value.
+/// A single-value container that decodes JSON.
 struct JSONSingleContainer: SingleValueDecodingContainer {
     let source: JSONSource
     let range: Range<Int>
@@ -26,7 +26,7 @@ struct JSONSingleContainer: SingleValueDecodingContainer {
     func decode(_ type: UInt128.Type) throws -> UInt128 { try source.decode(type, range) }
 }
 
-/// The whole of a value.
+/// A single-value container that encodes into a tree.
 struct TreeSingleContainer: SingleValueEncodingContainer {
     let node: TreeNode
     let path: CodingPath
@@ -40,7 +40,7 @@ struct TreeSingleContainer: SingleValueEncodingContainer {
     func encode(_ value: UInt128) throws { node.become(TreeNode(Boxing.integer(value))) }
 }
 
-/// The whole of a value.
+/// A single-value container that encodes into a JSON stream.
 struct JSONStreamSingle: SingleValueEncodingContainer {
     let stream: JSONStream
     let start: Int

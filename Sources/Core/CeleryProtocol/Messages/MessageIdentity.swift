@@ -1,4 +1,4 @@
-/// What tells one message from another, and stays the same in every delivery and every copy that a worker makes.
+/// Distinguishes messages, and stays the same in every delivery and every copy that a worker makes.
 ///
 /// A task ID is not enough: retries, replacements and a job that is sent again all share it. Celery's producers add nothing
 /// unique to a message, so the identity is derived from its contents. Two messages can therefore be identical. State that is kept

@@ -1,7 +1,7 @@
 import OrderedCollections
 
 extension TaskMessage {
-    /// Says that a worker, not the sender, has set `againHeader`.
+    /// Indicates that a worker, not the sender, has set `againHeader`.
     private static let redeliveredHeader = "x-chard-redelivered"
 
     /// Whether its sender says that it may have sent the message with this ID before. That means nothing for a replacement, whose

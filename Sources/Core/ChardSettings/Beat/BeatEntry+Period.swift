@@ -24,7 +24,7 @@ extension BeatEntry {
 }
 
 extension SettingsReader {
-    /// A time in ISO 8601. Without an offset it is on the clock of `zone`.
+    /// A time in ISO 8601. Without an offset it is a local time in `zone`.
     func moment(_ key: ConfigKey, in zone: TimeZone) -> Timestamp? {
         guard let value = text(key) else { return nil }
         guard let time = Timestamp(iso: value.text) else {

@@ -1,8 +1,8 @@
-/// Who decides which of several processes leads.
+/// The lock that elects a leader among several processes.
 public enum LeaderLockKind: String, Sendable, CaseIterable {
-    /// A key in the Redis of the results.
+    /// A key in the result backend's Redis.
     case redis
-    /// A session of Consul's, which a majority of its servers keeps.
+    /// A Consul session, which a majority of its servers stores.
     case consul
     /// A Kubernetes Lease.
     case kubernetes

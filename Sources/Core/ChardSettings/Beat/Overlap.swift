@@ -1,11 +1,11 @@
-/// What becomes of a run that is due while the last one has not ended.
+/// What happens to a run that is due while the previous one has not ended.
 public enum Overlap: String, Sendable, Hashable, CaseIterable {
-    /// It is sent all the same (Celery's way).
+    /// It is sent anyway, as in Celery.
     case allow
     /// It is dropped.
     case skip
-    /// It waits for the end; of several that wait ``BeatEntry/catchUp`` decides which are sent.
+    /// It waits for the previous run. If several wait, ``BeatEntry/catchUp`` decides which are sent.
     case queue
-    /// The last one is stopped.
+    /// The previous run is stopped.
     case replace
 }

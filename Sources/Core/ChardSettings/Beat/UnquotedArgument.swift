@@ -1,15 +1,15 @@
 import CeleryProtocol
 import Yams
 
-/// An argument without quotes that YAML 1.1 makes something else of than is written: the number 567 of the postcode 01067, 750
-/// of 12:30, false of Norway.
+/// An unquoted argument that YAML 1.1 converts unexpectedly: the postcode 01067 becomes 567, 12:30 becomes 750, and
+/// Norway's NO becomes false.
 ///
-/// What nobody means by a number stays text. Where both may be meant, it is sent as YAML has it, and `doubt` says so.
+/// A value that is clearly not a number stays a string. An ambiguous one is sent as YAML reads it, with a warning in `doubt`.
 package struct UnquotedArgument {
     package var value: CeleryValue
     var doubt: String?
 
-    /// Nil for what means what it says.
+    /// Nil for an unambiguous value.
     package init?(_ scalar: Node.Scalar) {
         let text = scalar.string
         guard scalar.style == .plain, scalar.tag.rawValue.isEmpty, let plain = try? CeleryValue(yaml: .scalar(scalar))
@@ -19,7 +19,7 @@ package struct UnquotedArgument {
         switch plain {
         case .bool(let flag):
             guard text.lowercased() != "\(flag)" else { return nil }
-            // Norway and Ontario are written in capitals, switches are not.
+            // NO (Norway) and ON (Ontario) are written in capitals, booleans are not.
             let isText = text == text.uppercased()
             value = isText ? .string(text) : plain
             doubt =
@@ -39,7 +39,7 @@ package struct UnquotedArgument {
         }
     }
 
-    /// Phone numbers, postcodes and times: a plus sign, a zero in front, a colon.
+    /// Phone numbers, postcodes and times: a plus sign, a leading zero or a colon.
     private static func isText(_ text: String) -> Bool {
         let digits = text.drop { $0 == "-" }
         let second = digits.dropFirst().first

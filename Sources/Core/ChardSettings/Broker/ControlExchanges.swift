@@ -1,12 +1,12 @@
 import CeleryProtocol
 
-/// Where an application's workers, clients and monitors meet at a broker, apart from those of others on the same virtual host.
+/// The exchanges for an application's remote control and events. Applications on one virtual host can use different ones.
 package struct ControlExchanges: Sendable, Hashable {
-    /// The fanout exchange that all workers listen to; not durable.
+    /// The fanout exchange that all workers consume from; not durable.
     package let requests: String
-    /// The direct exchange of the answers; not durable.
+    /// The direct exchange for replies; not durable.
     package let replies: String
-    /// The topic exchange of the events.
+    /// The topic exchange for events.
     package let events: String
 
     init(_ settings: BrokerSettings) {
@@ -18,7 +18,7 @@ package struct ControlExchanges: Sendable, Hashable {
     /// The queue of one worker.
     package func mailbox(of nodename: String) -> String { "\(nodename).\(requests)" }
 
-    /// The queue in which one client gets its answers.
+    /// The queue in which one client receives its replies.
     package func replyQueue(of oid: String) -> String { "\(oid).\(replies)" }
 }
 
@@ -27,7 +27,7 @@ extension WorkerConfiguration {
 }
 
 extension Hostname {
-    /// The node name, if it fits into that of the queue for its remote control.
+    /// The node name, if it fits into the name of its remote control queue.
     package static func checked(_ nodename: String, _ exchanges: ControlExchanges) throws(ConfigurationError) -> String
     {
         let most = 255 - exchanges.mailbox(of: "").utf8.count

@@ -1,4 +1,4 @@
-/// An argument of a declaration or a consumer, of the types that every client reads alike.
+/// An argument of a declaration or a consumer, limited to the types that all clients read the same way.
 package enum QueueArgument: Sendable, Hashable {
     case string(String)
     case integer(Int32)

@@ -3,8 +3,8 @@ import Foundation
 extension SettingsReader {
     private static let scripts = [".py", ".js", ".sh", ".rb", ".pl", ".php"]
 
-    /// Where a command runs that names no folder: where this process does, or in the settings' own folder if only that has
-    /// the files that the command names. nil: the former.
+    /// The default working directory of a command: the settings file's folder if the command's files exist only there,
+    /// and otherwise nil for this process's.
     package func directory(of command: [String]) -> String? {
         let files = FileManager.default
         let folder = URL(fileURLWithPath: context.file).deletingLastPathComponent().path

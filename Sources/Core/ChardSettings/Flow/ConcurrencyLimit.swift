@@ -1,11 +1,11 @@
-/// How many tasks of one kind run at once over all workers (`concurrency` of a task in queues.yaml).
+/// The limit on running tasks of one name, across all workers (`concurrency` of a task in queues.yaml).
 public struct ConcurrencyLimit: Sendable, Hashable {
     public var limit: Int
-    /// The arguments by whose values the tasks are counted apart; none: all together.
+    /// The limit applies separately to each value of these arguments. If empty, all tasks share it.
     public var key: [String]
 
     /// - Parameters:
-    ///   - limit: How many, at least 1.
+    ///   - limit: The number of tasks, at least 1.
     ///   - key: Names of arguments, as `customer_id` or `order.customer`, or their positions.
     public init(_ limit: Int, key: String...) {
         (self.limit, self.key) = (max(1, limit), key)

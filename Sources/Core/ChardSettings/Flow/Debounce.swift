@@ -1,16 +1,16 @@
-/// Of a burst of tasks only the last runs (`debounce` of a task in queues.yaml).
+/// Runs only the last task of a burst (`debounce` of a task in queues.yaml).
 public struct Debounce: Sendable, Hashable {
-    /// The arguments by whose values there are bursts apart; none: all tasks of that name are one.
+    /// Each value of these arguments has its own burst. If empty, all tasks of that name share one.
     public var key: [String]
-    /// How long nothing more has to come.
+    /// How long no further task must arrive.
     public var wait: Duration
-    /// How long a burst without an end puts it off; nil: for ever.
+    /// The longest that a continuing burst delays the task; nil for no limit.
     public var atMost: Duration?
 
     /// - Parameters:
-    ///   - wait: How long nothing more has to come.
+    ///   - wait: How long no further task must arrive.
     ///   - key: Names of arguments, or their positions.
-    ///   - atMost: How long a burst without an end puts it off.
+    ///   - atMost: The longest that a continuing burst delays the task.
     public init(_ wait: Duration, key: String..., atMost: Duration? = nil) {
         (self.wait, self.key, self.atMost) = (wait, key, atMost)
     }

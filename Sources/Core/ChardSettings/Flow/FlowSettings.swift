@@ -1,6 +1,6 @@
 import Yams
 
-/// What one layer says of how tasks of a kind are held back: `concurrency`, `unique` and `debounce`; nil where it is silent.
+/// One layer's flow control settings for a task: `concurrency`, `unique` and `debounce`. Each is nil if it is not set.
 public struct FlowSettings: Sendable, Hashable {
     public var concurrency: OptionalSetting<ConcurrencyLimit>?
     public var unique: OptionalSetting<Uniqueness>?
@@ -15,7 +15,7 @@ public struct FlowSettings: Sendable, Hashable {
         debounce = Self.setting(reader, keys.debounce) { Debounce(reading: reader, below: $0) }
     }
 
-    /// `none` and `false` take away what another layer says.
+    /// `none` and `false` turn off what a lower layer sets.
     private static func setting<Value>(
         _ reader: SettingsReader,
         _ key: ConfigKey,
@@ -29,7 +29,7 @@ public struct FlowSettings: Sendable, Hashable {
     package var isEmpty: Bool { self == FlowSettings() }
 }
 
-/// What holds for a task after all layers have spoken.
+/// The rules in effect for a task after all layers are merged.
 package struct FlowRules: Sendable, Hashable {
     package var concurrency: ConcurrencyLimit?
     package var unique: Uniqueness?
@@ -55,7 +55,7 @@ extension SettingsReader {
         case value
     }
 
-    /// What may be written short, as one value, or as a map; nil where it is not written.
+    /// A setting that is written as a single value or as a map; nil if it is not set.
     func sectionOrValue(_ key: ConfigKey, known: [ConfigKey]) -> SectionOrValue? {
         if value(ofLayersAbove: key) != nil { return .value }
         if let node = node(key)?.node, !node.isNull, node.mapping == nil { return .value }

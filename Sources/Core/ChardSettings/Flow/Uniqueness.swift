@@ -1,24 +1,24 @@
-/// Which tasks are the same, and for how long one of them is enough (`unique` of a task in queues.yaml).
+/// Which tasks are duplicates, and for how long they are dropped (`unique` of a task in queues.yaml).
 public struct Uniqueness: Sendable, Hashable {
     public enum Stage: String, Sendable, Hashable, CaseIterable {
-        /// Until the first begins: what comes later may know more than it.
+        /// Until the first task starts, because a later one may see newer data.
         case waiting
-        /// Until the first has ended.
+        /// Until the first task has ended.
         case running
-        /// For all of the time, also when the first has ended.
+        /// For the whole period, even after the first task has ended.
         case period
     }
 
-    /// The arguments that make tasks the same; none: all of them.
+    /// The arguments that identify duplicates. If empty, all arguments do.
     public var key: [String]
     public var stage: Stage
-    /// How long a task that has not begun keeps others away, at the longest.
+    /// The longest that a task that has not started blocks its duplicates.
     public var time: Duration
 
     /// - Parameters:
     ///   - key: Names of arguments, or their positions.
-    ///   - stage: Until when others are the same.
-    ///   - time: How long that may last for a task that waits; for `period` just so long.
+    ///   - stage: Until when other tasks count as duplicates.
+    ///   - time: The longest that this lasts for a waiting task; for `period`, its exact length.
     public init(key: [String] = [], while stage: Stage = .running, for time: Duration = .seconds(3600)) {
         (self.key, self.stage, self.time) = (key, stage, time)
     }

@@ -1,9 +1,9 @@
-/// Tasks for every worker: a fanout exchange gives each of its queues a copy, so each worker needs a queue of its own, as with
-/// kombu's `Broadcast`.
+/// Broadcast tasks, like kombu's `Broadcast`. A fanout exchange copies a task to each bound queue, so each worker needs
+/// its own queue.
 extension QueueSettings {
     private static let prefix = "bcast."
 
-    /// What one worker consumes: the queue itself, or one of its own at a fanout exchange.
+    /// The queue that one worker consumes: this one, or its own if the exchange is a fanout.
     package var ofOneWorker: QueueSettings {
         guard isForEveryWorker, broadcast == nil else { return self }
         var queue = self
@@ -15,19 +15,19 @@ extension QueueSettings {
     /// Whether each worker gets a copy of every task.
     package var isForEveryWorker: Bool { exchangeType == .fanout && partition == nil }
 
-    /// What settings, logs and tasks call the queue.
+    /// The queue's name in settings, logs and tasks.
     package var title: String { broadcast ?? name }
 
-    /// Whether remote control means this queue by that name.
+    /// Whether that name refers to this queue in a control command.
     package func isCalled(_ name: String) -> Bool { self.name == name || broadcast == name }
 
-    /// Whether a queue of that name is a worker's own.
+    /// Whether a queue of that name belongs to a single worker.
     package static func isOfOneWorker(_ name: String) -> Bool {
         name.hasPrefix(prefix) || name.hasPrefix(startupExchange + ".")
     }
 
-    /// kombu lets the broker delete the queue with its last consumer. This one also survives a lost connection, with what came
-    /// meanwhile, and is gone soon after its worker all the same.
+    /// kombu has the broker delete the queue with its last consumer. This queue and its messages survive a lost
+    /// connection, and expire soon after the worker is gone.
     package var broadcastArguments: [String: QueueArgument] {
         ["x-queue-type": .string("classic"), "x-expires": .integer(120_000)]
     }

@@ -2,8 +2,8 @@
 public enum LogFormat: String, Sendable, Hashable, CaseIterable {
     /// As Celery writes them.
     case text
-    /// One JSON object a line, with the task's name, id and attempt, its queue and worker where it is about one.
+    /// One JSON object per line. A task's lines include its name, ID, attempt, queue and worker.
     case json
-    /// The same as `name=value`, texts in quotes where they need them.
+    /// The same fields as `name=value`, with quotes where needed.
     case logfmt
 }

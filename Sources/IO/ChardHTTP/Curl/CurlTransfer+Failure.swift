@@ -5,7 +5,7 @@ import Foundation
 extension CurlTransfer {
     static let closed = "the server closed the connection before the response was complete"
 
-    /// Why the transfer failed, in a person's words.
+    /// A readable reason why the transfer failed.
     package func reason(_ code: CURLcode, host: String) -> String {
         switch code {
         case CURLE_COULDNT_CONNECT where chard_curl_errno(pointer) != 0:
@@ -13,7 +13,7 @@ extension CurlTransfer {
         // A proxy has refused the tunnel.
         case CURLE_RECV_ERROR where words.contains("CONNECT"): words
         case CURLE_SSL_CONNECT_ERROR, CURLE_SEND_ERROR, CURLE_RECV_ERROR: broken
-        // libcurl is content with half an answer.
+        // libcurl accepts a truncated response.
         case CURLE_OK, CURLE_GOT_NOTHING, CURLE_PARTIAL_FILE, CURLE_ABORTED_BY_CALLBACK: Self.closed
         case CURLE_PEER_FAILED_VERIFICATION: distrust(host)
         default: words.isEmpty ? String(cString: curl_easy_strerror(code)) : words
@@ -26,17 +26,17 @@ extension CurlTransfer {
             let reason = words[start...].prefix { $0 != "," }
             return reason == "unexpected eof while reading" ? Self.closed : "TLS error: \(reason)"
         }
-        // Others may be left from an address of the host that could not be reached.
+        // Other error numbers may be left from an unreachable address of the host.
         return chard_curl_errno(pointer) == ECONNRESET ? String(cString: strerror(ECONNRESET)) : Self.closed
     }
 
     private func distrust(_ host: String) -> String {
         let verdict = chard_curl_verdict(pointer)
-        // The verdict is the server's only, and this may be the certificate of a proxy.
+        // The verification result covers only the server, and this may be a proxy's certificate.
         if verdict <= Int(X509_V_ERR_UNSPECIFIED), let start = words.range(of: "certificate problem: ")?.upperBound {
             return "the certificate is not trusted: \(words[start...])"
         }
-        // libcurl compares the names itself; OpenSSL's verdict is then none, or what it was at the beginning.
+        // libcurl compares the names itself. OpenSSL's result is then either success or its initial value.
         guard ![Int(X509_V_OK), Int(X509_V_ERR_UNSPECIFIED)].contains(verdict) else {
             return "the certificate is not valid for \(host)"
         }

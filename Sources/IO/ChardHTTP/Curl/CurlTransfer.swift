@@ -3,22 +3,22 @@ import CChardOpenSSL
 import CChardProcess
 import ChardIO
 
-/// A transfer of libcurl, with what libcurl uses of ours until it is gone.
+/// A libcurl easy handle, and the memory that must live as long as it does.
 package final class CurlTransfer {
     package let pointer: UnsafeMutableRawPointer
-    /// Why the first option that libcurl did not take was refused; nil: it took all.
+    /// Why libcurl rejected the first invalid option; nil if it accepted all.
     package private(set) var refusal: String?
     private let complaint: UnsafeMutablePointer<CChar>
     private var lists: [UnsafeMutablePointer<curl_slist>?] = []
 
-    /// To be called once by each thread that uses libcurl, before it does.
+    /// Each thread must call it once before it uses libcurl.
     package static func prepare() {
         chard_block_sigpipe()
         chard_openssl_prepare()
         curl_global_init(Int(CURL_GLOBAL_DEFAULT))
     }
 
-    /// nil when there is no memory for it.
+    /// Nil if memory is exhausted.
     package init?() {
         guard let pointer = curl_easy_init() else { return nil }
         self.pointer = pointer
@@ -33,7 +33,7 @@ package final class CurlTransfer {
         complaint.deallocate()
     }
 
-    /// What libcurl says against the transfer, in words that depend on its version.
+    /// libcurl's error message. The wording depends on its version.
     var words: String { String(cString: complaint) }
 
     package func set(_ option: CURLoption, _ value: Int) { note(chard_curl_set(pointer, option, value)) }
@@ -47,7 +47,7 @@ package final class CurlTransfer {
         note(chard_curl_set_list(pointer, option, list))
     }
 
-    /// Notes what libcurl said to an option.
+    /// Records the result of setting an option.
     package func note(_ code: CURLcode) {
         if code != CURLE_OK, refusal == nil { refusal = String(cString: curl_easy_strerror(code)) }
     }

@@ -1,13 +1,13 @@
 import CChardOpenSSL
 
-/// Hashes, signatures and keys of bytes; OpenSSL computes them.
+/// Hashes, MACs and key derivation, computed by OpenSSL.
 package enum Digest {
     package static func sha256(_ bytes: [UInt8]) -> [UInt8] { hash(bytes, EVP_sha256(), size: 32) }
 
-    /// For names only (of Lua scripts, version 5 UUIDs): it protects nothing.
+    /// Only for names (Lua scripts, version 5 UUIDs), not for security.
     package static func sha1(_ bytes: [UInt8]) -> [UInt8] { hash(bytes, EVP_sha1(), size: 20) }
 
-    /// For names that are spread over places: it protects nothing.
+    /// Only for distributing names, not for security.
     package static func md5(_ bytes: [UInt8]) -> [UInt8] { hash(bytes, EVP_md5(), size: 16) }
 
     /// HMAC-SHA256 (RFC 2104).
@@ -19,7 +19,7 @@ package enum Digest {
         return code
     }
 
-    /// scrypt (RFC 7914) with 32 bytes. Nil: OpenSSL refuses these numbers.
+    /// scrypt (RFC 7914) with 32 bytes of output. Nil if OpenSSL rejects the parameters.
     package static func scrypt(
         _ password: [UInt8],
         salt: [UInt8],
@@ -30,7 +30,7 @@ package enum Digest {
         chard_openssl_prepare()
         var key = [UInt8](repeating: 0, count: 32)
         let text = password.map { CChar(bitPattern: $0) }
-        // What the algorithm needs, and not OpenSSL's limit of 32 MiB.
+        // The memory that the algorithm needs, instead of OpenSSL's limit of 32 MiB.
         let memory = 128 * UInt64(blockSize) * UInt64(rounds + parallelism + 2) + 1 << 20
         let (rounds, blockSize, parallelism) = (UInt64(rounds), UInt64(blockSize), UInt64(parallelism))
         let done = EVP_PBE_scrypt(
@@ -48,7 +48,7 @@ package enum Digest {
         return done == 1 ? key : nil
     }
 
-    /// Takes the same time wherever they differ.
+    /// Compares in constant time.
     package static func areEqual(_ one: [UInt8], _ other: [UInt8]) -> Bool {
         one.count == other.count && CRYPTO_memcmp(one, other, one.count) == 0
     }

@@ -1,7 +1,7 @@
 import CChardOpenSSL
 import Synchronization
 
-/// The SHA-256 of bytes that come in pieces.
+/// An incremental SHA-256.
 package final class DigestStream: Sendable {
     private struct Context: ~Copyable {
         let pointer: OpaquePointer?
@@ -25,7 +25,7 @@ package final class DigestStream: Sendable {
         precondition(done == 1, "OpenSSL cannot update a SHA-256 digest")
     }
 
-    /// Of all that was added. Nothing can be added afterwards.
+    /// The digest of all added bytes. Nothing can be added afterwards.
     package func end() -> [UInt8] {
         var digest = [UInt8](repeating: 0, count: 32)
         let done = context.withLock { EVP_DigestFinal_ex($0.pointer, &digest, nil) }

@@ -1,18 +1,18 @@
 import CChardOpenSSL
 
-/// What the TLS connections of a server, or those to one, have in common: the certificate to show and whom to trust.
+/// The TLS configuration that a server's or a client's connections share: the certificate and the trusted CAs.
 package final class TLSContext: @unchecked Sendable {
-    /// Changed by the initialisers only, before anybody else has it; from then on OpenSSL lets all threads use it.
+    /// Only the initializers change it. After that, OpenSSL lets all threads use it.
     let pointer: OpaquePointer
     let isServer: Bool
-    /// Whether the peer's certificate has to name the host that was asked for.
+    /// Whether the peer's certificate must match the host name.
     let verifiesHostname: Bool
 
     /// For a server.
     ///
     /// - Parameters:
-    ///   - certificatePath: A PEM file with the certificate, followed by those between it and its authority.
-    ///   - keyPath: A PEM file with the key that belongs to it, without a password.
+    ///   - certificatePath: A PEM file with the certificate, followed by its intermediate CAs.
+    ///   - keyPath: A PEM file with the matching key, without a password.
     package convenience init(certificatePath: String, keyPath: String) throws(TLSError) {
         try self.init(isServer: true, verifiesHostname: false)
         try use(certificatePath, keyPath)
@@ -35,7 +35,7 @@ package final class TLSContext: @unchecked Sendable {
             throw Self.failure("requiring TLS \(minimumVersion.rawValue)")
         }
         chard_tls_forbid_renegotiation(pointer)
-        // Clients keep what is needed to go on with a session; a connection without traffic keeps no buffers.
+        // Clients keep the state for resuming a session, and idle connections release their buffers.
         chard_tls_keep_no_sessions(pointer)
         chard_tls_set_mode(pointer, Int(SSL_MODE_RELEASE_BUFFERS))
         // OpenSSL would ask for the password of a key at the terminal.

@@ -1,20 +1,19 @@
 import CChardOpenSSL
 import Glibc
 
-/// Why there is no TLS, in a person's words: a file that can't be used, a peer that can't be trusted or that speaks
-/// something else.
+/// A readable reason why TLS failed: an unusable file, an untrusted peer or a protocol mismatch.
 package struct TLSError: Error, Sendable, Hashable, CustomStringConvertible {
-    /// Where a user has to mend it.
+    /// What the user must fix.
     package enum Cause: Sendable, Hashable {
-        /// Nobody we trust has signed the peer's certificate.
+        /// No trusted CA has signed the peer's certificate.
         case authority
-        /// The certificate holds no longer, or not yet.
+        /// The certificate has expired, or is not valid yet.
         case date
-        /// It is for another host.
+        /// The certificate is for another host.
         case name
-        /// The peer does not want us.
+        /// The peer has rejected the connection.
         case refusal
-        /// The peer speaks something else.
+        /// The peer uses another protocol.
         case noTLS
         case other
     }
@@ -27,7 +26,7 @@ package struct TLSError: Error, Sendable, Hashable, CustomStringConvertible {
         self.cause = cause
     }
 
-    /// Why a connection is over, if that was no verdict on a certificate.
+    /// Why a connection failed, other than by certificate verification.
     static func last() -> TLSError {
         let code = ERR_peek_error()
         return TLSError(lastReason(), cause(of: code))
@@ -42,7 +41,7 @@ package struct TLSError: Error, Sendable, Hashable, CustomStringConvertible {
         }
     }
 
-    /// What OpenSSL says against the last call in this thread; its first complaint is the cause of the others.
+    /// OpenSSL's error for the last call in this thread. The first in its queue is the cause of the others.
     static func lastReason() -> String {
         defer { ERR_clear_error() }
         return reason(ERR_get_error())
@@ -58,7 +57,7 @@ package struct TLSError: Error, Sendable, Hashable, CustomStringConvertible {
             return "the key does not match the certificate"
         case (ERR_LIB_PEM, PEM_R_NO_START_LINE), (ERR_LIB_OSSL_DECODER, Int32(ERR_R_UNSUPPORTED)):
             return "it contains no usable PEM certificate or key"
-        // What comes of refusing to type a password.
+        // The result of declining the password prompt.
         case (ERR_LIB_CRYPTO, Int32(ERR_R_INTERRUPTED_OR_CANCELLED)): return "the key is encrypted with a password"
         case (ERR_LIB_SSL, SSL_R_HTTP_REQUEST): return "received plain HTTP instead of TLS"
         case (ERR_LIB_SSL, SSL_R_WRONG_VERSION_NUMBER), (ERR_LIB_SSL, SSL_R_PACKET_LENGTH_TOO_LONG):

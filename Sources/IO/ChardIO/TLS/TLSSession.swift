@@ -1,25 +1,25 @@
 import CChardOpenSSL
 
-/// One TLS connection without a socket: its owner carries the bytes between it and the peer.
+/// One TLS connection without a socket. Its owner moves the bytes to and from the peer.
 ///
-/// Each call may leave bytes for the peer, also one that throws: an alert that says why. After an error the connection
-/// is over. It is used by one thread at a time.
+/// Any call may produce bytes for the peer. One that throws produces an alert, and ends the connection. Only one thread
+/// may use it at a time.
 package final class TLSSession {
     package enum Reading: Hashable {
         case bytes(Int)
-        /// More has to come from the peer first.
+        /// More bytes from the peer are needed.
         case nothing
-        /// The peer said that nothing follows (close_notify).
+        /// The peer has closed its side (close_notify).
         case end
     }
 
     private let connection: OpaquePointer
-    /// Between the peer and OpenSSL; they belong to `connection`.
+    /// The buffers between the peer and OpenSSL, owned by `connection`.
     private let (received, unsent): (OpaquePointer, OpaquePointer)
     private let host: String
     private var isBroken = false
 
-    /// - Parameter host: For a client: the name or IP address that was asked for.
+    /// - Parameter host: For a client, the server's name or IP address.
     package init(_ context: TLSContext, host: String = "") throws(TLSError) {
         ERR_clear_error()
         guard let connection = SSL_new(context.pointer), let received = BIO_new(BIO_s_mem()),
@@ -45,7 +45,7 @@ package final class TLSSession {
 
     private func setHost(isVerified: Bool) throws(TLSError) {
         let isAddress = HostResolver.isNumeric(host)
-        // OpenSSL takes any certificate when it is given no name.
+        // Without a name, OpenSSL accepts any certificate.
         guard !host.isEmpty || !isVerified else { throw TLSError("no host name to verify the certificate against") }
         if isVerified {
             let rules = SSL_get0_param(connection)
@@ -56,31 +56,31 @@ package final class TLSSession {
                 : X509_VERIFY_PARAM_set1_host(rules, host, host.utf8.count)
             guard isSet == 1 else { throw TLSError("\(host) is not a valid host name") }
         }
-        // Servers with several certificates choose by the name; there are no addresses in it (RFC 6066).
+        // Servers with several certificates choose by SNI, which must not be an address (RFC 6066).
         guard host.isEmpty || isAddress || chard_tls_set_server_name(connection, host) == 1 else {
             throw TLSError("\(host) is not a valid host name")
         }
     }
 
-    /// Takes bytes that came from the peer; the calls that follow use them.
+    /// Buffers bytes from the peer for the following calls.
     package func receive(_ bytes: UnsafeRawBufferPointer) {
         guard !bytes.isEmpty else { return }
         var count = 0
         precondition(BIO_write_ex(received, bytes.baseAddress, bytes.count, &count) == 1, "out of memory")
     }
 
-    /// How many bytes wait to be sent to the peer.
+    /// The number of bytes that must be sent to the peer.
     package var unsentCount: Int { BIO_ctrl_pending(unsent) }
 
-    /// Takes bytes that are to be sent to the peer.
+    /// Removes bytes that must be sent to the peer.
     ///
-    /// - Returns: How many there were.
+    /// - Returns: Their number.
     package func takeUnsent(into buffer: UnsafeMutableRawBufferPointer) -> Int {
         var count = 0
         return BIO_read_ex(unsent, buffer.baseAddress, buffer.count, &count) == 1 ? count : 0
     }
 
-    /// Goes on with the handshake as far as the peer's bytes allow.
+    /// Continues the handshake as far as the peer's bytes allow.
     ///
     /// - Returns: Whether it is done, so that bytes can be read and written.
     package func handshake() throws(TLSError) -> Bool {
@@ -100,7 +100,7 @@ package final class TLSSession {
         }
     }
 
-    /// After the handshake. What is to be sent takes as much memory, so large amounts are better written in parts.
+    /// Call it after the handshake. The output is buffered, so write large amounts in parts.
     package func write(_ bytes: UnsafeRawBufferPointer) throws(TLSError) {
         guard !bytes.isEmpty else { return }
         var count = 0
@@ -108,17 +108,17 @@ package final class TLSSession {
         guard state == SSL_ERROR_NONE else { throw TLSError("the connection is closed for writing") }
     }
 
-    /// Tells the peer that nothing follows (close_notify). What it still sends can be read.
+    /// Sends close_notify. Further bytes from the peer can still be read.
     package func close() {
         // OpenSSL forbids it at other times.
         guard !isBroken, SSL_is_init_finished(connection) == 1 else { return }
         SSL_shutdown(connection)
     }
 
-    /// - Returns: What `SSL_get_error` says of a call that did not fail.
+    /// - Returns: The result of `SSL_get_error` for a call that did not fail.
     private func progress(_ call: () -> Int32) throws(TLSError) -> Int32 {
         guard !isBroken else { throw TLSError("the connection is closed") }
-        // It looks at all that the thread's earlier calls left.
+        // `SSL_get_error` also sees errors that the thread's earlier calls have left.
         ERR_clear_error()
         let state = SSL_get_error(connection, call())
         switch state {

@@ -6,7 +6,7 @@ import OrderedCollections
 package enum MessageTopology: Sendable, Hashable {
     /// A queue as the sender's settings describe it.
     case configured(queue: String)
-    /// The declarations of a Python app, from an `RecordedMessage`.
+    /// The declarations of a Python app, from a `RecordedMessage`.
     case app(exchanges: [CeleryValue], queues: [CeleryValue])
 
     package func declare(with celery: Celery) async throws(BrokerError) {
