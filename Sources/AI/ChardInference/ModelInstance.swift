@@ -1,5 +1,4 @@
 import ChardAIClients
-import ChardHTTP
 import ChardIO
 
 /// One model server, as the settings name it.

@@ -6,7 +6,7 @@ import Synchronization
 /// A process whose other connections stay open would otherwise notice a changed password late.
 package enum RefusedLogins {
     /// Longer than the longest wait between two attempts.
-    private static let patience = Duration.seconds(30)
+    private static let window = Duration.seconds(30)
     /// In nanoseconds of `MonotonicTime`; 0 if none was refused.
     private static let last = Atomic<Int64>(0)
 
@@ -15,6 +15,6 @@ package enum RefusedLogins {
     /// Whether a login was refused recently.
     package static var areRecent: Bool {
         let last = last.load(ordering: .relaxed)
-        return last > 0 && MonotonicTime.now.nanoseconds - last < patience.nanoseconds
+        return last > 0 && MonotonicTime.now.nanoseconds - last < window.nanoseconds
     }
 }

@@ -33,16 +33,16 @@ package enum SecretFiles {
     /// Waits until a file has changed while a broker refuses a login or the process is failing, and logs that. Returns
     /// false if there are no such files, or if the task is cancelled.
     ///
-    /// - Parameter trouble: What is failing, for the log.
+    /// - Parameter failure: What is failing, for the log.
     package static func haveChanged(
-        _ trouble: String,
+        _ failure: String,
         logger: Logger,
-        while isTroubled: @Sendable () async -> Bool
+        while isFailing: @Sendable () async -> Bool
     ) async -> Bool {
         while areUsed, (try? await Task.sleep(for: .seconds(5))) != nil {
             guard let path = changed else { continue }
-            if !RefusedLogins.areRecent, await !isTroubled() { continue }
-            logger.warning("\(trouble), and \(path) has changed: restarting with the new value")
+            if !RefusedLogins.areRecent, await !isFailing() { continue }
+            logger.warning("\(failure), and \(path) has changed: restarting with the new value")
             return true
         }
         return false

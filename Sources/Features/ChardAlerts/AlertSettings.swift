@@ -1,5 +1,4 @@
 import CeleryWorker
-import ChardHTTP
 import ChardIO
 import ChardMonitorModel
 

@@ -1,7 +1,6 @@
 import CeleryWorker
 import ChardAdmin
 import ChardConsul
-import ChardHTTP
 import ChardIO
 import ChardRabbitMQManagement
 import ChardRedis
@@ -85,12 +84,12 @@ extension SecurityAudit {
         let settings = configuration.consul
         var anonymous = settings
         (anonymous.token, anonymous.tokenFile) = (nil, nil)
-        let changeSettings = ConsulRight(.write, "key", settings.settingsPrefix)
+        let changeSettings = ConsulPermission(.write, "key", settings.settingsPrefix)
         let excess = [
-            (ConsulRight(.write, "acl", ""), "manage ACLs"),
-            (ConsulRight(.write, "operator", ""), "reconfigure the cluster"),
-            (ConsulRight(.write, "key", "key-of-another-application"), "write any key"),
-            (ConsulRight(.write, "service", "service-of-another-application"), "register any service"),
+            (ConsulPermission(.write, "acl", ""), "manage ACLs"),
+            (ConsulPermission(.write, "operator", ""), "reconfigure the cluster"),
+            (ConsulPermission(.write, "key", "key-of-another-application"), "write any key"),
+            (ConsulPermission(.write, "service", "service-of-another-application"), "register any service"),
         ]
         do {
             guard let client = try settings.client()?.within(Self.timeout) else { return [] }

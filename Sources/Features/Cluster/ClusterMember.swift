@@ -1,6 +1,5 @@
 public import CeleryWorker
 import ChardConsul
-import ChardHTTP
 import ChardServices
 import Logging
 import Synchronization

@@ -1,4 +1,3 @@
-import ChardHTTP
 import ChardIO
 import NIOCore
 import NIOPosix

@@ -1,6 +1,5 @@
 import CeleryWorker
 import ChardConsul
-import ChardHTTP
 import ChardIO
 import Logging
 import Synchronization

@@ -1,6 +1,5 @@
 import CeleryWorker
 import ChardConsul
-import ChardHTTP
 import Logging
 
 /// Follows the settings in Consul's store, by blocking queries: what stands there holds while the worker runs.

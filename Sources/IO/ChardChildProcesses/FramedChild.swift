@@ -15,9 +15,6 @@ package final class FramedChild: Sendable {
         case ended(ExitStatus)
     }
 
-    /// The descriptor of the socket in the child.
-    package static let childDescriptor = InheritedSocket.descriptor
-
     /// What is called on the child's thread.
     package struct Callbacks: Sendable {
         package var onFrame: @Sendable ([UInt8]) -> Void

@@ -3,12 +3,12 @@ import Foundation
 /// The service manager that started this process and waits for its notifications (`Type=notify`, sd_notify(3)).
 package enum ServiceManager {
     /// Reports that the service is ready. Does nothing without a service manager.
-    package static func tellReady() { tell("READY=1") }
+    package static func notifyReady() { notify("READY=1") }
 
     /// Sets the line that `systemctl status` shows.
-    package static func tellStatus(_ text: String) { tell("STATUS=\(text)") }
+    package static func notifyStatus(_ text: String) { notify("STATUS=\(text)") }
 
-    static func tell(_ state: String, environment: [String: String] = ProcessInfo.processInfo.environment) {
+    static func notify(_ state: String, environment: [String: String] = ProcessInfo.processInfo.environment) {
         guard let path = environment["NOTIFY_SOCKET"], path.hasPrefix("/") || path.hasPrefix("@") else { return }
         var address = sockaddr_un()
         address.sun_family = sa_family_t(AF_UNIX)

@@ -1,7 +1,7 @@
 import Synchronization
 
 /// Compresses a stream so that the receiver can decode each part at once. A part that resembles an earlier one stays small.
-package final class StreamPacker: Sendable {
+package final class StreamCompressor: Sendable {
     /// By its name in HTTP (https://www.iana.org/assignments/http-parameters).
     package enum Coding: String, Sendable, CaseIterable { case zstd, gzip }
 
@@ -13,7 +13,7 @@ package final class StreamPacker: Sendable {
     }
 
     /// - Parameter isLast: Whether this part ends the stream.
-    package func pack(_ bytes: [UInt8], isLast: Bool = false) throws(CompressionError) -> [UInt8] {
-        try encoder.withLock { encoder throws(CompressionError) in try encoder.pack(bytes, isLast: isLast) }
+    package func compress(_ bytes: [UInt8], isLast: Bool = false) throws(CompressionError) -> [UInt8] {
+        try encoder.withLock { encoder throws(CompressionError) in try encoder.compress(bytes, isLast: isLast) }
     }
 }

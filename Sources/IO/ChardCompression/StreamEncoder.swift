@@ -12,7 +12,7 @@ struct StreamEncoder: ~Copyable {
     private static let windowLog: Int32 = 19
     private let context: Context
 
-    init(_ coding: StreamPacker.Coding, isQuick: Bool) throws(CompressionError) {
+    init(_ coding: StreamCompressor.Coding, isQuick: Bool) throws(CompressionError) {
         switch coding {
         case .zstd:
             guard let encoder = ZSTD_createCCtx() else { throw .tooMuchMemory(.zstd) }
@@ -51,7 +51,7 @@ struct StreamEncoder: ~Copyable {
         }
     }
 
-    mutating func pack(_ bytes: [UInt8], isLast: Bool) throws(CompressionError) -> [UInt8] {
+    mutating func compress(_ bytes: [UInt8], isLast: Bool) throws(CompressionError) -> [UInt8] {
         let chunk = UnsafeMutableBufferPointer<UInt8>.allocate(capacity: 32 << 10)
         defer { chunk.deallocate() }
         return try bytes.withUnsafeBufferPointer { input throws(CompressionError) in

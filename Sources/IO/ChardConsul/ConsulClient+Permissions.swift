@@ -1,13 +1,12 @@
 import Foundation
 
 /// A permission that Consul's ACLs grant or deny.
-package struct ConsulRight: Sendable, Hashable, Codable, CustomStringConvertible {
+package struct ConsulPermission: Sendable, Hashable, Codable, CustomStringConvertible {
     package enum Access: String, Sendable, Codable { case read, write }
 
     /// `service`, `key`, `session`, …
     var resource: String
-    /// The name of the service or the key.
-    /// Consul's response omits an empty one.
+    /// The name of the service or the key. Consul's response omits an empty one.
     var segment: String?
     var access: Access
     private var isAllowed: Bool?
@@ -32,17 +31,17 @@ package struct ConsulRight: Sendable, Hashable, Codable, CustomStringConvertible
 
 extension ConsulClient {
     /// The permissions that the token lacks, from the endpoint that Consul's UI uses. Nothing is changed.
-    package func missing(_ rights: [ConsulRight]) async throws -> [ConsulRight] {
+    package func missing(_ permissions: [ConsulPermission]) async throws -> [ConsulPermission] {
         let attempt = "checking the token's permissions"
-        let answer = try await send(
+        let response = try await send(
             "POST",
             "internal/acl/authorize",
-            bytes: [UInt8](try JSONEncoder().encode(rights)),
+            bytes: [UInt8](try JSONEncoder().encode(permissions)),
             // ACLs are disabled.
             allowed: [401],
             attempt: attempt
         )
-        guard answer.status != 401 else { return [] }
-        return try decode([ConsulRight].self, answer, attempt: attempt).filter(\.isMissing)
+        guard response.status != 401 else { return [] }
+        return try decode([ConsulPermission].self, response, attempt: attempt).filter(\.isMissing)
     }
 }

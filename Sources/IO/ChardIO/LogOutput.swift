@@ -18,9 +18,9 @@ package final class LogOutput: Sendable {
     private let descriptor: Int32
     private let state = Mutex(State())
     /// How many milliseconds a line waits for a slow reader. Later lines do not wait.
-    private static let patience: Int32 = 200
+    private static let timeout: Int32 = 200
     /// A writable pipe accepts this many bytes at once (POSIX, PIPE_BUF).
-    private static let piece = 4096
+    private static let chunkSize = 4096
 
     package init(descriptor: Int32) { self.descriptor = descriptor }
 
@@ -30,25 +30,25 @@ package final class LogOutput: Sendable {
                 let reason =
                     state.reason == EAGAIN ? "the log reader was too slow" : String(cString: strerror(state.reason))
                 let note = "\(state.isMidLine ? "\n" : "")\(state.lost) log lines were dropped here: \(reason)\n"
-                guard put(note, patience: 0).error == 0 else {
+                guard put(note, timeout: 0).error == 0 else {
                     state.lost += 1
                     return
                 }
                 state = State()
             }
-            let (error, written) = put(line, patience: Self.patience)
+            let (error, written) = put(line, timeout: Self.timeout)
             if error != 0 { state = State(lost: 1, reason: error, isMidLine: written > 0) }
         }
     }
 
-    private func put(_ text: String, patience: Int32) -> (error: Int32, written: Int) {
+    private func put(_ text: String, timeout: Int32) -> (error: Int32, written: Int) {
         let bytes = Array(text.utf8)
         var written = 0
         while written < bytes.count {
             var slot = pollfd(fd: descriptor, events: Int16(POLLOUT), revents: 0)
-            let ready = poll(&slot, 1, patience)
+            let ready = poll(&slot, 1, timeout)
             if ready == 0 { return (EAGAIN, written) }
-            let count = bytes[written...].prefix(Self.piece).withUnsafeBytes {
+            let count = bytes[written...].prefix(Self.chunkSize).withUnsafeBytes {
                 Glibc.write(descriptor, $0.baseAddress, $0.count)
             }
             if count < 0, errno != EINTR { return (errno, written) }
@@ -61,7 +61,7 @@ package final class LogOutput: Sendable {
 package enum BrokenPipes {
     /// For servers: a closed pipe or the file size limit must not end the process. Programs that it starts get the
     /// default signal handling.
-    package static func areSurvived() {
+    package static func ignore() {
         signal(SIGPIPE, SIG_IGN)
         signal(SIGXFSZ, SIG_IGN)
     }

@@ -13,8 +13,8 @@ package struct KubernetesClient: Sendable {
     package var timeout = Duration.seconds(10)
     /// Tests replace it.
     package var transport: Transport = { call in
-        let answer = try await call.send()
-        return (answer.status, answer.body)
+        let response = try await call.send()
+        return (response.status, response.body)
     }
     private let tokenFile: String?
     private let tls: TLSSettings?
@@ -69,9 +69,9 @@ package struct KubernetesClient: Sendable {
         if let token = try token(attempt) { call.headers.append(("Authorization", "Bearer \(token)")) }
         call.tls = tls
         call.isTraced = false
-        let answer: (status: Int, body: [UInt8])
+        let response: (status: Int, body: [UInt8])
         do {
-            answer = try await transport(call)
+            response = try await transport(call)
         } catch let error as HTTPCall.Failure {
             switch error {
             case .timedOut: throw failure(.timedOut, attempt, "no response within \(timeout.inSeconds) s")
@@ -80,8 +80,8 @@ package struct KubernetesClient: Sendable {
                 throw failure(.unreachable, attempt, "cannot connect (\(reason))")
             }
         }
-        guard (200..<300).contains(answer.status) else { throw rejection(answer.status, answer.body, attempt) }
-        return answer.body
+        guard (200..<300).contains(response.status) else { throw rejection(response.status, response.body, attempt) }
+        return response.body
     }
 
     /// Read for every request, because the kubelet replaces the token before it expires.

@@ -122,7 +122,7 @@ final class MailTransfer: Sendable {
             guard kind == CURLINFO_HEADER_IN || kind == CURLINFO_HEADER_OUT else { return }
             for line in bytes.split(whereSeparator: { $0 == 0x0A || $0 == 0x0D }) {
                 let text = String(decoding: line, as: UTF8.self)
-                if kind == CURLINFO_HEADER_OUT { dialogue.said(text) } else { dialogue.heard(text) }
+                if kind == CURLINFO_HEADER_OUT { dialogue.sent(text) } else { dialogue.received(text) }
             }
         }
     }

@@ -105,9 +105,6 @@ package final class RedisConnection: RedisLink {
     /// How many replies the server owes, including those to commands that wait here.
     package var unanswered: Int { batches.unanswered }
 
-    /// How many bytes wait here for the socket.
-    package var bytesToWrite: Int { output.appended - output.sent }
-
     /// Queues a batch of complete commands; `flush` writes it. The connection may put commands of its own (PING, SCRIPT
     /// LOAD) between two batches, so a MULTI and its EXEC belong into one.
     ///

@@ -1,4 +1,3 @@
-import ChardHTTP
 import ChardIO
 
 /// Where traces go, and whose they are.

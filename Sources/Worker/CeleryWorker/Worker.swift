@@ -63,7 +63,7 @@ public final class Worker: Service {
 
     /// As `run`, and says what became of the messages.
     public func runUntilStopped() async throws -> Report {
-        BrokenPipes.areSurvived()
+        BrokenPipes.ignore()
         // A program may come here without WorkerCommand.
         try await PoolServer.serveIfChild(core.celery)
         async let flow: Void = core.flow.start()
@@ -115,7 +115,7 @@ public final class Worker: Service {
                 guard await core.passStartupChecks() else { return }
                 await core.partitions?.start()
                 logger.notice("\(nodename) ready.")
-                ServiceManager.tellReady()
+                ServiceManager.notifyReady()
                 await shutdown.wait()
             } onGracefulShutdown: {
                 self.stop()
@@ -190,8 +190,8 @@ public final class Worker: Service {
         // known sooner, and still fails `systemctl start`.
         let notice = Task {
             guard (try? await Task.sleep(for: .seconds(5))) != nil else { return false }
-            ServiceManager.tellStatus("waiting for the broker")
-            ServiceManager.tellReady()
+            ServiceManager.notifyStatus("waiting for the broker")
+            ServiceManager.notifyReady()
             return true
         }
         let result = await withCheckedContinuation { continuation in
@@ -200,7 +200,7 @@ public final class Worker: Service {
             shutdown.onBegin { once.call(.failure(ShutdownBeforeStart())) }
         }
         notice.cancel()
-        if await notice.value { ServiceManager.tellStatus("") }
+        if await notice.value { ServiceManager.notifyStatus("") }
         try result.get()
     }
 

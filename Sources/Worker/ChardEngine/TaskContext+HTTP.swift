@@ -1,4 +1,3 @@
-import ChardHTTP
 import ChardIO
 
 extension TaskContext {

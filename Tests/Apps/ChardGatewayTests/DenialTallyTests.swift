@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardServices
 import Testing
 
 @testable import ChardGateway

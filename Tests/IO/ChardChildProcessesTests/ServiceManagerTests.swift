@@ -26,7 +26,7 @@ struct ServiceManagerTests {
             pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) { bind(listening, $0, length) }
         }
         try #require(bound == 0)
-        ServiceManager.tell("READY=1", environment: ["NOTIFY_SOCKET": path])
+        ServiceManager.notify("READY=1", environment: ["NOTIFY_SOCKET": path])
         var heard = [UInt8](repeating: 0, count: 64)
         let count = recv(listening, &heard, heard.count, Int32(MSG_DONTWAIT))
         #expect(count > 0 && String(decoding: heard.prefix(max(0, count)), as: UTF8.self) == "READY=1")
@@ -34,6 +34,6 @@ struct ServiceManagerTests {
 
     @Test(arguments: ["", "relative", "/nowhere/at/all", "/" + String(repeating: "x", count: 200)])
     func nobodyListens(path: String) {
-        ServiceManager.tell("READY=1", environment: ["NOTIFY_SOCKET": path])
+        ServiceManager.notify("READY=1", environment: ["NOTIFY_SOCKET": path])
     }
 }

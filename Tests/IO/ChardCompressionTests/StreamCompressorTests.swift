@@ -2,7 +2,7 @@ import Testing
 
 @testable import ChardCompression
 
-struct StreamPackerTests {
+struct StreamCompressorTests {
     private static func page(_ seed: UInt64) -> [UInt8] {
         var state = seed
         return (0..<60_000).map { _ in
@@ -12,7 +12,7 @@ struct StreamPackerTests {
     }
 
     /// What the bytes unpack to, though their stream has not ended.
-    private static func unpacked(_ coding: StreamPacker.Coding, _ bytes: [UInt8]) throws -> [UInt8] {
+    private static func unpacked(_ coding: StreamCompressor.Coding, _ bytes: [UInt8]) throws -> [UInt8] {
         switch coding {
         case .zstd: try unpacked(ZstdDecoder(), bytes)
         case .gzip: try unpacked(ZlibDecoder(), bytes)
@@ -29,26 +29,26 @@ struct StreamPackerTests {
         return Array(output[..<step.produced])
     }
 
-    @Test(arguments: StreamPacker.Coding.allCases, [true, false])
-    func eachPartCanBeReadAtOnce(_ coding: StreamPacker.Coding, isQuick: Bool) throws {
-        let packer = try StreamPacker(coding, isQuick: isQuick)
+    @Test(arguments: StreamCompressor.Coding.allCases, [true, false])
+    func eachPartCanBeReadAtOnce(_ coding: StreamCompressor.Coding, isQuick: Bool) throws {
+        let compressor = try StreamCompressor(coding, isQuick: isQuick)
         var (packed, original) = ([UInt8](), [UInt8]())
         for part in [Array("event: main\n".utf8), [], Self.page(1), [7]] {
-            packed += try packer.pack(part)
+            packed += try compressor.compress(part)
             original += part
             #expect(try Self.unpacked(coding, packed) == original)
         }
-        packed += try packer.pack([8], isLast: true)
+        packed += try compressor.compress([8], isLast: true)
         let format: Compression.Format = coding == .zstd ? .zstd : .zlib
         #expect(try Compression.decompress(format, packed[...], maxBytes: 1 << 20) == original + [8])
     }
 
     /// A live page sends itself whole each time.
     @Test func whatWasSentBeforeCostsNothing() throws {
-        let packer = try StreamPacker(.zstd)
+        let compressor = try StreamCompressor(.zstd)
         var page = Self.page(2)
-        #expect(try packer.pack(page).count > 59_000)
+        #expect(try compressor.compress(page).count > 59_000)
         page[30_000] ^= 1
-        #expect(try packer.pack(page).count < 200)
+        #expect(try compressor.compress(page).count < 200)
     }
 }

@@ -8,7 +8,7 @@ struct MailDialogueTests {
     private func dialogue(_ text: String, to: [String] = ["ann@x.org", "gone@x.org", "bob@x.org"]) -> MailDialogue {
         var dialogue = MailDialogue(to: to)
         for line in text.split(separator: "\n") {
-            if line.hasPrefix(">") { dialogue.said(String(line.dropFirst())) } else { dialogue.heard(String(line)) }
+            if line.hasPrefix(">") { dialogue.sent(String(line.dropFirst())) } else { dialogue.received(String(line)) }
         }
         return dialogue
     }

@@ -25,12 +25,12 @@ struct OnceStoreTests {
     }
 
     private func withStore(
-        patience: Duration = .seconds(15),
+        leaseDuration: Duration = .seconds(15),
         _ body: @Sendable (OnceStore) async throws -> Void
     ) async throws {
         let results = RedisResults(ResultBackendSettings(), url: try RedisURL(try #require(ServersUnderTest.redis)))
         defer { results.close() }
-        let store = OnceStore(client: results.client, results: results.commands, patience: patience)
+        let store = OnceStore(client: results.client, results: results.commands, leaseDuration: leaseDuration)
         try await body(store)
         _ = try await store.client.send(RedisCommand("DEL", key: store.key(name)))
     }
@@ -51,7 +51,7 @@ struct OnceStoreTests {
     }
 
     @Test func whoseRunIsNotHeardOfIsInDoubt() async throws {
-        try await withStore(patience: .milliseconds(1)) { store in
+        try await withStore(leaseDuration: .milliseconds(1)) { store in
             #expect(try await store.begin(step("dead"), takingOver: nil) == .mayRun)
             while try await store.begin(step("next"), takingOver: nil) == .isRunning {}
             #expect(try await store.begin(step("next"), takingOver: nil) == .inDoubt(token: "dead"))
@@ -98,7 +98,7 @@ struct OnceStoreTests {
     }
 
     @Test func onlyTheRunThatWasListedIsResolved() async throws {
-        try await withStore(patience: .seconds(600)) { store in
+        try await withStore(leaseDuration: .seconds(600)) { store in
             #expect(try await store.begin(step("a", tenant: 7), takingOver: nil) == .mayRun)
             #expect(try await doubts(store).isEmpty, "it is running")
             try await store.doubt(step("a", tenant: 7), reason: "a timeout")

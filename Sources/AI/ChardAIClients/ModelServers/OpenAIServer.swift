@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardHTTP
 import ChardIO
 import Synchronization
 

@@ -1,6 +1,5 @@
 import CeleryWorker
 import ChardAIClients
-import ChardHTTP
 import ChardIO
 import ChardInference
 

@@ -1,6 +1,5 @@
 import ChardAlerts
 import ChardConsul
-import ChardHTTP
 import ChardMonitorModel
 
 /// Where Consul is not as it should be, or says something else than the workers' events.

@@ -1,7 +1,6 @@
 import CeleryWorker
 import ChardAlerts
 import ChardConsul
-import ChardHTTP
 import ChardHistory
 import ChardMonitorModel
 

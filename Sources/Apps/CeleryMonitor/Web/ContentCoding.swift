@@ -34,7 +34,7 @@ struct ContentCoding: RouterMiddleware {
         let isQuick = type == "text/plain"
         response.body = ResponseBody { writer in
             try await body.write(
-                CompressingWriter(inner: writer, compressor: try StreamPacker(coding, isQuick: isQuick))
+                CompressingWriter(inner: writer, compressor: try StreamCompressor(coding, isQuick: isQuick))
             )
         }
         return response
@@ -42,7 +42,7 @@ struct ContentCoding: RouterMiddleware {
 
     /// The best coding that the client accepts. None for a cross-site request, because the compressed length could
     /// reveal the content (https://www.breachattack.com).
-    static func coding(for request: Request) -> StreamPacker.Coding? {
+    static func coding(for request: Request) -> StreamCompressor.Coding? {
         guard request.headers[.secFetchSite]?.lowercased() != "cross-site" else { return nil }
         let accepted = Set(
             request.headers[values: .acceptEncoding].joined(separator: ",").lowercased().split(separator: ",")
@@ -52,21 +52,21 @@ struct ContentCoding: RouterMiddleware {
                     return isRefused ? nil : parts.first
                 }
         )
-        return StreamPacker.Coding.allCases.first { accepted.contains($0.rawValue) }
+        return StreamCompressor.Coding.allCases.first { accepted.contains($0.rawValue) }
     }
 }
 
 /// Compresses a response body.
 private struct CompressingWriter: ResponseBodyWriter {
     var inner: any ResponseBodyWriter
-    let compressor: StreamPacker
+    let compressor: StreamCompressor
 
     mutating func write(_ buffer: ByteBuffer) async throws {
-        try await inner.write(ByteBuffer(bytes: try compressor.pack(Array(buffer.readableBytesView))))
+        try await inner.write(ByteBuffer(bytes: try compressor.compress(Array(buffer.readableBytesView))))
     }
 
     consuming func finish(_ trailingHeaders: HTTPFields?) async throws {
-        try await inner.write(ByteBuffer(bytes: try compressor.pack([], isLast: true)))
+        try await inner.write(ByteBuffer(bytes: try compressor.compress([], isLast: true)))
         try await inner.finish(trailingHeaders)
     }
 }

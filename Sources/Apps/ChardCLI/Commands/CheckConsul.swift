@@ -1,7 +1,6 @@
 import CeleryWorker
 import ChardAdmin
 import ChardConsul
-import ChardHTTP
 import ChardServices
 
 /// The part of `chard check` for Consul.
@@ -24,16 +23,16 @@ enum CheckConsul {
         }
     }
 
-    private static func rights(_ configuration: WorkerConfiguration) -> [ConsulRight] {
+    private static func rights(_ configuration: WorkerConfiguration) -> [ConsulPermission] {
         let settings = configuration.consul
-        var rights: [ConsulRight] = []
+        var rights: [ConsulPermission] = []
         if settings.registers {
-            rights.append(ConsulRight(.write, "service", configuration.consulService(kind: "worker")))
+            rights.append(ConsulPermission(.write, "service", configuration.consulService(kind: "worker")))
         }
-        rights += settings.discover.serviceNames.sorted().map { ConsulRight(.read, "service", $0) }
-        if settings.watchesSettings { rights.append(ConsulRight(.read, "key", settings.settingsPrefix)) }
+        rights += settings.discover.serviceNames.sorted().map { ConsulPermission(.read, "service", $0) }
+        if settings.watchesSettings { rights.append(ConsulPermission(.read, "key", settings.settingsPrefix)) }
         if configuration.beat.lock == .consul {
-            rights.append(ConsulRight(.write, "key", settings.leadersPrefix))
+            rights.append(ConsulPermission(.write, "key", settings.leadersPrefix))
         }
         return rights
     }

@@ -62,7 +62,7 @@ struct MonitorCommand: AsyncParsableCommand {
         ) { url in
             print("The monitor is at \(url)")
             fflush(nil)
-            ServiceManager.tellReady()
+            ServiceManager.notifyReady()
             listening.continuation.yield(url)
         }
         let membership = Task { [health = server.health] in

@@ -13,7 +13,6 @@ enum ASCII {
     static let zero: UInt8 = 0x30
     static let nine: UInt8 = 0x39
     static let colon: UInt8 = 0x3A
-    static let upperE: UInt8 = 0x45
     static let upperI: UInt8 = 0x49
     static let upperN: UInt8 = 0x4E
     static let upperT: UInt8 = 0x54

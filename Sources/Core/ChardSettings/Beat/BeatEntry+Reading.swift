@@ -96,7 +96,7 @@ extension SettingsReader {
         do {
             let value = try CeleryValue(yaml: node) { scalar in
                 guard let unquoted = UnquotedArgument(scalar) else { return nil }
-                if let doubt = unquoted.doubt {
+                if let doubt = unquoted.warning {
                     let place = "\(context.file):\(scalar.mark?.line ?? line ?? 0): \(path(of: key))"
                     context.warning("\(place): \(doubt)")
                 }

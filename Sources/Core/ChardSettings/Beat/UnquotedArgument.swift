@@ -4,10 +4,10 @@ import Yams
 /// An unquoted argument that YAML 1.1 converts unexpectedly: the postcode 01067 becomes 567, 12:30 becomes 750, and
 /// Norway's NO becomes false.
 ///
-/// A value that is clearly not a number stays a string. An ambiguous one is sent as YAML reads it, with a warning in `doubt`.
+/// A value that is clearly not a number stays a string. An ambiguous one is sent as YAML reads it, with a `warning`.
 package struct UnquotedArgument {
     package var value: CeleryValue
-    var doubt: String?
+    var warning: String?
 
     /// Nil for an unambiguous value.
     package init?(_ scalar: Node.Scalar) {
@@ -22,7 +22,7 @@ package struct UnquotedArgument {
             // NO (Norway) and ON (Ontario) are written in capitals, booleans are not.
             let isText = text == text.uppercased()
             value = isText ? .string(text) : plain
-            doubt =
+            warning =
                 isText
                 ? "\(text) is sent as a string; write \(flag) for a boolean, or \"\(text)\" for a string"
                 : "\(text) is sent as \(flag); write \(flag) for a boolean, or \"\(text)\" for a string"
@@ -34,7 +34,7 @@ package struct UnquotedArgument {
             let endsInZero = text.contains(".") && text.hasSuffix("0") && !text.hasSuffix(".0")
             guard endsInZero || text.contains("_") else { return nil }
             value = plain
-            doubt = "\(text) is sent as the number \(PythonRepr.str(plain)); write \"\(text)\" for a string"
+            warning = "\(text) is sent as the number \(PythonRepr.str(plain)); write \"\(text)\" for a string"
         default: return nil
         }
     }

@@ -1,5 +1,4 @@
 import ChardConsul
-import ChardHTTP
 import ChardMonitorModel
 
 /// A service of Chard's, or one that the settings look for in Consul, of which no instance is healthy.

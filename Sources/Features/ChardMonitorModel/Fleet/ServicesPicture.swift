@@ -1,6 +1,5 @@
 import CeleryWorker
 import ChardConsul
-import ChardHTTP
 
 /// What Consul says of the cluster at a moment, and who leads.
 package struct ServicesPicture: Sendable {

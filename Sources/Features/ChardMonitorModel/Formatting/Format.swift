@@ -1,3 +1,4 @@
+import CeleryProtocol
 import ChardIO
 import Foundation
 
@@ -199,7 +200,7 @@ extension Format {
         number < 10 ? "00\(number)" : number < 100 ? "0\(number)" : "\(number)"
     }
 
-    /// A moment's date and time, by Howard Hinnant's `civil_from_days`; pages hold hundreds of them, and Foundation's formatters are slow.
+    /// A moment's date and time; pages hold hundreds of them, and Foundation's formatters are slow.
     private struct Parts {
         var year: Int
         var month: Int
@@ -215,15 +216,7 @@ extension Format {
             let whole = milliseconds / 1000
             millisecond = milliseconds % 1000
             (hour, minute, second) = (whole % 86_400 / 3600, whole % 3600 / 60, whole % 60)
-            let shifted = whole / 86_400 + 719_468
-            let era = shifted / 146_097
-            let dayOfEra = shifted % 146_097
-            let yearOfEra = (dayOfEra - dayOfEra / 1460 + dayOfEra / 36_524 - dayOfEra / 146_096) / 365
-            let dayOfYear = dayOfEra - (365 * yearOfEra + yearOfEra / 4 - yearOfEra / 100)
-            let shiftedMonth = (5 * dayOfYear + 2) / 153
-            day = dayOfYear - (153 * shiftedMonth + 2) / 5 + 1
-            month = shiftedMonth < 10 ? shiftedMonth + 3 : shiftedMonth - 9
-            year = yearOfEra + era * 400 + (month <= 2 ? 1 : 0)
+            (year, month, day) = Timestamp.civil(days: whole / 86_400)
         }
 
         var date: String { "\(year)-\(two(month))-\(two(day))" }

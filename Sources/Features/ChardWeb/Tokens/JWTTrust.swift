@@ -1,5 +1,4 @@
 import ChardConfig
-import ChardHTTP
 import ChardIO
 import Logging
 

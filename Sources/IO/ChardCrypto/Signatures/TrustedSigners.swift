@@ -19,14 +19,14 @@ package final class TrustedSigners: Sendable {
     }
 
     private let path: String
-    private let patience: Duration
+    private let gracePeriod: Duration
     private let state = Mutex(State())
 
     /// - Parameters:
     ///   - path: A file, a folder or a glob pattern.
-    ///   - patience: How long all files may be missing, as while their folder is replaced, before nobody is trusted.
-    package init(path: String, patience: Duration = .seconds(10)) throws(SigningError) {
-        (self.path, self.patience) = (path, patience)
+    ///   - gracePeriod: How long all files may be missing, as while their folder is replaced, before nobody is trusted.
+    package init(path: String, gracePeriod: Duration = .seconds(10)) throws(SigningError) {
+        (self.path, self.gracePeriod) = (path, gracePeriod)
         let files = SigningFile.all(at: path)
         guard !files.isEmpty else { throw SigningError("there is no certificate in \(path)") }
         for file in files { _ = try file.parsed { try SignerCertificate(pem: $0) } }
@@ -58,7 +58,7 @@ package final class TrustedSigners: Sendable {
     private func refresh(_ state: inout State) {
         let files = SigningFile.all(at: path)
         state.missingSince = files.isEmpty ? state.missingSince ?? .now : nil
-        if let since = state.missingSince, .now < since.advanced(by: patience) { return }
+        if let since = state.missingSince, .now < since.advanced(by: gracePeriod) { return }
         let known = state.files
         state.files = [:]
         for file in files {

@@ -11,19 +11,19 @@ extension CurlTransfer {
         case CURLE_COULDNT_CONNECT where chard_curl_errno(pointer) != 0:
             String(cString: strerror(chard_curl_errno(pointer)))
         // A proxy has refused the tunnel.
-        case CURLE_RECV_ERROR where words.contains("CONNECT"): words
+        case CURLE_RECV_ERROR where errorMessage.contains("CONNECT"): errorMessage
         case CURLE_SSL_CONNECT_ERROR, CURLE_SEND_ERROR, CURLE_RECV_ERROR: broken
         // libcurl accepts a truncated response.
         case CURLE_OK, CURLE_GOT_NOTHING, CURLE_PARTIAL_FILE, CURLE_ABORTED_BY_CALLBACK: Self.closed
         case CURLE_PEER_FAILED_VERIFICATION: distrust(host)
-        default: words.isEmpty ? String(cString: curl_easy_strerror(code)) : words
+        default: errorMessage.isEmpty ? String(cString: curl_easy_strerror(code)) : errorMessage
         }
     }
 
     private var broken: String {
         // E.g. "error:0A00010B:SSL routines::wrong version number, errno 0".
-        if let start = words.range(of: "SSL routines::")?.upperBound {
-            let reason = words[start...].prefix { $0 != "," }
+        if let start = errorMessage.range(of: "SSL routines::")?.upperBound {
+            let reason = errorMessage[start...].prefix { $0 != "," }
             return reason == "unexpected eof while reading" ? Self.closed : "TLS error: \(reason)"
         }
         // Other error numbers may be left from an unreachable address of the host.
@@ -33,8 +33,10 @@ extension CurlTransfer {
     private func distrust(_ host: String) -> String {
         let verdict = chard_curl_verdict(pointer)
         // The verification result covers only the server, and this may be a proxy's certificate.
-        if verdict <= Int(X509_V_ERR_UNSPECIFIED), let start = words.range(of: "certificate problem: ")?.upperBound {
-            return "the certificate is not trusted: \(words[start...])"
+        if verdict <= Int(X509_V_ERR_UNSPECIFIED),
+            let start = errorMessage.range(of: "certificate problem: ")?.upperBound
+        {
+            return "the certificate is not trusted: \(errorMessage[start...])"
         }
         // libcurl compares the names itself. OpenSSL's result is then either success or its initial value.
         guard ![Int(X509_V_OK), Int(X509_V_ERR_UNSPECIFIED)].contains(verdict) else {

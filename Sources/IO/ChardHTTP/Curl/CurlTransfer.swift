@@ -8,7 +8,7 @@ package final class CurlTransfer {
     package let pointer: UnsafeMutableRawPointer
     /// Why libcurl rejected the first invalid option; nil if it accepted all.
     package private(set) var refusal: String?
-    private let complaint: UnsafeMutablePointer<CChar>
+    private let errorBuffer: UnsafeMutablePointer<CChar>
     private var lists: [UnsafeMutablePointer<curl_slist>?] = []
 
     /// Each thread must call it once before it uses libcurl.
@@ -22,19 +22,19 @@ package final class CurlTransfer {
     package init?() {
         guard let pointer = curl_easy_init() else { return nil }
         self.pointer = pointer
-        complaint = .allocate(capacity: Int(CURL_ERROR_SIZE))
-        complaint.initialize(repeating: 0, count: Int(CURL_ERROR_SIZE))
-        note(chard_curl_set_reason(pointer, complaint))
+        errorBuffer = .allocate(capacity: Int(CURL_ERROR_SIZE))
+        errorBuffer.initialize(repeating: 0, count: Int(CURL_ERROR_SIZE))
+        note(chard_curl_set_reason(pointer, errorBuffer))
     }
 
     deinit {
         curl_easy_cleanup(pointer)
         for list in lists { curl_slist_free_all(list) }
-        complaint.deallocate()
+        errorBuffer.deallocate()
     }
 
     /// libcurl's error message. The wording depends on its version.
-    var words: String { String(cString: complaint) }
+    var errorMessage: String { String(cString: errorBuffer) }
 
     package func set(_ option: CURLoption, _ value: Int) { note(chard_curl_set(pointer, option, value)) }
 

@@ -18,14 +18,14 @@ extension HealthSource {
         celery: Celery,
         _ work: @escaping @Sendable (Self) async -> Void
     ) async throws -> Bool {
-        BrokenPipes.areSurvived()
+        BrokenPipes.ignore()
         let logger = celery.logger
         do { try await companion?.begin(self) } catch {
             await companion?.end()
             throw error
         }
         let signals = await UnixSignalsSequence(trapping: .sigterm, .sigint)
-        ServiceManager.tellReady()
+        ServiceManager.notifyReady()
         let work = Task { await work(self) }
         let watch = Task {
             for await signal in signals {

@@ -36,7 +36,7 @@ extension WorkerCore {
         let reminder = Task { [logger] in
             // The app may take any time, but systemd would kill the worker after 90 s.
             try await Task.sleep(for: .seconds(10))
-            ServiceManager.tellReady()
+            ServiceManager.notifyReady()
             try await Task.sleep(for: .seconds(50))
             logger.warning("taking no tasks yet: the app's bootsteps and worker_ready receivers have run for 60 s")
         }

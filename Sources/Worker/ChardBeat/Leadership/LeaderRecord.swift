@@ -1,5 +1,4 @@
 import ChardConsul
-import ChardHTTP
 
 /// A lock that decides who leads, as anybody sees it who looks.
 package struct LeaderRecord: Sendable, Hashable {

@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardChildProcesses
 import ChardPython
 import Logging
 import OrderedCollections

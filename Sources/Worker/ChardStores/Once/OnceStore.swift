@@ -10,7 +10,7 @@ package struct OnceStore: OnceLedger {
     let client: RedisClient
     let results: RedisResultCommands
     /// A run that has not renewed its step for this long is dead.
-    var patience = Duration.seconds(15)
+    var leaseDuration = Duration.seconds(15)
 
     func key(_ name: String) -> String { "\(results.prefix)chard-once-\(name)" }
 
@@ -34,7 +34,7 @@ package struct OnceStore: OnceLedger {
             OnceScripts.begin,
             keys: keys(step),
             arguments: [
-                step.token, patience.milliseconds, step.lifetime.milliseconds, token ?? "", step.name,
+                step.token, leaseDuration.milliseconds, step.lifetime.milliseconds, token ?? "", step.name,
                 "task", step.task.name, "id", step.task.id, "tenant", step.owner.tenant ?? "",
                 "client", step.owner.client ?? "",
             ]
@@ -60,7 +60,7 @@ package struct OnceStore: OnceLedger {
         _ = try await client.evaluate(
             OnceScripts.renew,
             keys: keys(step),
-            arguments: [step.token, patience.milliseconds, step.lifetime.milliseconds]
+            arguments: [step.token, leaseDuration.milliseconds, step.lifetime.milliseconds]
         )
     }
 

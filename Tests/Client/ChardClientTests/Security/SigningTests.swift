@@ -185,10 +185,10 @@ extension BrokerMessage {
     }
 
     @Test(arguments: [(Duration.zero, false), (.seconds(3600), true)])
-    func removingTheLastCertificateRevokesItAfterAWhile(patience: Duration, isTrusted: Bool) throws {
+    func removingTheLastCertificateRevokesItAfterAWhile(gracePeriod: Duration, isTrusted: Bool) throws {
         let folder = try SigningFolder()
         let id = try #require(try folder.configuration().signing?.signer).id
-        let trusted = try TrustedSigners(path: folder.path + "/trusted", patience: patience)
+        let trusted = try TrustedSigners(path: folder.path + "/trusted", gracePeriod: gracePeriod)
         try FileManager.default.removeItem(atPath: folder.path + "/trusted/own.pem")
         // An unknown ID makes it read the folder at once.
         #expect(!trusted.contains("unknown") && trusted.contains(id) == isTrusted)

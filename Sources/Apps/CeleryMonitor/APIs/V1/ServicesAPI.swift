@@ -1,7 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
 import ChardConsul
-import ChardHTTP
 import ChardMonitorModel
 import HTTPTypes
 import OrderedCollections

@@ -1,5 +1,4 @@
 import ChardConsul
-import ChardHTTP
 import ChardIO
 import ChardMonitorModel
 

@@ -38,7 +38,7 @@ struct GatewayCommand: AsyncParsableCommand {
         chosen.port = port ?? chosen.port
         let companion = try ClusterMember.member(of: celery, targets: [])
         await companion?.prepare()
-        BrokenPipes.areSurvived()
+        BrokenPipes.ignore()
         let signals = await UnixSignalsSequence(trapping: .sigterm, .sigint)
         var restarts = false
         do {
@@ -46,7 +46,7 @@ struct GatewayCommand: AsyncParsableCommand {
             try await server.run { url in
                 print("The gateway is at \(url)")
                 fflush(nil)
-                ServiceManager.tellReady()
+                ServiceManager.notifyReady()
                 companion?.begin(server.health, answeringAt: url)
                 restarts = await Self.waitForEnd(signals, server.health, celery: celery)
                 server.announceShutdown()
