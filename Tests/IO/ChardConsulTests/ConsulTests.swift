@@ -1,4 +1,4 @@
-import ChardConsul
+@testable import ChardConsul
 import Foundation
 import Testing
 

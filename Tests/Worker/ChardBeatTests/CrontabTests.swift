@@ -1,4 +1,5 @@
 import CeleryProtocol
+@testable import ChardSchedules
 @testable import ChardSettings
 import Foundation
 import Testing

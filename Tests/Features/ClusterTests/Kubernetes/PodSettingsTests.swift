@@ -1,10 +1,10 @@
 import CeleryWorker
 import ChardIO
-import ChardServices
 import Testing
 
 @testable import ChardClient
 @testable import ChardEngine
+@testable import ChardServices
 @testable import Cluster
 
 struct PodSettingsTests {
