@@ -77,7 +77,7 @@ def frame_seeds() -> Iterator[bytes]:
 
 
 def cron_seeds() -> Iterator[bytes]:
-    crontabs = [case[0] for case in fixture("CeleryWorkerTests/Fixtures/beat/schedules.json")["crontabs"][:100]]
+    crontabs = [case[0] for case in fixture("Worker/ChardBeatTests/Fixtures/beat/schedules.json")["crontabs"][:100]]
     return (text.encode() for text in [*crontabs, "0 4 29 feb fri-mon/2"])
 
 

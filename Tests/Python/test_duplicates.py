@@ -15,7 +15,7 @@ from support import ROOT
 from support.tasks import define, deliver
 
 #: `KeyMeaningTests` in Swift checks the keys of each `json`.
-KEYS = json.loads((ROOT / "Tests/CeleryWorkerTests/Fixtures/flow/keys.json").read_text())
+KEYS = json.loads((ROOT / "Tests/Client/ChardClientTests/Fixtures/flow/keys.json").read_text())
 TYPES = {kind.__name__: kind for kind in (UUID, Decimal, date, datetime, time, timedelta, timezone)}
 
 

@@ -24,7 +24,7 @@ from support import ROOT
 
 
 def rows(file, section):
-    found = kombu_json.loads((ROOT / f"Tests/CeleryWorkerTests/Fixtures/shared/{file}.json").read_text())[section]
+    found = kombu_json.loads((ROOT / f"Tests/Client/ChardClientTests/Fixtures/shared/{file}.json").read_text())[section]
     assert found
     return [SimpleNamespace(**row) for row in found]
 

@@ -106,7 +106,7 @@ def test_ids_and_lifetimes():
 
 
 def test_partitions_are_those_of_swifts_test():
-    source = (ROOT / "Tests/CeleryWorkerTests/Partitions/PartitionHashTests.swift").read_text()
+    source = (ROOT / "Tests/Core/ChardSettingsTests/PartitionHashTests.swift").read_text()
     rows = re.findall(r'\(".*", \d+, \d+, \d+\)', re.sub(r"\\u\{(\w+)}", lambda one: chr(int(one[1], 16)), source))
     assert len(rows) >= 6
     for id, *expected in map(ast.literal_eval, rows):
@@ -211,7 +211,7 @@ def test_redeliveries_apply_each_write_once_wherever_a_run_dies(app, state):
 
 
 def test_writes_have_the_names_that_swift_gives_them():
-    cases = json.loads((ROOT / "Tests/CeleryWorkerTests/Fixtures/sessions/write-names.json").read_text())
+    cases = json.loads((ROOT / "Tests/Worker/ChardEngineTests/Fixtures/sessions/write-names.json").read_text())
     assert len(cases) == 7
     for case in cases:
         writes = TaskWrites(Context(case["headers"]))

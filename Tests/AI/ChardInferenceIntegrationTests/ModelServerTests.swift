@@ -1,5 +1,6 @@
 import ChardAIClients
 import ChardHTTP
+import ChardTestWaiting
 import Foundation
 import Synchronization
 import Testing
@@ -138,7 +139,7 @@ struct ModelServerTests {
         let server = try server(.ollama)
         let pieces = Mutex(0)
         let task = Task { try await server.complete(prompt) { _ in pieces.withLock { $0 += 1 } } }
-        try await ServersUnderTest.eventually("tokens") { pieces.withLock { $0 } == 2 }
+        try await eventually("tokens") { pieces.withLock { $0 } == 2 }
         task.cancel()
         await #expect(throws: CancellationError.self) { try await task.value }
         try await ServersUnderTest.control()

@@ -29,13 +29,4 @@ enum ServersUnderTest {
         )
         #expect(try await call.send().status == 200)
     }
-
-    /// Waits until it is so, with a bound.
-    static func eventually(_ what: Comment, _ condition: () async throws -> Bool) async throws {
-        let end = ContinuousClock.now + .seconds(20)
-        while try await !condition() {
-            try #require(ContinuousClock.now < end, what)
-            try await Task.sleep(for: .milliseconds(5))
-        }
-    }
 }

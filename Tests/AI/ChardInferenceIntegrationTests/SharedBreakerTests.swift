@@ -1,4 +1,5 @@
 import ChardRedis
+import ChardTestWaiting
 import Logging
 import Testing
 
@@ -35,7 +36,7 @@ struct SharedBreakerTests {
         defer { for worker in workers { worker.redis.close() } }
         // No worker alone has enough calls to open it.
         for worker in workers { for _ in 0..<5 { worker.breaker.record(success: false) } }
-        try await ServersUnderTest.eventually("every worker sees it open") {
+        try await eventually("every worker sees it open") {
             for worker in workers { await worker.breaker.refresh() }
             return workers.allSatisfy { $0.breaker.view.phase != .closed }
         }
@@ -55,7 +56,7 @@ struct SharedBreakerTests {
         func counts(_ breaker: CircuitBreaker) -> [Int] {
             [breaker.buckets.reduce(0) { $0 + $1.successes }, breaker.buckets.reduce(0) { $0 + $1.failures }]
         }
-        try await ServersUnderTest.eventually("400 successes and 200 failures") {
+        try await eventually("400 successes and 200 failures") {
             await workers[0].breaker.refresh()
             return counts(workers[0].breaker.view) == [400, 200]
         }
@@ -66,7 +67,7 @@ struct SharedBreakerTests {
         let workers = try workers(4, openFor: .seconds(3))
         defer { for worker in workers { worker.redis.close() } }
         for _ in 0..<20 { workers[0].breaker.record(success: false) }
-        try await ServersUnderTest.eventually("the probe is due everywhere") {
+        try await eventually("the probe is due everywhere") {
             for worker in workers { await worker.breaker.refresh() }
             return workers.allSatisfy { $0.breaker.admission == .probe }
         }
@@ -93,7 +94,7 @@ struct SharedBreakerTests {
         let breaker = SharedBreaker(name: "x", store: store, settings: settings, logger: Logger(label: "test"))
         for _ in 0..<20 { breaker.record(success: false) }
         #expect(breaker.view.phase != .closed)
-        try await ServersUnderTest.eventually("open after Redis was given up") {
+        try await eventually("open after Redis was given up") {
             let token = await breaker.takeProbe()
             if let token { await breaker.endProbe(token, success: true) }
             return token != nil

@@ -1,3 +1,4 @@
+import ChardTestWaiting
 import Synchronization
 import Testing
 
@@ -25,10 +26,6 @@ import Testing
         func goOn() { gate.continuation.finish() }
     }
 
-    private func until(_ condition: () -> Bool) async {
-        while !condition(), !Task.isCancelled { try? await Task.sleep(for: .milliseconds(1)) }
-    }
-
     @Test func equalRequestsShareOneWork() async throws {
         let (flights, work) = (SingleFlight<Int, Never>(), Work())
         let results = try await withThrowingTaskGroup(of: SingleFlight<Int, Never>.Shared.self) { group in
@@ -37,7 +34,7 @@ import Testing
                     try await flights.value(for: "k") { _ in try await work.run() }
                 }
             }
-            await until { flights.waiters(of: "k") == 100 }
+            try await eventually { flights.waiters(of: "k") == 100 }
             work.goOn()
             return try await group.reduce(into: []) { $0.append($1) }
         }
@@ -57,9 +54,9 @@ import Testing
     @Test func whoIsCancelledLeavesTheOthersAlone() async throws {
         let (flights, work) = (SingleFlight<Int, Never>(), Work())
         let first = Task { try await flights.value(for: "k") { _ in try await work.run() } }
-        await until { flights.waiters(of: "k") == 1 }
+        try await eventually { flights.waiters(of: "k") == 1 }
         let second = Task { try await flights.value(for: "k") { _ in try await work.run() } }
-        await until { flights.waiters(of: "k") == 2 }
+        try await eventually { flights.waiters(of: "k") == 2 }
         first.cancel()
         await #expect(throws: CancellationError.self) { try await first.value }
         work.goOn()
@@ -71,10 +68,10 @@ import Testing
     @Test func workThatNobodyWaitsForIsCancelled() async throws {
         let (flights, work) = (SingleFlight<Int, Never>(), Work())
         let only = Task { try await flights.value(for: "k") { _ in try await work.run() } }
-        await until { work.begun.withLock { $0 } == 1 }
+        try await eventually { work.begun.withLock { $0 } == 1 }
         only.cancel()
         await #expect(throws: CancellationError.self) { try await only.value }
-        await until { work.cancelled.withLock { $0 } == 1 }
+        try await eventually { work.cancelled.withLock { $0 } == 1 }
         #expect(flights.count == 0)
     }
 
@@ -97,11 +94,11 @@ import Testing
                 return try await work.run()
             }
         }
-        await until { work.begun.withLock { $0 } == 1 }
+        try await eventually { work.begun.withLock { $0 } == 1 }
         let second = Task {
             try await flights.value(for: "k", listener: { news in heard.withLock { $0.append(news) } }) { _ in 0 }
         }
-        await until { heard.withLock { $0 } == ["one"] }
+        try await eventually { heard.withLock { $0 } == ["one"] }
         work.goOn()
         _ = try await (first.value, second.value)
     }

@@ -1,6 +1,7 @@
 import ChardPostgres
 import ChardSharding
 import ChardTenantStore
+import ChardTestWaiting
 import Testing
 
 @Suite(.enabled(if: TestShards.isThere, "CHARD_TEST_POSTGRES_1 and _2 are not set; `make test` sets them"))
@@ -59,10 +60,6 @@ struct TenantMoveFenceTests {
     }
 
     private func waitUntil(_ sql: String, on connection: PostgresConnection) async throws {
-        let deadline = ContinuousClock.now + .seconds(60)
-        while try await connection.query(sql).isEmpty {
-            try #require(ContinuousClock.now < deadline, "no row after 60 s: \(sql)")
-            try await Task.sleep(for: .milliseconds(5))
-        }
+        try await eventually("a row of \(sql)", within: .seconds(60)) { try await !connection.query(sql).isEmpty }
     }
 }

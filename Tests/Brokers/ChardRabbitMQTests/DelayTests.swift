@@ -1,10 +1,9 @@
 import CeleryProtocol
 import ChardAMQP
-import ChardRabbitMQ
 @testable import ChardSettings
 import Testing
 
-@testable import CeleryWorker
+@testable import ChardRabbitMQ
 @testable import ChardClient
 @testable import ChardConfig
 

@@ -1,7 +1,6 @@
 import ChardAMQP
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardClient
 
 struct ErrorKindTests {

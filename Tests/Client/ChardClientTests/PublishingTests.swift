@@ -3,7 +3,6 @@ import ChardAMQP
 import ChardTestSettings
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardClient
 @testable import ChardConfig
 @testable import ChardSettings

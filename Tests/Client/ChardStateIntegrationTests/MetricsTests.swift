@@ -1,4 +1,5 @@
 import ChardRedis
+import ChardTestWaiting
 import Foundation
 import Synchronization
 import Testing
@@ -105,18 +106,9 @@ struct MetricsTests {
                 server.kill()
                 store.metrics.counter(name).increment(by: 234)
                 try server.start()
-                try await eventually { try await store.metrics.read(name).total == 1_234 }
-                try await eventually { try await store.metrics.read(quiet).total == 7 }
+                try await eventually { (try? await store.metrics.read(name))?.total == 1_234 }
+                try await eventually { (try? await store.metrics.read(quiet))?.total == 7 }
             }
-        }
-    }
-
-    private func eventually(_ condition: () async throws -> Bool) async throws {
-        let end = ContinuousClock.now + .seconds(20)
-        while true {
-            if (try? await condition()) == true { return }
-            try #require(ContinuousClock.now < end)
-            try await Task.sleep(for: .milliseconds(10))
         }
     }
 }

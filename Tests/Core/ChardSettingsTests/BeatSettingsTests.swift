@@ -1,10 +1,10 @@
 import CeleryProtocol
-@testable import ChardSettings
 import ChardTestSettings
+@testable import ChardSettings
 import Foundation
 import Testing
 
-@testable import CeleryWorker
+@testable import ChardSettings
 @testable import ChardBeat
 @testable import ChardClient
 @testable import ChardConfig

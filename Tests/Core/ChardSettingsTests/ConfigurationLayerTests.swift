@@ -2,12 +2,12 @@ import ChardAMQP
 import ChardHTTP
 import ChardIO
 import ChardRedis
-@testable import ChardSettings
 import ChardTestSettings
+@testable import ChardSettings
 import Foundation
 import Testing
 
-@testable import CeleryWorker
+@testable import ChardSettings
 @testable import ChardBeat
 @testable import ChardClient
 @testable import ChardConfig
@@ -233,7 +233,7 @@ struct ConfigurationLayerTests {
     @Test("The queues.yaml that ships is accepted as it is")
     func shippedFile() throws {
         let path = #filePath.replacing(
-            "Tests/CeleryWorkerTests/Configuration/ConfigurationLayerTests.swift",
+            "Tests/Core/ChardSettingsTests/ConfigurationLayerTests.swift",
             with: "queues.yaml"
         )
         var overrides = ConfigurationOverrides()

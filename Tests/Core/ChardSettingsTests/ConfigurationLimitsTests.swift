@@ -1,8 +1,8 @@
-@testable import ChardSettings
 import ChardTestSettings
+@testable import ChardSettings
 import Testing
 
-@testable import CeleryWorker
+@testable import ChardSettings
 @testable import ChardConfig
 
 /// Settings of revocation, rate limits, delays and the rpc backend.

@@ -1,8 +1,8 @@
-@testable import ChardSettings
 import ChardTestSettings
+@testable import ChardSettings
 import Testing
 
-@testable import CeleryWorker
+@testable import ChardSettings
 @testable import ChardClient
 @testable import ChardConfig
 

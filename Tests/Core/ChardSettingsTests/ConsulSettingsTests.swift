@@ -4,7 +4,7 @@ import ChardIO
 import ChardServices
 import Testing
 
-@testable import CeleryWorker
+@testable import ChardSettings
 @testable import ChardConfig
 
 @Suite("Settings: consul and health")

@@ -1,7 +1,7 @@
 @testable import ChardSettings
 import Testing
 
-@testable import CeleryWorker
+@testable import ChardSettings
 @testable import ChardConfig
 
 @Suite("Partitions: which one an agent belongs to")

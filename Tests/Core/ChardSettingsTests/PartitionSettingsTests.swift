@@ -3,11 +3,11 @@ import ChardAMQP
 import ChardHTTP
 import ChardRabbitMQ
 import ChardRabbitMQManagement
-@testable import ChardSettings
 import ChardTestSettings
+@testable import ChardSettings
 import Testing
 
-@testable import CeleryWorker
+@testable import ChardSettings
 @testable import ChardAdmin
 @testable import ChardClient
 @testable import ChardConfig

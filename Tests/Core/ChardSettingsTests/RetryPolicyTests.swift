@@ -1,7 +1,7 @@
 @testable import ChardSettings
 import Testing
 
-@testable import CeleryWorker
+@testable import ChardSettings
 @testable import ChardConfig
 
 /// Which errors lead to a retry, and how long it waits.

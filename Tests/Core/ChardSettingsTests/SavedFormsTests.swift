@@ -3,7 +3,7 @@ import ChardTestSettings
 import Foundation
 import Testing
 
-@testable import CeleryWorker
+@testable import ChardSettings
 @testable import ChardConfig
 @testable import ChardSettings
 

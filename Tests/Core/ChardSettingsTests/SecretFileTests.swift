@@ -1,12 +1,12 @@
 import ChardAMQP
 import ChardHTTP
 import ChardRedis
-@testable import ChardSettings
 import ChardTestSettings
+@testable import ChardSettings
 import Foundation
 import Testing
 
-@testable import CeleryWorker
+@testable import ChardSettings
 @testable import ChardConfig
 
 @Suite("Settings from files that variables name")

@@ -3,7 +3,6 @@ import ChardAMQP
 import ChardRabbitMQ
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardAdmin
 @testable import ChardConfig
 @testable import ChardEngine

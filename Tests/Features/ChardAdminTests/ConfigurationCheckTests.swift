@@ -1,12 +1,11 @@
 import ChardHTTP
 import ChardRabbitMQ
 import ChardRabbitMQManagement
-@testable import ChardSettings
 import ChardTestSettings
+@testable import ChardSettings
 import Foundation
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardAdmin
 @testable import ChardClient
 @testable import ChardConfig

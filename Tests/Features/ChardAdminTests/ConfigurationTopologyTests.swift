@@ -2,11 +2,10 @@ import ChardAMQP
 import ChardHTTP
 import ChardRabbitMQ
 import ChardRabbitMQManagement
-@testable import ChardSettings
 import ChardTestSettings
+@testable import ChardSettings
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardAdmin
 @testable import ChardClient
 @testable import ChardConfig
@@ -19,7 +18,7 @@ struct ConfigurationTopologyTests {
 
     @Test("The four queues: exchange, queue without arguments, two bindings, dead-letter queue, one policy each")
     func fourQueues() throws {
-        let plan = try plan(CeleryWorkerTests.fourQueues)
+        let plan = try plan(ChardTestSettings.fourQueues)
         #expect(plan.exchanges.map(\.name) == ["inference", "health", "processing", "training"])
         #expect(plan.exchanges.allSatisfy { $0.type == "direct" })
         #expect(plan.queues.prefix(2).map(\.name) == ["inference.dead", "inference"])

@@ -2,7 +2,6 @@ import ChardHTTP
 import ChardRabbitMQManagement
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardAdmin
 @testable import ChardConfig
 @testable import ChardSettings

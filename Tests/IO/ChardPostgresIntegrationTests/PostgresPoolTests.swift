@@ -1,3 +1,4 @@
+import ChardTestWaiting
 import Testing
 
 @testable import ChardPostgres
@@ -65,11 +66,6 @@ struct PostgresPoolTests {
     /// For calls that are counted while they wait: one that gave up on a busy machine would be missing for ever.
     private static let patience = Duration.seconds(300)
 
-    /// Ends with the test's time limit, and leaves the processor to others meanwhile.
-    private static func until(_ condition: () -> Bool) async throws {
-        while !condition() { try await Task.sleep(for: .milliseconds(1)) }
-    }
-
     @Test func theOneWhoWaitsLongestComesFirst() async throws {
         try await PostgresUnderTest.pool {
             $0.acquireTimeout = Self.patience
@@ -82,7 +78,7 @@ struct PostgresPoolTests {
                             try await pool.withConnection { _ in _ = turn.yield(number) }
                         }
                         // Each has asked before the next one begins.
-                        try await Self.until { pool.waitingCalls >= number + 1 }
+                        try await eventually { pool.waitingCalls >= number + 1 }
                     }
                 }
                 try await group.waitForAll()
@@ -98,7 +94,7 @@ struct PostgresPoolTests {
         } _: { pool async throws in
             try await pool.withConnection { _ async throws in
                 let call = Task { try await pool.query("SELECT 1") }
-                try await Self.until { pool.waitingCalls >= 1 }
+                try await eventually { pool.waitingCalls >= 1 }
                 call.cancel()
                 let error = try await postgresError { _ = try await call.value }
                 #expect(error.kind == .cancelled && !error.mayHaveHappened)

@@ -1,11 +1,10 @@
 @testable import ChardSettings
 import Testing
 
-@testable import CeleryWorker
-@testable import ChardConfig
+import ChardClient
 
 /// The problems of a settings text, as a user would read them; empty when it is accepted.
-func problems(
+package func problems(
     _ yaml: String?,
     environment: [String: String] = [:],
     overrides: ConfigurationOverrides = ConfigurationOverrides()
@@ -18,7 +17,7 @@ func problems(
     }
 }
 
-func configuration(
+package func configuration(
     _ yaml: String?,
     environment: [String: String] = [:],
     overrides: ConfigurationOverrides = ConfigurationOverrides()
@@ -26,7 +25,7 @@ func configuration(
     try WorkerConfiguration.parse(yaml, overrides: overrides, environment: environment)
 }
 
-let fourQueues = """
+package let fourQueues = """
     queues:
       inference: {routes: ["ai.inference.*"], routing_key: ai.inference, priority: 10}
       health: {routes: ["system.health.*"], routing_key: system.health, priority: 8}

@@ -4,18 +4,17 @@ import ChardRedis
 import Foundation
 import Testing
 
-@testable import CeleryWorker
-@testable import ChardConfig
+import ChardClient
 
 /// The servers that the test run was given.
-enum ServersUnderTest {
-    static let redis = ProcessInfo.processInfo.environment["CHARD_TEST_REDIS_URL"]
-    static let broker = ProcessInfo.processInfo.environment["CHARD_TEST_BROKER_URL"]
-    static let noRedis: Comment = "CHARD_TEST_REDIS_URL is not set; `make test` starts a Redis and sets it"
-    static let reason: Comment = "CHARD_TEST_BROKER_URL or CHARD_TEST_REDIS_URL is not set; `make test` sets both"
+package enum ServersUnderTest {
+    package static let redis = ProcessInfo.processInfo.environment["CHARD_TEST_REDIS_URL"]
+    package static let broker = ProcessInfo.processInfo.environment["CHARD_TEST_BROKER_URL"]
+    package static let noRedis: Comment = "CHARD_TEST_REDIS_URL is not set; `make test` starts a Redis and sets it"
+    package static let reason: Comment = "CHARD_TEST_BROKER_URL or CHARD_TEST_REDIS_URL is not set; `make test` sets both"
 
     /// A configuration with one queue of its own, named as `queue`.
-    static func configuration(queue: QueueSettings) throws -> WorkerConfiguration {
+    package static func configuration(queue: QueueSettings) throws -> WorkerConfiguration {
         var configuration = WorkerConfiguration()
         configuration.broker.urls = [try BrokerURL(try #require(broker))]
         configuration.resultBackend.url = try RedisURL(try #require(redis))
@@ -27,5 +26,5 @@ enum ServersUnderTest {
     }
 
     /// A name that no other test uses.
-    static func name() -> String { "chard-test-\(UUID().uuidString)" }
+    package static func name() -> String { "chard-test-\(UUID().uuidString)" }
 }

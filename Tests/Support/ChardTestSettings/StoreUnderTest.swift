@@ -2,21 +2,19 @@ import ChardMemory
 import ChardStores
 import Testing
 
-@testable import CeleryWorker
-@testable import ChardClient
-@testable import ChardConfig
+import ChardClient
 @testable import ChardSettings
 
 /// The conformance suites run against both, so that the memory stores cannot drift from Redis.
-enum StoreUnderTest: Sendable, CaseIterable {
+package enum StoreUnderTest: Sendable, CaseIterable {
     case memory, redis
 
-    static let available = allCases.filter {
+    package static let available = allCases.filter {
         $0 == .memory || ServersUnderTest.redis != nil && ServersUnderTest.broker != nil
     }
 
     /// - Parameter body: Gets a name that no other test uses.
-    func use<Value>(
+    package func use<Value>(
         _ body: (any HoldStore, any WorkerStore, _ name: String) async throws -> Value
     ) async throws -> Value {
         let name = TaskID.make()

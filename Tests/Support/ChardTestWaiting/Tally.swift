@@ -1,9 +1,9 @@
 import Synchronization
 
 /// Collects values from any thread, and lets a test wait until there are enough.
-final class Tally<Value: Sendable>: Sendable {
-    struct TooLate: Error, CustomStringConvertible {
-        var description: String
+package final class Tally<Value: Sendable>: Sendable {
+    package struct TooLate: Error, CustomStringConvertible {
+        package var description: String
     }
 
     private struct State {
@@ -13,9 +13,11 @@ final class Tally<Value: Sendable>: Sendable {
 
     private let state = Mutex(State())
 
-    var values: [Value] { state.withLock { $0.values } }
+    package init() {}
 
-    func add(_ value: Value) {
+    package var values: [Value] { state.withLock { $0.values } }
+
+    package func add(_ value: Value) {
         let (values, waiters) = state.withLock { state in
             state.values.append(value)
             return (state.values, state.waiters)
@@ -25,13 +27,13 @@ final class Tally<Value: Sendable>: Sendable {
 
     /// Returns the values as soon as there are `count` of them.
     @discardableResult
-    func wait(for count: Int, within limit: Duration = .seconds(15)) async throws -> [Value] {
+    package func wait(for count: Int, within limit: Duration = .seconds(15)) async throws -> [Value] {
         try await wait(within: limit) { $0.count >= count }
     }
 
     /// Returns the values as soon as they satisfy the condition.
     @discardableResult
-    func wait(
+    package func wait(
         within limit: Duration = .seconds(15),
         until condition: @escaping @Sendable ([Value]) -> Bool
     ) async throws -> [Value] {

@@ -1,7 +1,7 @@
 import CeleryProtocol
 import Foundation
 
-@testable import CeleryWorker
+@testable import ChardBeat
 @testable import ChardClient
 
 /// What real Celery says about random schedules; `Fixtures/beat/generate.py` writes it.

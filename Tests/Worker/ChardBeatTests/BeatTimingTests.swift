@@ -5,7 +5,6 @@ import Logging
 import Synchronization
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardBeat
 @testable import ChardClient
 

@@ -3,7 +3,6 @@ import CeleryProtocol
 import Foundation
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardBeat
 @testable import ChardClient
 @testable import ChardConfig

@@ -2,7 +2,6 @@ import CeleryProtocol
 import Foundation
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardBeat
 @testable import ChardConfig
 @testable import ChardSettings

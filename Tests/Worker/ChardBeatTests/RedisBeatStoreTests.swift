@@ -1,10 +1,9 @@
 import CeleryProtocol
 import ChardRedis
-@testable import ChardSettings
 import ChardTestSettings
+@testable import ChardSettings
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardBeat
 @testable import ChardClient
 @testable import ChardConfig

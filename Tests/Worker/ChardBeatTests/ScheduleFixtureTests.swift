@@ -3,7 +3,7 @@ import CeleryProtocol
 import Foundation
 import Testing
 
-@testable import CeleryWorker
+@testable import ChardBeat
 @testable import ChardClient
 @testable import ChardConfig
 

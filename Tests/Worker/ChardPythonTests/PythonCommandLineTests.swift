@@ -1,6 +1,6 @@
 import Testing
 
-@testable import CeleryWorker
+@testable import ChardPython
 @testable import ChardConfig
 @testable import ChardPython
 @testable import ChardSettings

@@ -1,9 +1,10 @@
 import ChardRedis
 import ChardServices
+import ChardTestSettings
 import ChardTestWaiting
 import Testing
 
-@testable import CeleryWorker
+@testable import ChardServices
 @testable import ChardClient
 @testable import ChardConfig
 @testable import ChardSettings

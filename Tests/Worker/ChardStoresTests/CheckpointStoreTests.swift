@@ -1,11 +1,11 @@
 import CeleryProtocol
 import ChardRedis
+import ChardTestSettings
 @testable import ChardSettings
 @testable import ChardStores
-import ChardTestSettings
 import Testing
 
-@testable import CeleryWorker
+@testable import ChardStores
 @testable import ChardClient
 @testable import ChardConfig
 @testable import ChardEngine

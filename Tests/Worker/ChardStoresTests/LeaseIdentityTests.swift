@@ -3,7 +3,7 @@ import ChardStores
 import ChardTestSettings
 import Testing
 
-@testable import CeleryWorker
+@testable import ChardStores
 @testable import ChardClient
 @testable import ChardConfig
 @testable import ChardMemory

@@ -4,7 +4,7 @@ import ChardStores
 import ChardTestSettings
 import Testing
 
-@testable import CeleryWorker
+@testable import ChardStores
 @testable import ChardClient
 @testable import ChardConfig
 @testable import ChardSettings

@@ -1,7 +1,7 @@
 import ChardStores
 import Testing
 
-@testable import CeleryWorker
+@testable import ChardStores
 @testable import ChardClient
 
 @Suite("Partitions: who gets which")

@@ -1,7 +1,7 @@
 import ChardStores
 import Testing
 
-@testable import CeleryWorker
+@testable import ChardStores
 @testable import ChardClient
 
 /// Celery's LimitedSet: bounded in number and in age, the oldest go first.

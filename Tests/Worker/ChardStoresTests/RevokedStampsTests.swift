@@ -2,7 +2,7 @@ import CeleryProtocol
 import ChardStores
 import Testing
 
-@testable import CeleryWorker
+@testable import ChardStores
 @testable import ChardClient
 
 /// Which stamps are revoked (`celery/worker/request.py`, revoked).

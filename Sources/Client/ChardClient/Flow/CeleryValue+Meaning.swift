@@ -1,7 +1,7 @@
 import CeleryProtocol
 import OrderedCollections
 
-/// Typed values in keys. `Tests/CeleryWorkerTests/Fixtures/flow/keys.json` has examples, which Python's tests share.
+/// Typed values in keys. `Tests/Client/ChardClientTests/Fixtures/flow/keys.json` has examples, which Python's tests share.
 extension CeleryValue {
     /// One spelling for all equal values. A UUID, a date or a time becomes the string that a sender without such types uses.
     var meaning: CeleryValue {

@@ -1,9 +1,9 @@
 import CeleryProtocol
+import ChardTestSettings
 @testable import ChardSettings
 import Logging
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardClient
 @testable import ChardConfig
 @testable import ChardEngine

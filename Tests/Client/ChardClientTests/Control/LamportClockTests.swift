@@ -1,6 +1,5 @@
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardClient
 
 @Suite struct LamportClockTests {

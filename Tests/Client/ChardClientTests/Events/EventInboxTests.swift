@@ -3,7 +3,6 @@ import ChardIO
 import OrderedCollections
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardClient
 
 @Suite struct EventInboxTests {

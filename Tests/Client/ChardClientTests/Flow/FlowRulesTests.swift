@@ -1,7 +1,7 @@
 import CeleryProtocol
+import ChardTestSettings
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardClient
 @testable import ChardConfig
 @testable import ChardSettings

@@ -2,7 +2,7 @@ import CeleryProtocol
 import Logging
 import Testing
 
-@testable import CeleryWorker
+@testable import ChardClient
 @testable import ChardConfig
 @testable import ChardSettings
 

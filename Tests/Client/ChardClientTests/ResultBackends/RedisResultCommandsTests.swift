@@ -2,7 +2,6 @@ import CeleryProtocol
 import ChardRedis
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardClient
 
 /// The commands that store a state.

@@ -5,7 +5,6 @@ import ChardStores
 import ChardTestSettings
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardClient
 @testable import ChardConfig
 @testable import ChardSettings

@@ -2,7 +2,6 @@ import ChardStores
 import ChardTestSettings
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardClient
 @testable import ChardConfig
 @testable import ChardSettings

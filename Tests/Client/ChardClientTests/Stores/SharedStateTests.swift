@@ -4,7 +4,6 @@ import ChardState
 import ChardTestSettings
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardClient
 @testable import ChardConfig
 @testable import ChardSettings

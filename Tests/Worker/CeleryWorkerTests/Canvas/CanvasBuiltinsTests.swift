@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardTestSettings
 import Testing
 
 @testable import CeleryWorker

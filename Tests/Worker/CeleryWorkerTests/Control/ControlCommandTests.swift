@@ -1,7 +1,8 @@
 import CeleryProtocol
-@testable import ChardSettings
 import ChardServices
+import ChardTestSettings
 import ChardTestWaiting
+@testable import ChardSettings
 import Testing
 
 @testable import CeleryWorker

@@ -4,6 +4,7 @@ import ChardChildProcesses
 import ChardIO
 import ChardRedis
 @testable import ChardSettings
+import ChardTestSettings
 import Testing
 
 @testable import CeleryWorker

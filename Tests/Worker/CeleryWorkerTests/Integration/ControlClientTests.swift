@@ -1,7 +1,7 @@
 import CeleryProtocol
 import ChardAMQP
-@testable import ChardSettings
 import ChardTestSettings
+@testable import ChardSettings
 import Testing
 
 @testable import CeleryWorker

@@ -1,8 +1,8 @@
 import CeleryProtocol
 import ChardAMQP
-@testable import ChardSettings
 import ChardTestSettings
 import ChardTestWaiting
+@testable import ChardSettings
 import Logging
 
 @testable import CeleryWorker

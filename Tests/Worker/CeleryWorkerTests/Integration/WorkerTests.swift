@@ -1,8 +1,8 @@
 import CeleryProtocol
 import ChardAMQP
-@testable import ChardSettings
 import ChardTestSettings
 import ChardTestWaiting
+@testable import ChardSettings
 import Dispatch
 import OrderedCollections
 import Testing
@@ -106,7 +106,7 @@ struct WorkerTests {
     }
 
     @Test func statesComeInOrder() async throws {
-        let gate = Gate()
+        let gate = Latch()
         try await WorkerBench.run {
             $0.worker.trackStarted = true
         } register: { celery in
@@ -175,7 +175,7 @@ struct WorkerTests {
     }
 
     @Test func aStoppedWorkerEndsWhatRunsAndReturnsTheRest() async throws {
-        let gate = Gate()
+        let gate = Latch()
         let started = Tally<Int>()
         let report = try await WorkerBench.run(concurrency: 1) { celery in
             celery.register(Step.self) { task, _ in

@@ -1,5 +1,6 @@
 import CeleryProtocol
 @testable import ChardSettings
+import ChardTestSettings
 import OrderedCollections
 import Testing
 

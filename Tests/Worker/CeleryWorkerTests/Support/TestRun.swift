@@ -1,7 +1,8 @@
 import CeleryProtocol
 import ChardAMQP
-@testable import ChardSettings
+import ChardTestSettings
 import ChardTestWaiting
+@testable import ChardSettings
 import Logging
 
 @testable import CeleryWorker
@@ -39,25 +40,5 @@ enum TestRun {
             message: message,
             known: KnownTask(task: task, rules: rules)
         )
-    }
-}
-
-extension Logger {
-    static let silent = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
-
-    /// Passes its lines on.
-    static func telling(_ lines: Tally<String>) -> Logger { Logger(label: "test") { _ in Teller(lines: lines) } }
-
-    private struct Teller: LogHandler {
-        let lines: Tally<String>
-        var metadata: Logger.Metadata = [:]
-        var logLevel = Logger.Level.debug
-
-        subscript(metadataKey key: String) -> Logger.Metadata.Value? {
-            get { metadata[key] }
-            set { metadata[key] = newValue }
-        }
-
-        func log(event: LogEvent) { lines.add("\(event.message)") }
     }
 }

@@ -3,7 +3,6 @@ import Logging
 import Synchronization
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardBeat
 
 /// A lock that can always be had, for a process that gives it up at once.

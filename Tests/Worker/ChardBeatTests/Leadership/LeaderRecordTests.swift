@@ -3,7 +3,6 @@ import ChardHTTP
 import Foundation
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardBeat
 
 @Suite struct LeaderRecordTests {

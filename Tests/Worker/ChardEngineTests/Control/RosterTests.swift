@@ -1,7 +1,6 @@
 import ChardIO
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardEngine
 
 struct RosterTests {

@@ -4,7 +4,6 @@ import OrderedCollections
 import Synchronization
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardClient
 @testable import ChardEngine
 

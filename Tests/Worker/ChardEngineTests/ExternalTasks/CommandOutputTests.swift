@@ -3,7 +3,6 @@ import ChardChildProcesses
 import Foundation
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardEngine
 
 /// What the output of a command means.

@@ -1,6 +1,5 @@
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardEngine
 
 @Suite struct ParkingOrderTests {

@@ -2,7 +2,6 @@ import CeleryProtocol
 import ChardIO
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardEngine
 
 /// Slots and starts of a rate-limited task, times in milliseconds.

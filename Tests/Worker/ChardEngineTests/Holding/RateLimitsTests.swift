@@ -1,11 +1,10 @@
 import CeleryProtocol
 import ChardRabbitMQ
 import ChardRedis
-@testable import ChardSettings
 import ChardTestSettings
+@testable import ChardSettings
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardClient
 @testable import ChardConfig
 @testable import ChardEngine

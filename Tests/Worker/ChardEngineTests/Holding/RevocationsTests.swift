@@ -1,11 +1,11 @@
 import CeleryProtocol
 import ChardRedis
-@testable import ChardSettings
 import ChardStores
 import ChardTestSettings
+@testable import ChardSettings
+import ChardTestWaiting
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardClient
 @testable import ChardConfig
 @testable import ChardEngine
@@ -90,20 +90,12 @@ struct RevocationStoreTests {
         return Revocations(settings, results: results, running: RunningTasks(), logger: .silent)
     }
 
-    private func eventually(_ condition: () async throws -> Bool) async throws {
-        for _ in 0..<1000 {
-            if try await condition() { return }
-            try await Task.sleep(for: .milliseconds(10))
-        }
-        Issue.record("waited ten seconds in vain")
-    }
-
     @Test func whoWasAwayLearnsOfItAtItsStart() async throws {
         try await withResults { results in
             let first = revocations(results)
             first.revoke(["a", "b"])
             first.revoke(stamps: ["h": [1234]])
-            try await eventually {
+            try await eventually(within: .seconds(10)) {
                 let late = revocations(results)
                 await late.start()
                 defer { late.stop() }
@@ -125,7 +117,7 @@ struct RevocationStoreTests {
             defer { second.stop() }
             first.revoke(["a"])
             first.revoke(stamps: ["h": ["v"]])
-            try await eventually { second.contains("a") && second.match(names: ["h"], stamps: ["h": "v"]) != nil }
+            try await eventually(within: .seconds(10)) { second.contains("a") && second.match(names: ["h"], stamps: ["h": "v"]) != nil }
         }
     }
 

@@ -3,7 +3,6 @@ import CeleryProtocol
 @testable import ChardStores
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardClient
 @testable import ChardConfig
 @testable import ChardEngine

@@ -3,7 +3,6 @@ import ChardIO
 import ChardRedis
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardClient
 @testable import ChardEngine
 

@@ -1,8 +1,8 @@
 import CeleryProtocol
 @testable import ChardDurableProcesses
+import ChardTestSettings
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardEngine
 
 /// Copies of a message that are here at the same time.

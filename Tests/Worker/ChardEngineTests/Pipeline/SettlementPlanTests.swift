@@ -1,8 +1,8 @@
 import CeleryProtocol
 @testable import ChardSettings
+import ChardTestSettings
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardClient
 @testable import ChardConfig
 @testable import ChardEngine
@@ -103,21 +103,5 @@ struct SettlementPlanTests {
         #expect(Self.text(expired) == "- | REVOKED | acknowledge")
         let killer = SettlementPlan(.tooManyDeliveries(message, starts: 6), keepsRejected: true)
         #expect(Self.text(killer) == "dead max-deliveries | FAILURE | acknowledge")
-    }
-}
-
-extension TaskMessage {
-    /// A message as Celery would send it, through the wire and back.
-    static func sample(_ change: (inout Draft) -> Void = { _ in }) throws -> TaskMessage {
-        var draft = Draft(id: "id-1", task: "examples.add", args: [1, 2], origin: "test")
-        change(&draft)
-        let publication = try draft.publication(routingKey: "q", now: Timestamp(microsecondsSince1970: 0))
-        let bytes = publication.properties + publication.body
-        return try decode(
-            properties: 0..<publication.properties.count,
-            body: publication.properties.count..<bytes.count,
-            in: bytes,
-            deliveryInfo: DeliveryInfo(exchange: "", routingKey: "q")
-        )
     }
 }

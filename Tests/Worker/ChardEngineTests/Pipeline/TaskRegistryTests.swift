@@ -1,7 +1,6 @@
 import CeleryProtocol
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardClient
 @testable import ChardConfig
 @testable import ChardEngine

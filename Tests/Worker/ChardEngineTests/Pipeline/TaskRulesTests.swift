@@ -1,7 +1,6 @@
 @testable import ChardSettings
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardConfig
 @testable import ChardEngine
 

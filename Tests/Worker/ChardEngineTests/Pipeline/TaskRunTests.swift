@@ -1,9 +1,9 @@
 import CeleryProtocol
 @testable import ChardDurableProcesses
 @testable import ChardSettings
+import ChardTestSettings
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardEngine
 @testable import ChardConfig
 

@@ -1,12 +1,11 @@
 import CeleryProtocol
 import ChardAMQP
 import ChardChildProcesses
-@testable import ChardSettings
 import ChardTestWaiting
+@testable import ChardSettings
 import Foundation
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardConfig
 @testable import ChardEngine
 

@@ -1,9 +1,9 @@
 import CeleryProtocol
+import ChardTestSettings
 @testable import ChardDurableProcesses
 @testable import ChardSettings
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardClient
 @testable import ChardConfig
 @testable import ChardEngine

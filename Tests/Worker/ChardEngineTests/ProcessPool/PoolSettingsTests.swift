@@ -1,8 +1,7 @@
-@testable import ChardSettings
 import ChardTestSettings
+@testable import ChardSettings
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardConfig
 @testable import ChardEngine
 

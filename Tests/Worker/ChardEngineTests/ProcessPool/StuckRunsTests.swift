@@ -1,9 +1,9 @@
 import CeleryProtocol
 @testable import ChardDurableProcesses
 import ChardIO
+import ChardTestSettings
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardEngine
 
 /// Bodies that outlive their hard time limit.

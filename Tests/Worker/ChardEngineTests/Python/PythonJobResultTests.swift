@@ -1,7 +1,6 @@
 import CeleryProtocol
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardConfig
 @testable import ChardEngine
 @testable import ChardSettings

@@ -3,7 +3,6 @@ import ChardTestWaiting
 import Foundation
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardEngine
 
 /// Code that runs under the runner pool's lock, or when the pool lets go of it.

@@ -1,7 +1,6 @@
 import ChardAMQP
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardEngine
 
 /// Which queue's delivery starts next.

@@ -5,7 +5,6 @@ import Glibc
 import Synchronization
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardEngine
 
 /// Who runs what, and on which thread.
@@ -87,7 +86,7 @@ struct RunnerPoolTests {
     /// No delivery waits, but what has suspended wants to go on, e.g. to settle a task whose time is up.
     @Test func behindABlockedThreadWhatHasSuspendedGoesOnAfterRelief() async throws {
         let release = DispatchSemaphore(value: 0)
-        let gate = Gate()
+        let gate = Latch()
         let bench = Bench { index, _ in if index == 0 { await gate.pass() } else { Self.block(release) } }
         defer { bench.pool.stop() }
         bench.push(0..<2)
@@ -120,7 +119,7 @@ struct RunnerPoolTests {
     }
 
     @Test func aBodyThatSuspendsHoldsUpNobodyAndGoesOnHere() async throws {
-        let gate = Gate()
+        let gate = Latch()
         let threads = Tally<UInt>()
         let bench = Bench { index, _ in
             guard index == 0 else { return }
@@ -141,7 +140,7 @@ struct RunnerPoolTests {
     }
 
     @Test func manySuspendedBodiesNeedFewThreads() async throws {
-        let gate = Gate()
+        let gate = Latch()
         let bench = Bench { _, _ in await gate.pass() }
         defer { bench.pool.stop() }
         bench.push(0..<100)
@@ -153,7 +152,7 @@ struct RunnerPoolTests {
     }
 
     @Test func eachQueueHasItsSlots() async throws {
-        let gate = Gate()
+        let gate = Latch()
         let bench = Bench([(10, 2), (3, 1)]) { _, _ in await gate.pass() }
         defer { bench.pool.stop() }
         bench.push(0..<5, lane: 0)
@@ -168,7 +167,7 @@ struct RunnerPoolTests {
     }
 
     @Test func aTotalHoldsForAllQueues() async throws {
-        let gate = Gate()
+        let gate = Latch()
         let bench = Bench([(10, 5), (3, 5)], totalSlots: 2) { _, _ in await gate.pass() }
         defer { bench.pool.stop() }
         bench.push(0..<1, lane: 1)
@@ -180,7 +179,7 @@ struct RunnerPoolTests {
     }
 
     @Test func whatHasNotStartedCanBeTakenBack() async throws {
-        let gate = Gate()
+        let gate = Latch()
         let bench = Bench([(10, 1)]) { _, _ in await gate.pass() }
         defer { bench.pool.stop() }
         bench.push(0..<5)

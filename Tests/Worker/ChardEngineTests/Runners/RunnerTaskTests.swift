@@ -1,11 +1,11 @@
 import CeleryProtocol
 @testable import ChardDurableProcesses
+import ChardTestSettings
 import Dispatch
 import Foundation
 import Synchronization
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardEngine
 
 /// To whom a shared Swift task belongs.

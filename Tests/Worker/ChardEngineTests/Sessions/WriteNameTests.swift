@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardState
+import ChardTestSettings
 import Foundation
 import Testing
 

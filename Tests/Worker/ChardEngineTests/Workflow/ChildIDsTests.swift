@@ -1,8 +1,8 @@
 import CeleryProtocol
 @testable import ChardSettings
+import ChardTestSettings
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardConfig
 @testable import ChardEngine
 

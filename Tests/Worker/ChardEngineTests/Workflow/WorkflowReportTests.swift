@@ -2,7 +2,6 @@ import CeleryProtocol
 import OrderedCollections
 import Testing
 
-@testable import CeleryWorker
 @testable import ChardEngine
 
 @Suite struct FailedChainTests {
