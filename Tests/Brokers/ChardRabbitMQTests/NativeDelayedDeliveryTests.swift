@@ -1,3 +1,4 @@
+import ChardConfig
 import ChardSettings
 import Testing
 

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import CeleryWorker
 import Testing
 
 @testable import ChardClient
