@@ -26,88 +26,138 @@ typealias Layers = KeyValuePairs<String, KeyValuePairs<String, String>>
 let sources: Layers = [
     "Apps": [
         "CeleryMonitor": """
-        CeleryProtocol CeleryWorker ChardAMQP ChardClient ChardCompression ChardCrypto ChardDurableProcesses ChardHTTP
-        ChardIO ChardMail ChardPostgres ChardRedis ChardWeb ProcessEngine GRDB HTTPTypes Hummingbird HummingbirdCore
-        Logging Mustache NIOCore NIOHTTP1 OrderedCollections ServiceLifecycle
+        CeleryProtocol CeleryWorker ChardAdmin ChardAlerts ChardBroker ChardCompression ChardConsul ChardCrypto
+        ChardDeadLetters ChardDurableProcesses ChardHistory ChardHTTP ChardIO ChardMonitorModel ChardNIOTLS
+        ChardPostgres ChardRabbitMQ ChardRabbitMQManagement ChardRedis ChardServices ChardStores ChardWeb ProcessEngine
+        HTTPTypes Hummingbird Logging Mustache NIOCore NIOHTTP1 OrderedCollections ServiceLifecycle
         """,
         "ChardCLI": """
-        CeleryMonitor CeleryProtocol CeleryWorker ChardAIClients ChardAMQP ChardChildProcesses ChardCommit ChardCrypto
-        ChardDurableProcesses ChardGateway ChardHTTP ChardInference ChardIO ChardKubernetes ChardNIOTLS ChardPostgres
-        ChardRedis ChardSharding ChardState ChardTenantStore ChardWeb Cluster ProcessEngine ArgumentParser Logging
-        OrderedCollections ServiceLifecycle UnixSignals
+        CeleryMonitor CeleryProtocol CeleryWorker ChardAdmin ChardBuiltinTasks ChardChildProcesses ChardCommit
+        ChardConsul ChardCrypto ChardDeadLetters ChardDependencyChecks ChardDurableProcesses ChardGateway ChardHistory
+        ChardHTTP ChardIO ChardKubernetes ChardMonitorModel ChardNIOTLS ChardOutbox ChardPostgres ChardPython
+        ChardRabbitMQ ChardRabbitMQManagement ChardRedis ChardReencryption ChardSecurityAudit ChardServices
+        ChardSettingsSchema ChardSharding ChardState ChardStores ChardTenantStore Cluster ProcessEngine ArgumentParser
+        Logging OrderedCollections ServiceLifecycle UnixSignals
         """,
         "ChardCommit": "",
+        "ChardDependencyChecks": """
+        CeleryMonitor CeleryWorker ChardAIClients ChardAlerts ChardBuiltinTasks ChardGateway ChardInference
+        ChardMonitorModel ChardOutbox ChardPostgres ChardRedis ChardSharding ChardTenantStore
+        """,
         "ChardGateway": """
-        CeleryWorker ChardAMQP ChardChildProcesses ChardCrypto ChardHTTP ChardIO ChardNIOTLS ChardPostgres ChardRedis
-        ChardWeb ProcessEngine NIOCore NIOHTTP1 NIOPosix
+        CeleryWorker ChardAdmin ChardChildProcesses ChardCrypto ChardHTTP ChardIO ChardNIOTLS ChardPostgres ChardPython
+        ChardRedis ChardServices ChardStores ChardWeb ProcessEngine NIOCore NIOHTTP1 NIOPosix
         """,
     ],
     "AI": [
-        "ChardAIClients": "ChardHTTP ChardIO",
-        "ChardInference": "ChardAIClients ChardHTTP ChardIO ChardRedis Logging",
+        "ChardAIClients": "CeleryProtocol ChardHTTP ChardIO OrderedCollections",
+        "ChardBuiltinTasks": """
+        CeleryWorker ChardAIClients ChardChildProcesses ChardCrypto ChardHTTP ChardInference ChardIO ChardPostgres
+        ChardRedis ChardServices ChardSharding ChardState ChardTenantStore Cluster ProcessEngine Logging
+        OrderedCollections
+        """,
+        "ChardInference": "CeleryProtocol ChardAIClients ChardHTTP ChardIO ChardRedis Logging OrderedCollections",
         "ChardSharding": "CChardOpenSSL",
         "ChardTenantStore": "ChardAIClients ChardHTTP ChardIO ChardPostgres ChardRedis ChardSharding Logging",
     ],
     "Features": [
+        "ChardAdmin": """
+        CeleryProtocol ChardAMQP ChardClient ChardHTTP ChardIO ChardRabbitMQ ChardRabbitMQManagement ChardRedis Logging
+        """,
+        "ChardAlerts": """
+        CeleryProtocol CeleryWorker ChardAdmin ChardConsul ChardDurableProcesses ChardHTTP ChardIO ChardMail
+        ChardMonitorModel ChardRabbitMQManagement ChardRedis ChardServices ChardWeb Logging OrderedCollections
+        """,
+        "ChardDeadLetters": """
+        CeleryProtocol CeleryWorker ChardClient ChardCompression ChardCrypto ChardDurableProcesses ChardIO
+        ChardMonitorModel ProcessEngine OrderedCollections
+        """,
         "ChardDurableProcesses": "CeleryProtocol OrderedCollections Yams",
+        "ChardHistory": """
+        CeleryProtocol CeleryWorker ChardAdmin ChardAlerts ChardConfig ChardCrypto ChardIO ChardMonitorModel
+        ChardServices ChardSettings ChardWeb GRDB Logging OrderedCollections
+        """,
+        "ChardMonitorModel": """
+        CeleryProtocol CeleryWorker ChardAdmin ChardConsul ChardDurableProcesses ChardHTTP ChardIO ChardRabbitMQ
+        ChardRabbitMQManagement ChardWeb ProcessEngine OrderedCollections
+        """,
+        "ChardOutbox": "CeleryWorker ChardAdmin ChardCrypto ChardIO ChardPostgres ChardStores ProcessEngine Logging",
+        "ChardReencryption": "CeleryWorker ChardCrypto ChardPostgres ChardRedis ProcessEngine",
+        "ChardSecurityAudit": """
+        CeleryWorker ChardAdmin ChardConsul ChardHTTP ChardIO ChardOutbox ChardPostgres ChardRabbitMQManagement
+        ChardRedis ChardServices ChardWeb ProcessEngine
+        """,
         "ChardWeb": """
-        CChardJose CeleryProtocol ChardConfig ChardCrypto ChardHTTP ChardIO ChardNIOTLS Hummingbird HummingbirdCore
-        Logging NIOCore NIOHTTPTypes OrderedCollections
+        CChardJose CeleryProtocol ChardConfig ChardCrypto ChardHTTP ChardIO ChardSettings Logging NIOCore
+        OrderedCollections
         """,
         "Cluster": """
-        CeleryProtocol CeleryWorker ChardAMQP ChardDocker ChardHTTP ChardIO ChardKubernetes ChardNIOTLS ChardRedis
-        HTTPTypes Hummingbird HummingbirdCore Logging NIOCore NIOPosix OrderedCollections
+        CeleryProtocol CeleryWorker ChardAdmin ChardBroker ChardConsul ChardDocker ChardHTTP ChardIO ChardKubernetes
+        ChardNIOTLS ChardRedis ChardServices HTTPTypes Hummingbird Logging NIOCore NIOPosix OrderedCollections
         """,
         "ProcessEngine": """
-        CeleryProtocol CeleryWorker ChardCompression ChardCrypto ChardDurableProcesses ChardIO ChardPostgres Logging
-        OrderedCollections
+        CeleryProtocol CeleryWorker ChardCompression ChardCrypto ChardDurableProcesses ChardIO ChardPostgres
+        ChardServices ChardStores Logging OrderedCollections
         """,
     ],
     "Worker": [
         "CeleryWorker": """
-        CeleryProtocol ChardAdmin ChardAMQP ChardBeat ChardChildProcesses ChardClient ChardConfig ChardEngine ChardIO
-        ChardRedis ChardState ChardTelemetry ArgumentParser DequeModule Logging OrderedCollections ServiceLifecycle
-        Tracing UnixSignals
+        CeleryProtocol ChardBeat ChardChildProcesses ChardConfig ChardEngine ChardIO ChardPython ChardRedis
+        ChardServices ChardState ChardStores ChardTelemetry ArgumentParser DequeModule Instrumentation Logging
+        OrderedCollections ServiceLifecycle Tracing UnixSignals
         """,
-        "ChardAdmin": "CeleryProtocol ChardAMQP ChardClient ChardHTTP ChardIO ChardRedis Logging",
         "ChardBeat": """
-        CeleryProtocol ChardClient ChardCrypto ChardHTTP ChardIO ChardKubernetes ChardRedis Logging ServiceLifecycle
-        Yams
+        CeleryProtocol ChardClient ChardConsul ChardCrypto ChardHTTP ChardIO ChardKubernetes ChardRedis ChardServices
+        ChardStores Logging ServiceLifecycle Yams
         """,
         "ChardEngine": """
-        CeleryProtocol ChardAMQP ChardChildProcesses ChardClient ChardCompression ChardCrypto ChardHTTP ChardIO
-        ChardRedis ChardState DequeModule Logging OrderedCollections Tracing
+        CeleryProtocol ChardChildProcesses ChardClient ChardCompression ChardCrypto ChardHTTP ChardIO ChardPython
+        ChardRedis ChardServices ChardState ChardStores DequeModule Logging OrderedCollections Tracing
         """,
-        "ChardMemory": "ChardAMQP ChardClient ChardIO ChardState OrderedCollections",
-        "ChardTesting": "CeleryWorker ChardAMQP ChardCompression ChardIO ChardMemory",
+        "ChardMemory": "ChardClient ChardIO ChardState ChardStores OrderedCollections",
+        "ChardPython": "CeleryProtocol ChardChildProcesses ChardIO ChardServices ChardSettings",
+        "ChardServices": """
+        CeleryProtocol ChardClient ChardConsul ChardCrypto ChardHTTP ChardIO ChardRedis ChardSettings Logging
+        OrderedCollections
+        """,
+        "ChardStores": """
+        CeleryProtocol ChardClient ChardCompression ChardCrypto ChardIO ChardRedis DequeModule OrderedCollections
+        """,
+        "ChardTesting": "CeleryWorker ChardCompression ChardIO ChardMemory",
     ],
     "Client": [
         "ChardClient": """
-        CeleryProtocol ChardAMQP ChardCompression ChardConfig ChardCrypto ChardHTTP ChardIO ChardRedis ChardState
-        DequeModule Logging OrderedCollections Tracing
+        CeleryProtocol ChardBroker ChardCompression ChardCrypto ChardIO ChardRabbitMQ ChardRedis ChardState Logging
+        OrderedCollections Tracing
         """,
         "ChardState": "ChardCompression ChardCrypto ChardIO ChardRedis Logging",
     ],
     "Brokers": [
-        "ChardAMQP": "CChardOpenSSL CChardRabbitMQ CChardReactor ChardIO DequeModule Logging",
+        "ChardAMQP": "CChardOpenSSL CChardRabbitMQ CChardReactor ChardBroker ChardIO DequeModule Logging",
+        "ChardBroker": "CeleryProtocol ChardIO ChardSettings Logging OrderedCollections",
+        "ChardRabbitMQ": "CeleryProtocol ChardAMQP ChardIO Logging",
+        "ChardRabbitMQManagement": "ChardBroker ChardHTTP ChardIO ChardSettings",
     ],
     "Core": [
         "CeleryProtocol": "OrderedCollections Yams",
-        "ChardConfig": """
-        CeleryProtocol ChardAMQP ChardChildProcesses ChardCrypto ChardHTTP ChardIO ChardRedis Logging OrderedCollections
-        Yams
+        "ChardConfig": "ChardIO Logging Yams",
+        "ChardSchedules": "CeleryProtocol ChardConfig ChardIO",
+        "ChardSettings": """
+        CeleryProtocol ChardConfig ChardCrypto ChardIO ChardRedis ChardSchedules Logging OrderedCollections Yams
         """,
+        "ChardSettingsSchema": "ChardSettings",
     ],
     "IO": [
         "ChardChildProcesses": "CChardProcess CChardReactor ChardIO ChardSystemCalls",
         "ChardCompression": "CChardCompression",
+        "ChardConsul": "ChardHTTP ChardIO",
         "ChardCrypto": "CChardOpenSSL ChardIO",
         "ChardDocker": "ChardHTTP ChardIO",
         "ChardHTTP": "CChardCurl CChardOpenSSL CChardProcess ChardIO Tracing",
         "ChardIO": "CChardOpenSSL CChardReactor",
         "ChardKubernetes": "ChardHTTP ChardIO",
         "ChardMail": "CChardCurl ChardHTTP ChardIO",
-        "ChardNIOTLS": "ChardIO HummingbirdCore Logging NIOCore",
+        "ChardNIOTLS": "ChardIO Hummingbird HummingbirdCore Logging NIOCore NIOHTTPTypes",
         "ChardPostgres": "CChardLibpq ChardIO DequeModule Logging",
         "ChardRedis": "CChardHiredis CChardReactor ChardIO DequeModule",
         "ChardSystemCalls": "",
@@ -116,57 +166,148 @@ let sources: Layers = [
 ]
 
 let tests: Layers = [
-    "Support": [
-        "ChardTestClock": "ChardClient ChardIO",
-        "ChardTestPorts": "",
-        "ChardTestPrograms": "ChardChildProcesses",
-    ],
-    ".": [
+    "Apps": [
         "CeleryMonitorTests": """
-        CeleryMonitor CeleryProtocol CeleryWorker ChardAMQP ChardClient ChardCompression ChardCrypto ChardHTTP ChardIO
-        ChardMemory ChardRedis ChardTestClock ChardWeb GRDB HTTPTypes Hummingbird Logging Mustache OrderedCollections
+        CeleryMonitor CeleryProtocol CeleryWorker ChardAdmin ChardAlerts ChardAMQP ChardClient ChardCompression
+        ChardConsul ChardDeadLetters ChardHistory ChardHTTP ChardIO ChardMemory ChardMonitorModel
+        ChardRabbitMQManagement ChardTestClock ChardTestHistory ChardWeb GRDB HTTPTypes Hummingbird Logging Mustache
+        OrderedCollections
         """,
-        "CeleryProtocolTests": "CeleryProtocol OrderedCollections",
+        "ChardGatewayTests": """
+        CeleryWorker ChardClient ChardConfig ChardGateway ChardIO ChardRedis ChardSettings ChardStores ChardTestClock
+        ChardWeb NIOCore NIOEmbedded NIOHTTP1
+        """,
+    ],
+    "AI": [
+        "ChardAIClientsTests": "CeleryProtocol ChardAIClients ChardHTTP ChardIO ChardTestServers",
+        "ChardBuiltinTasksTests": """
+        CeleryProtocol ChardAIClients ChardBuiltinTasks ChardInference ChardIO ChardTenantStore OrderedCollections
+        """,
+        "ChardInferenceIntegrationTests": "ChardAIClients ChardHTTP ChardInference ChardRedis ChardTestWaiting Logging",
+        "ChardInferenceTests": """
+        CeleryProtocol ChardAIClients ChardHTTP ChardInference ChardIO ChardTestWaiting Logging
+        """,
+        "ChardShardingTests": "ChardSharding",
+        "ChardTenantStoreIntegrationTests": """
+        ChardAIClients ChardPostgres ChardRedis ChardSharding ChardTenantStore ChardTestPorts ChardTestPrograms
+        ChardTestWaiting Logging
+        """,
+        "ChardTenantStoreTests": "ChardAIClients ChardPostgres ChardSharding ChardTenantStore Logging",
+    ],
+    "Features": [
+        "ChardAdminTests": """
+        CeleryProtocol ChardAdmin ChardAMQP ChardClient ChardConfig ChardEngine ChardHTTP ChardIO ChardRabbitMQ
+        ChardRabbitMQManagement ChardSettings ChardTestSettings
+        """,
+        "ChardAlertsTests": """
+        CeleryProtocol ChardAlerts ChardMonitorModel ChardRedis ChardTestHistory OrderedCollections
+        """,
+        "ChardDeadLettersTests": """
+        CeleryProtocol CeleryWorker ChardAMQP ChardDeadLetters ChardMonitorModel ChardRabbitMQ ChardTestHistory
+        OrderedCollections
+        """,
+        "ChardDurableProcessesTests": "CeleryProtocol ChardDurableProcesses OrderedCollections",
+        "ChardHistoryTests": """
+        CeleryProtocol CeleryWorker ChardAlerts ChardAMQP ChardCrypto ChardHistory ChardIO ChardMonitorModel
+        ChardTestHistory GRDB Logging OrderedCollections
+        """,
+        "ChardMonitorModelTests": "CeleryWorker ChardHTTP ChardMonitorModel ChardRabbitMQManagement",
+        "ChardOutboxTests": "CeleryWorker ChardBroker ChardOutbox Logging",
+        "ChardSecurityAuditTests": "CeleryWorker ChardAdmin ChardSecurityAudit",
+        "ChardWebTests": "ChardHTTP ChardIO ChardWeb Logging",
+        "ClusterTests": """
+        CeleryProtocol CeleryWorker ChardBeat ChardBroker ChardClient ChardConsul ChardDocker ChardEngine ChardHTTP
+        ChardIO ChardKubernetes ChardServices Cluster OrderedCollections
+        """,
+        "ProcessEngineIntegrationTests": "CeleryProtocol ChardPostgres ProcessEngine",
+    ],
+    "Worker": [
         "CeleryWorkerTests": """
-        CeleryProtocol CeleryWorker ChardAdmin ChardAMQP ChardBeat ChardChildProcesses ChardClient ChardCompression
-        ChardConfig ChardCrypto ChardDurableProcesses ChardEngine ChardHTTP ChardIO ChardMemory ChardRedis ChardState
-        ChardTestClock ProcessEngine Logging OrderedCollections
+        CeleryProtocol CeleryWorker ChardAMQP ChardBeat ChardChildProcesses ChardClient ChardConfig ChardEngine ChardIO
+        ChardRabbitMQ ChardRedis ChardServices ChardSettings ChardTestSettings ChardTestWaiting Logging
+        OrderedCollections
+        """,
+        "ChardBeatTests": """
+        CeleryProtocol ChardBeat ChardClient ChardConfig ChardConsul ChardHTTP ChardMemory ChardRedis ChardSettings
+        ChardTestClock ChardTestSettings Logging
+        """,
+        "ChardEngineTests": """
+        CeleryProtocol ChardAMQP ChardChildProcesses ChardClient ChardConfig ChardDurableProcesses ChardEngine ChardIO
+        ChardRabbitMQ ChardRedis ChardSettings ChardState ChardStores ChardTestSettings ChardTestWaiting
+        OrderedCollections
+        """,
+        "ChardPythonTests": "ChardConfig ChardPython ChardSettings",
+        "ChardServicesTests": """
+        ChardClient ChardConfig ChardRedis ChardServices ChardSettings ChardTestSettings ChardTestWaiting
+        """,
+        "ChardStoresTests": """
+        CeleryProtocol ChardClient ChardConfig ChardEngine ChardMemory ChardRedis ChardSettings ChardStores
+        ChardTestSettings
         """,
         "ChardTestingTests": "CeleryWorker ChardState ChardTesting",
-        "ClusterTests": """
-        CeleryProtocol CeleryWorker ChardBeat ChardClient ChardDocker ChardEngine ChardHTTP ChardIO ChardKubernetes
-        Cluster OrderedCollections
+        "SimulationTests": """
+        CeleryProtocol ChardClient ChardConfig ChardEngine ChardMemory ChardPython ChardRedis ChardSettings
+        ChardTestClock
         """,
-        "ConnectionsIntegrationTests": "ChardIO ChardPostgres ChardTestPorts ChardTestPrograms Logging",
-        "ConnectionsTests": """
-        CChardRabbitMQ ChardAIClients ChardAMQP ChardChildProcesses ChardCompression ChardDocker ChardHTTP ChardIO
-        ChardMail ChardNIOTLS ChardPostgres ChardRedis ChardTestPorts ChardTestPrograms HummingbirdCore Logging NIOCore
-        NIOEmbedded NIOPosix
+    ],
+    "Client": [
+        "ChardClientTests": """
+        CeleryProtocol CeleryWorker ChardAMQP ChardClient ChardCompression ChardConfig ChardCrypto ChardDurableProcesses
+        ChardEngine ChardHTTP ChardIO ChardMemory ChardRedis ChardSettings ChardState ChardStores ChardTestPrograms
+        ChardTestSettings ProcessEngine Logging OrderedCollections
         """,
-        "GatewayTests": """
-        CeleryWorker ChardClient ChardConfig ChardGateway ChardIO ChardRedis ChardTestClock ChardWeb NIOCore NIOEmbedded
-        NIOHTTP1
+        "ChardStateIntegrationTests": "ChardRedis ChardState ChardTestPorts ChardTestPrograms ChardTestWaiting Logging",
+        "ChardStateTests": "ChardRedis ChardState",
+    ],
+    "Brokers": [
+        "ChardAMQPTests": "CChardRabbitMQ ChardAMQP ChardIO ChardTestPrograms Logging",
+        "ChardBrokerTests": "ChardBroker ChardClient ChardIO ChardMemory ChardRabbitMQ",
+        "ChardRabbitMQManagementTests": """
+        ChardAMQP ChardHTTP ChardIO ChardRabbitMQManagement ChardRedis ChardSettings NIOCore NIOPosix
         """,
-        "InferenceIntegrationTests": "ChardAIClients ChardHTTP ChardInference ChardRedis Logging",
-        "InferenceTests": "ChardAIClients ChardHTTP ChardInference ChardIO Logging",
-        "ProcessEngineIntegrationTests": "CeleryProtocol ChardPostgres ProcessEngine",
-        "ProcessesTests": "CeleryProtocol ChardDurableProcesses OrderedCollections",
-        "SecurityTests": """
-        CeleryProtocol CeleryWorker ChardAdmin ChardAMQP ChardClient ChardConfig ChardCrypto ChardHTTP ChardIO
-        ChardState ChardTestPrograms ChardWeb Logging OrderedCollections
+        "ChardRabbitMQTests": "CeleryProtocol ChardAMQP ChardClient ChardConfig ChardRabbitMQ ChardSettings",
+    ],
+    "Core": [
+        "CeleryProtocolTests": "CeleryProtocol OrderedCollections",
+        "ChardSettingsTests": """
+        CeleryProtocol CeleryWorker ChardAdmin ChardAMQP ChardBeat ChardClient ChardConfig ChardHTTP ChardIO
+        ChardRabbitMQ ChardRabbitMQManagement ChardRedis ChardServices ChardSettings ChardSettingsSchema
+        ChardTestSettings
         """,
-        "ShardingTests": "ChardSharding",
-        "SimulationTests": "CeleryProtocol ChardClient ChardConfig ChardEngine ChardMemory ChardRedis ChardTestClock",
-        "TelemetryTests": "ChardTelemetry Tracing",
-        "TenantStoreIntegrationTests": """
-        ChardAIClients ChardPostgres ChardRedis ChardSharding ChardState ChardTenantStore ChardTestPorts
-        ChardTestPrograms Logging
+    ],
+    "IO": [
+        "ChardChildProcessesTests": "ChardChildProcesses ChardIO",
+        "ChardCompressionTests": "ChardCompression",
+        "ChardConsulTests": "ChardConsul ChardHTTP ChardIO ChardRedis",
+        "ChardDockerTests": "ChardDocker ChardHTTP ChardIO",
+        "ChardHTTPTests": "ChardCompression ChardDocker ChardHTTP ChardIO ChardTestServers",
+        "ChardIOTests": "ChardHTTP ChardIO ChardTestServers",
+        "ChardMailTests": "ChardMail",
+        "ChardNIOTLSTests": "ChardIO ChardNIOTLS ChardTestServers HummingbirdCore Logging NIOCore NIOEmbedded",
+        "ChardPostgresIntegrationTests": """
+        ChardIO ChardPostgres ChardTestPorts ChardTestPrograms ChardTestWaiting Logging
         """,
-        "TenantStoreTests": "ChardAIClients ChardPostgres ChardRedis ChardSharding ChardState ChardTenantStore Logging",
+        "ChardPostgresTests": "ChardIO ChardPostgres",
+        "ChardRedisTests": "ChardIO ChardRedis ChardTestPorts ChardTestPrograms ChardTestServers",
+        "ChardTelemetryTests": "ChardTelemetry Tracing",
+    ],
+    "Support": [
+        "ChardTestClock": "ChardClient ChardIO",
+        "ChardTestHistory": """
+        CeleryProtocol ChardClient ChardConsul ChardDeadLetters ChardHistory ChardHTTP ChardMonitorModel Logging
+        OrderedCollections
+        """,
+        "ChardTestPorts": "",
+        "ChardTestPrograms": "ChardChildProcesses",
+        "ChardTestServers": "ChardHTTP ChardIO ChardNIOTLS ChardTestPrograms NIOCore NIOPosix",
+        "ChardTestSettings": """
+        CeleryProtocol ChardAMQP ChardClient ChardMemory ChardRedis ChardSettings ChardStores ChardTestWaiting Logging
+        """,
+        "ChardTestWaiting": "",
     ],
 ]
 
-let withFixtures = "CeleryProtocolTests CeleryWorkerTests ProcessesTests"
+let withFixtures = "CeleryProtocolTests ChardBeatTests ChardClientTests ChardDurableProcessesTests ChardEngineTests"
 
 let systemLibraries = [
     system("Brokers/CChardRabbitMQ", pkgConfig: "librabbitmq", apt: "librabbitmq-dev"),
@@ -198,7 +339,11 @@ let package = Package(
     products: ["CeleryWorker", "ChardClient", "ChardTesting", "Cluster", "ProcessEngine"].map {
         .library(name: $0, targets: [$0])
     } + [.executable(name: "chard", targets: ["ChardCLI"])],
-    dependencies: libraries.map { .package(url: "https://github.com/\($0.repository)", from: $0.version) },
+    dependencies: libraries.map { repository, version, _ in
+        // By default Hummingbird also builds swift-configuration, which Chard does not use.
+        let traits: Set<Package.Dependency.Trait> = repository.hasSuffix("/hummingbird") ? ["FullFoundation"] : [.defaults]
+        return .package(url: "https://github.com/\(repository)", from: version, traits: traits)
+    },
     targets: targets(sources, in: "Sources") + targets(tests, in: "Tests") + systemLibraries + programs,
     swiftLanguageModes: [.v6]
 )
@@ -279,7 +424,7 @@ if Context.environment["CHARD_FUZZ"] != nil {
     package.targets.append(
         program("chard-fuzz", in: "Tests/Fuzz/Targets", uses: """
             CeleryProtocol ChardAMQP ChardChildProcesses ChardConfig ChardDurableProcesses ChardEngine ChardHTTP
-            ChardIO ChardPostgres ChardRedis
+            ChardIO ChardPostgres ChardRedis ChardSettings OrderedCollections
             """)
     )
 }
