@@ -1,4 +1,5 @@
 import ChardAMQP
+import ChardClient
 import ChardTestSettings
 import Foundation
 import Testing
