@@ -84,8 +84,8 @@ let sources: Layers = [
         "ChardOutbox": "CeleryWorker ChardAdmin ChardCrypto ChardIO ChardPostgres ChardStores ProcessEngine Logging",
         "ChardReencryption": "CeleryWorker ChardCrypto ChardPostgres ChardRedis ProcessEngine",
         "ChardSecurityAudit": """
-        CeleryWorker ChardAdmin ChardConsul ChardHTTP ChardIO ChardOutbox ChardPostgres ChardRabbitMQManagement
-        ChardRedis ChardServices ChardWeb ProcessEngine
+        CeleryWorker ChardAdmin ChardConsul ChardIO ChardOutbox ChardPostgres ChardRabbitMQManagement ChardRedis
+        ChardServices ChardWeb ProcessEngine
         """,
         "ChardWeb": """
         CChardJose CeleryProtocol ChardConfig ChardCrypto ChardHTTP ChardIO ChardSettings Logging NIOCore
@@ -174,8 +174,8 @@ let tests: Layers = [
         OrderedCollections
         """,
         "ChardGatewayTests": """
-        CeleryWorker ChardClient ChardConfig ChardGateway ChardIO ChardRedis ChardSettings ChardStores ChardTestClock
-        ChardWeb NIOCore NIOEmbedded NIOHTTP1
+        CeleryWorker ChardClient ChardConfig ChardGateway ChardIO ChardRedis ChardServices ChardSettings ChardStores
+        ChardTestClock ChardWeb NIOCore NIOEmbedded NIOHTTP1
         """,
     ],
     "AI": [
@@ -228,13 +228,13 @@ let tests: Layers = [
         OrderedCollections
         """,
         "ChardBeatTests": """
-        CeleryProtocol ChardBeat ChardClient ChardConfig ChardConsul ChardHTTP ChardMemory ChardRedis ChardSettings
-        ChardTestClock ChardTestSettings Logging
+        CeleryProtocol ChardBeat ChardClient ChardConfig ChardConsul ChardHTTP ChardMemory ChardRedis ChardSchedules
+        ChardSettings ChardTestClock ChardTestSettings Logging
         """,
         "ChardEngineTests": """
-        CeleryProtocol ChardAMQP ChardChildProcesses ChardClient ChardConfig ChardDurableProcesses ChardEngine ChardIO
-        ChardRabbitMQ ChardRedis ChardSettings ChardState ChardStores ChardTestSettings ChardTestWaiting
-        OrderedCollections
+        CeleryProtocol CeleryWorker ChardAMQP ChardChildProcesses ChardClient ChardConfig ChardDurableProcesses
+        ChardEngine ChardIO ChardRabbitMQ ChardRedis ChardSettings ChardState ChardStores ChardTestSettings
+        ChardTestWaiting OrderedCollections
         """,
         "ChardPythonTests": "ChardConfig ChardPython ChardSettings",
         "ChardServicesTests": """
@@ -270,7 +270,7 @@ let tests: Layers = [
     "Core": [
         "CeleryProtocolTests": "CeleryProtocol OrderedCollections",
         "ChardSettingsTests": """
-        CeleryProtocol CeleryWorker ChardAdmin ChardAMQP ChardBeat ChardClient ChardConfig ChardHTTP ChardIO
+        CeleryProtocol CeleryWorker ChardAdmin ChardAMQP ChardBeat ChardClient ChardConfig ChardHTTP ChardIO ChardPython
         ChardRabbitMQ ChardRabbitMQManagement ChardRedis ChardServices ChardSettings ChardSettingsSchema
         ChardTestSettings
         """,

@@ -4,6 +4,7 @@ import ChardTestSettings
 import Foundation
 import Testing
 
+@testable import ChardPython
 @testable import ChardSettings
 @testable import ChardConfig
 @testable import ChardSettings

@@ -29,6 +29,6 @@ package enum StoreUnderTest: Sendable, CaseIterable {
             case .redis: try Celery(configuration: ServersUnderTest.configuration(queue: QueueSettings(name: name)))
             }
         defer { celery.close() }
-        return try await body(try #require(celery.holdStore), try #require(celery.resultStore), name)
+        return try await body(try #require(celery.holdStore), try #require(celery.workerStore), name)
     }
 }

@@ -6,6 +6,7 @@ import Testing
 @testable import ChardBeat
 @testable import ChardClient
 @testable import ChardConfig
+@testable import ChardSchedules
 
 @Suite("Schedules as real Celery computes them")
 struct ScheduleFixtureTests {

@@ -81,7 +81,7 @@ extension RedisResults: ResultStore {
         _ = try await client.send(RedisCommand("DEL", key: chords.key(group, ".s")))
     }
 
-    private func call(_ call: ChordCommands.RedisCall) async throws(RedisError) -> RedisValue {
+    func call(_ call: ChordCommands.RedisCall) async throws(RedisError) -> RedisValue {
         try await client.evaluate(call.script, keys: call.keys, arguments: call.arguments)
     }
 }
