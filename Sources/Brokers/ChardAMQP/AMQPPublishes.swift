@@ -16,8 +16,12 @@ struct AMQPPublishes {
     private(set) var deadline = MonotonicTime.distantFuture
 
     /// Takes a message in, unless it is too large for that; its properties must be well formed.
-    mutating func append(_ message: BrokerMessage, channel: UInt16, frameMax: Int, until deadline: MonotonicTime) -> Bool
-    {
+    mutating func append(
+        _ message: BrokerMessage,
+        channel: UInt16,
+        frameMax: Int,
+        until deadline: MonotonicTime
+    ) -> Bool {
         let headerSize = 12 + max(2, message.properties.count)
         guard message.exchange.utf8.count < 256, message.routingKey.utf8.count < 256,
             message.body.count <= Self.largestBody, headerSize + Self.around <= frameMax

@@ -47,11 +47,25 @@ extension ControlExchanges {
 
     package func replies(for oid: String, tag: String, messageTTL: Duration?) -> Subscription {
         let name = replyQueue(of: oid)
-        return Subscription(name: name, exchange: replies, keys: [oid], tag: tag, expiry: .seconds(10), messageTTL: messageTTL)
+        return Subscription(
+            name: name,
+            exchange: replies,
+            keys: [oid],
+            tag: tag,
+            expiry: .seconds(10),
+            messageTTL: messageTTL
+        )
     }
 
     package func events(matching keys: [String], tag: String, messageTTL: Duration) -> Subscription {
         let name = "celeryev.\(TaskID.make())"
-        return Subscription(name: name, exchange: events, keys: keys, tag: tag, expiry: .seconds(60), messageTTL: messageTTL)
+        return Subscription(
+            name: name,
+            exchange: events,
+            keys: keys,
+            tag: tag,
+            expiry: .seconds(60),
+            messageTTL: messageTTL
+        )
     }
 }

@@ -13,14 +13,24 @@ package final class RabbitMQBroker: Broker {
     }
 
     package func session(name: String, logger: Logger, waker: Waker) -> any BrokerSession {
-        let session = AMQPSession(urls: configuration.broker.urls, options: configuration.broker.amqpOptions(name: name), logger: logger)
+        let session = AMQPSession(
+            urls: configuration.broker.urls,
+            options: configuration.broker.amqpOptions(name: name),
+            logger: logger
+        )
         return RabbitMQSession(session, broker: self, logger: logger)
     }
 
-    package func wait(for delay: Duration) -> Duration { DelayQueue.level(of: delay).map { .seconds(1 << $0) } ?? .zero }
+    package func wait(for delay: Duration) -> Duration {
+        DelayQueue.level(of: delay).map { .seconds(1 << $0) } ?? .zero
+    }
 
     func publisher(name: String, logger: Logger) -> AMQPPublisher {
-        AMQPPublisher(urls: configuration.broker.urls, options: configuration.broker.amqpOptions(name: name), logger: logger) {
+        AMQPPublisher(
+            urls: configuration.broker.urls,
+            options: configuration.broker.amqpOptions(name: name),
+            logger: logger
+        ) {
             TaskMessage.markedAsRepeat($0)
         }
     }

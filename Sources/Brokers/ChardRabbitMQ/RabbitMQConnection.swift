@@ -83,7 +83,9 @@ final class RabbitMQConnection: BrokerConnection {
 
     // MARK: Broadcasts
 
-    func declare(_ exchange: Exchange, channel: UInt16) throws(BrokerError) { try amqp.declare(exchange, channel: channel) }
+    func declare(_ exchange: Exchange, channel: UInt16) throws(BrokerError) {
+        try amqp.declare(exchange, channel: channel)
+    }
 
     func subscribe(_ subscription: Subscription, channel: UInt16) throws(BrokerError) {
         let times = ["x-expires": subscription.expiry, "x-message-ttl": subscription.messageTTL].compactMapValues { $0 }
@@ -99,7 +101,8 @@ final class RabbitMQConnection: BrokerConnection {
         try amqp.consume(subscription.name, consumerTag: subscription.tag, noAck: true, channel: channel)
     }
 
-    func listen(_ isListening: Bool, to key: String, in subscription: Subscription, channel: UInt16) throws(BrokerError) {
+    func listen(_ isListening: Bool, to key: String, in subscription: Subscription, channel: UInt16) throws(BrokerError)
+    {
         if isListening {
             try amqp.bindQueue(subscription.name, exchange: subscription.exchange, routingKey: key, channel: channel)
         } else {

@@ -72,7 +72,12 @@ final class RabbitMQQueues: QueueAccess {
     func checkPermission(toBind queue: String, to exchange: String) throws(BrokerError) {
         do {
             try call { (channel) throws(BrokerError) in
-                try connection.unbindQueue(queue, exchange: exchange, routingKey: "chard monitor check", channel: channel)
+                try connection.unbindQueue(
+                    queue,
+                    exchange: exchange,
+                    routingKey: "chard monitor check",
+                    channel: channel
+                )
             }
         } catch {
             guard error.closesChannel, error.kind != .denied else { throw error }
@@ -90,7 +95,11 @@ final class RabbitMQQueues: QueueAccess {
         guard !messages.isEmpty else { return [] }
         let returned = try onOwnChannel { () throws(BrokerError) in
             var published: UInt64 = 0
-            if case .busy(let count?) = state { published = count } else { try connection.selectConfirms(channel: channel) }
+            if case .busy(let count?) = state {
+                published = count
+            } else {
+                try connection.selectConfirms(channel: channel)
+            }
             state = .busy(published: published + UInt64(messages.count))
             return try connection.publish(messages, after: published, timeout: timeout, channel: channel)
         }
@@ -139,12 +148,28 @@ extension QueueSettings {
 
 extension AMQPConnection {
     func declare(_ exchange: Exchange, channel: UInt16) throws(BrokerError) {
-        let (name, type, durable, autoDelete) = (exchange.name, exchange.type, exchange.isDurable, exchange.isAutoDeleted)
+        let (name, type, durable, autoDelete) = (
+            exchange.name, exchange.type, exchange.isDurable, exchange.isAutoDeleted
+        )
         let arguments = exchange.arguments
         if exchange.acceptsExisting {
-            try ensureExchange(name, type: type, durable: durable, autoDelete: autoDelete, arguments: arguments, channel: channel)
+            try ensureExchange(
+                name,
+                type: type,
+                durable: durable,
+                autoDelete: autoDelete,
+                arguments: arguments,
+                channel: channel
+            )
         } else {
-            try declareExchange(name, type: type, durable: durable, autoDelete: autoDelete, arguments: arguments, channel: channel)
+            try declareExchange(
+                name,
+                type: type,
+                durable: durable,
+                autoDelete: autoDelete,
+                arguments: arguments,
+                channel: channel
+            )
         }
     }
 }

@@ -25,7 +25,8 @@ struct MemoryBroker: Broker, BrokerClient {
     }
 
     func publish(_ message: BrokerMessage, delay: Duration, isFine: Bool) async throws(BrokerError) {
-        try await link.broker { (queues, now) throws(BrokerError) in try queues.publish(message, delay: delay, now: now) }
+        try await link.broker { (queues, now) throws(BrokerError) in try queues.publish(message, delay: delay, now: now)
+        }
     }
 
     func perform<Value: Sendable>(

@@ -34,11 +34,16 @@ final class MemoryQueueAccess: QueueAccess, QueueReader {
 
     func status(of queue: String) throws(BrokerError) -> QueueStatus {
         try existing(queue) { queues in
-            QueueStatus(messages: queues.ready.count { $0.queue == queue }, consumers: queues.routing.consumers(of: queue))
+            QueueStatus(
+                messages: queues.ready.count { $0.queue == queue },
+                consumers: queues.routing.consumers(of: queue)
+            )
         }
     }
 
-    func purge(_ queue: String) throws(BrokerError) -> Int { try existing(queue) { queues in queues.purge(queue).count } }
+    func purge(_ queue: String) throws(BrokerError) -> Int {
+        try existing(queue) { queues in queues.purge(queue).count }
+    }
     func delete(_ queue: String) { servers.broker { $0.delete(queue) } }
     func delayedCount() -> Int { servers.broker { $0.delayed.count } }
     func ping() {}
@@ -74,7 +79,10 @@ final class MemoryQueueAccess: QueueAccess, QueueReader {
 
     func acknowledge(_ tags: [UInt64]) { taken.withLock { taken in for tag in tags { taken.entries[tag] = nil } } }
 
-    private func existing<Value: Sendable>(_ queue: String, _ body: (inout MemoryQueues) -> Value) throws(BrokerError) -> Value {
+    private func existing<Value: Sendable>(
+        _ queue: String,
+        _ body: (inout MemoryQueues) -> Value
+    ) throws(BrokerError) -> Value {
         try servers.broker { (queues) throws(BrokerError) in
             try queues.routing.require(queue)
             return body(&queues)

@@ -39,7 +39,14 @@ package struct MemoryQueues: Sendable {
         for queue in targets {
             published += 1
             let shown = delay > .zero ? delay : .microseconds(wait)
-            let entry = Entry(message: message, task: task, delay: shown, due: now + wait, number: published, queue: queue)
+            let entry = Entry(
+                message: message,
+                task: task,
+                delay: shown,
+                due: now + wait,
+                number: published,
+                queue: queue
+            )
             if delay > .zero { delayed.append(entry) } else { ready.append(entry) }
         }
     }

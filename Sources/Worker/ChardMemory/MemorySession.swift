@@ -128,7 +128,9 @@ final class MemorySession: BrokerSession, BrokerConnection {
     func cancelConsumer(_ consumerTag: String, channel: UInt16) {
         guard let consumer = channels[channel]?.consumers.first(where: { $0.tag == consumerTag }) else { return }
         channels[channel]?.consumers.removeAll { $0.tag == consumerTag }
-        servers.broker { if consumer.isSubscription { $0.delete(consumer.queue) } else { $0.routing.queues[consumer.queue]? -= 1 } }
+        servers.broker {
+            if consumer.isSubscription { $0.delete(consumer.queue) } else { $0.routing.queues[consumer.queue]? -= 1 }
+        }
     }
 
     func acknowledge(_ tag: UInt64, multiple: Bool, channel: UInt16) {
@@ -151,13 +153,18 @@ final class MemorySession: BrokerSession, BrokerConnection {
     func declare(_ exchange: Exchange, channel: UInt16) { queues.declare(exchange) }
 
     func subscribe(_ subscription: Subscription, channel: UInt16) throws(BrokerError) {
-        try start(Consumer(queue: subscription.name, tag: subscription.tag, prefetch: 0, isSubscription: true), on: channel)
+        try start(
+            Consumer(queue: subscription.name, tag: subscription.tag, prefetch: 0, isSubscription: true),
+            on: channel
+        )
         for key in subscription.keys { listen(true, to: key, in: subscription, channel: channel) }
     }
 
     func listen(_ isListening: Bool, to key: String, in subscription: Subscription, channel: UInt16) {
         let binding = MemoryRouting.Binding(exchange: subscription.exchange, key: key, queue: subscription.name)
-        servers.broker { if isListening { $0.routing.bindings.insert(binding) } else { $0.routing.bindings.remove(binding) } }
+        servers.broker {
+            if isListening { $0.routing.bindings.insert(binding) } else { $0.routing.bindings.remove(binding) }
+        }
     }
 
     func send(_ message: BrokerMessage, channel: UInt16) throws(BrokerError) {

@@ -50,7 +50,9 @@ struct AMQPPublishesTests {
             !takes(BrokerMessage(exchange: "", routingKey: "", properties: Array(repeating: 0, count: 4077), body: []))
         )
         #expect(
-            !takes(BrokerMessage(exchange: "", routingKey: "", properties: [], body: Array(repeating: 0, count: 65_537)))
+            !takes(
+                BrokerMessage(exchange: "", routingKey: "", properties: [], body: Array(repeating: 0, count: 65_537))
+            )
         )
         #expect(publishes.bytes.isEmpty && publishes.deadline == .distantFuture)
     }

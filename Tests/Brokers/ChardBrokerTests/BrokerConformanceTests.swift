@@ -4,7 +4,9 @@ import Testing
 /// What every broker must do for a client: publishing, delays, and operations on queues.
 @Suite(.timeLimit(.minutes(1)))
 struct BrokerConformanceTests {
-    @Test(arguments: BrokerUnderTest.available) func confirmedMessagesAreQueuedInOrder(kind: BrokerUnderTest) async throws {
+    @Test(arguments: BrokerUnderTest.available) func confirmedMessagesAreQueuedInOrder(
+        kind: BrokerUnderTest
+    ) async throws {
         try await kind.use { broker in
             try await broker.fill("a", "b")
             try await broker.client.publish([broker.message("c", exchange: broker.queue.exchange)])
@@ -18,10 +20,13 @@ struct BrokerConformanceTests {
             try await broker.fill()
             let missing = broker.queue.name + ".missing"
             let messages = [
-                broker.message("a"), broker.message("b", to: missing), broker.message("c", to: missing, mandatory: false),
+                broker.message("a"), broker.message("b", to: missing),
+                broker.message("c", to: missing, mandatory: false),
                 broker.message("d", exchange: missing), broker.message("e"),
             ]
-            let failures = await broker.client.failures(of: messages, timeout: .seconds(30)).sorted { $0.index < $1.index }
+            let failures = await broker.client.failures(of: messages, timeout: .seconds(30)).sorted {
+                $0.index < $1.index
+            }
             #expect(failures.map(\.index) == [1, 3])
             #expect(failures.map(\.error.kind) == [.unroutable, .notFound])
             #expect(failures.allSatisfy { $0.error.isRefusal && !$0.error.endsConnection })
@@ -67,7 +72,9 @@ struct BrokerConformanceTests {
         }
     }
 
-    @Test(arguments: BrokerUnderTest.available) func aReaderKeepsItsMessagesUntilItCloses(kind: BrokerUnderTest) async throws {
+    @Test(arguments: BrokerUnderTest.available) func aReaderKeepsItsMessagesUntilItCloses(
+        kind: BrokerUnderTest
+    ) async throws {
         try await kind.use { broker in
             try await broker.fill("a", "b", "c")
             let (reader, name) = (broker.client.reader(), broker.queue.name)
@@ -83,7 +90,8 @@ struct BrokerConformanceTests {
         }
     }
 
-    @Test(arguments: BrokerUnderTest.available) func aDelayedMessageWaitsInTheBroker(kind: BrokerUnderTest) async throws {
+    @Test(arguments: BrokerUnderTest.available) func aDelayedMessageWaitsInTheBroker(kind: BrokerUnderTest) async throws
+    {
         try await kind.use { broker in
             let (session, delay) = (TestSession(broker.broker), Duration.milliseconds(1500))
             try await session.consume(broker.queue)

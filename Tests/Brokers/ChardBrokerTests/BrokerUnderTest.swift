@@ -47,9 +47,16 @@ struct BrokerFixture {
 
     init(_ broker: any Broker) { (self.broker, client) = (broker, broker.silentClient(name: "chard test")) }
 
-    func message(_ body: String, to key: String? = nil, exchange: String = "", mandatory: Bool = true) -> BrokerMessage {
+    func message(_ body: String, to key: String? = nil, exchange: String = "", mandatory: Bool = true) -> BrokerMessage
+    {
         let key = key ?? queue.name
-        return BrokerMessage(exchange: exchange, routingKey: key, mandatory: mandatory, properties: [0, 0], body: Array(body.utf8))
+        return BrokerMessage(
+            exchange: exchange,
+            routingKey: key,
+            mandatory: mandatory,
+            properties: [0, 0],
+            body: Array(body.utf8)
+        )
     }
 
     /// Declares the queue, and publishes these bodies to it.

@@ -59,7 +59,8 @@ struct SessionConformanceTests {
         }
     }
 
-    @Test(arguments: BrokerUnderTest.available) func aDeletedQueueCancelsItsConsumer(kind: BrokerUnderTest) async throws {
+    @Test(arguments: BrokerUnderTest.available) func aDeletedQueueCancelsItsConsumer(kind: BrokerUnderTest) async throws
+    {
         try await kind.use { broker in
             let (session, name) = (TestSession(broker.broker), broker.queue.name)
             try await session.consume(broker.queue)
@@ -99,9 +100,15 @@ struct SessionConformanceTests {
     @Test(arguments: BrokerUnderTest.available) func eventsAreChosenByTheirKeys(kind: BrokerUnderTest) async throws {
         try await kind.use { broker in
             let (exchanges, session) = (Self.exchanges(broker), TestSession(broker.broker))
-            let events = exchanges.events(matching: ["worker.#", "worker.offline"], tag: "test", messageTTL: .seconds(60))
+            let events = exchanges.events(
+                matching: ["worker.#", "worker.offline"],
+                tag: "test",
+                messageTTL: .seconds(60)
+            )
             func publish(_ keys: String...) async throws {
-                try await broker.client.publish(keys.map { broker.message($0, to: $0, exchange: exchanges.events, mandatory: false) })
+                try await broker.client.publish(
+                    keys.map { broker.message($0, to: $0, exchange: exchanges.events, mandatory: false) }
+                )
             }
             try await session.run { (connection) throws(BrokerError) in
                 try connection.declare(exchanges.eventExchange, channel: Self.channel)

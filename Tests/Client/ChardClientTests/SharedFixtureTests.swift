@@ -178,7 +178,9 @@ import Testing
     @Test func processRequests() throws {
         func wish(_ kwargs: CeleryMap) throws -> ProcessRequest.Operation {
             let body = TaskBody.values(args: [], kwargs: kwargs, embed: nil)
-            return try ArgumentsDecoder.decode(ProcessAction.self, from: body, taskName: "request").operation(task: "task")
+            return try ArgumentsDecoder.decode(ProcessAction.self, from: body, taskName: "request").operation(
+                task: "task"
+            )
         }
         let requests = try rows("process_requests", "requests").map { $0.map("kwargs") }
         var (starts, commands) = ([ProcessStart](), [ProcessCommand]())

@@ -4,9 +4,8 @@ import ChardTestSettings
 import Foundation
 import Testing
 
-@testable import ChardPython
-@testable import ChardSettings
 @testable import ChardConfig
+@testable import ChardPython
 @testable import ChardSettings
 
 struct EnvironmentTests {

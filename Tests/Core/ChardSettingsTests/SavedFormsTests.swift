@@ -3,7 +3,6 @@ import ChardTestSettings
 import Foundation
 import Testing
 
-@testable import ChardSettings
 @testable import ChardConfig
 @testable import ChardSettings
 

@@ -1,9 +1,8 @@
-import NIOCore
-import NIOPosix
-
 import ChardHTTP
 import ChardIO
 import ChardNIOTLS
+import NIOCore
+import NIOPosix
 
 /// A server on this machine that answers as a test tells it, in plain bytes.
 package final class HTTPTestServer: Sendable {

@@ -1,8 +1,7 @@
+import ChardIO
 import ChardTestPrograms
 import Foundation
 import Testing
-
-import ChardIO
 
 /// A certificate authority for one test, and what it signs; the files go with it.
 package final class TestCertificates {

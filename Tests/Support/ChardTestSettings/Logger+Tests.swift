@@ -5,7 +5,9 @@ extension Logger {
     package static let silent = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
 
     /// Passes its lines on.
-    package static func telling(_ lines: Tally<String>) -> Logger { Logger(label: "test") { _ in Teller(lines: lines) } }
+    package static func telling(_ lines: Tally<String>) -> Logger {
+        Logger(label: "test") { _ in Teller(lines: lines) }
+    }
 
     private struct Teller: LogHandler {
         let lines: Tally<String>

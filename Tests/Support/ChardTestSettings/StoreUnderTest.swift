@@ -1,8 +1,8 @@
+import ChardClient
 import ChardMemory
 import ChardStores
 import Testing
 
-import ChardClient
 @testable import ChardSettings
 
 /// The conformance suites run against both, so that the memory stores cannot drift from Redis.

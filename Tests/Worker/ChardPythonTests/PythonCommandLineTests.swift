@@ -1,6 +1,5 @@
 import Testing
 
-@testable import ChardPython
 @testable import ChardConfig
 @testable import ChardPython
 @testable import ChardSettings

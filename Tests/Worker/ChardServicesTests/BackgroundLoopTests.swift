@@ -4,9 +4,9 @@ import ChardTestSettings
 import ChardTestWaiting
 import Testing
 
-@testable import ChardServices
 @testable import ChardClient
 @testable import ChardConfig
+@testable import ChardServices
 @testable import ChardSettings
 
 struct BackgroundLoopTests {

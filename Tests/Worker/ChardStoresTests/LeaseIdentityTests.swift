@@ -3,11 +3,11 @@ import ChardStores
 import ChardTestSettings
 import Testing
 
-@testable import ChardStores
 @testable import ChardClient
 @testable import ChardConfig
 @testable import ChardMemory
 @testable import ChardSettings
+@testable import ChardStores
 
 /// Messages that share a task ID share a lease. Each must run, in Redis and in memory.
 struct LeaseIdentityTests {

@@ -4,10 +4,10 @@ import ChardStores
 import ChardTestSettings
 import Testing
 
-@testable import ChardStores
 @testable import ChardClient
 @testable import ChardConfig
 @testable import ChardSettings
+@testable import ChardStores
 
 /// Who may run a step, on a real Redis.
 @Suite(.disabled(if: ServersUnderTest.redis == nil, ServersUnderTest.noRedis), .timeLimit(.minutes(5)))

@@ -27,7 +27,11 @@ struct TurnWatch {
         return waiting.isEmpty && loop.yielding.isEmpty ? .distantFuture : nextLook
     }
 
-    private mutating func look(at lane: Lane, _ loop: ConsumerLoop, _ connection: any BrokerConnection) throws(BrokerError) {
+    private mutating func look(
+        at lane: Lane,
+        _ loop: ConsumerLoop,
+        _ connection: any BrokerConnection
+    ) throws(BrokerError) {
         let runners = loop.parts.pool.runners
         if loop.yielding.contains(lane.index) {
             // Messages may have been on their way when the consumer was cancelled.

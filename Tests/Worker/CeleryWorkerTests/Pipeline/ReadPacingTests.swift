@@ -8,7 +8,13 @@ struct ReadPacingTests {
     private var now = MonotonicTime(nanoseconds: 1_000_000_000)
 
     /// The pause after the last of these batches, in microseconds.
-    private mutating func pause(_ batches: Int, of count: Int, every gap: Duration, held: Int = 8, prefetch: Int = 64) -> Int64 {
+    private mutating func pause(
+        _ batches: Int,
+        of count: Int,
+        every gap: Duration,
+        held: Int = 8,
+        prefetch: Int = 64
+    ) -> Int64 {
         var last: Int64 = 0
         for _ in 0..<batches {
             now = now.advanced(by: gap)
