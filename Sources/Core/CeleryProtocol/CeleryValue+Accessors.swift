@@ -4,6 +4,9 @@ extension CeleryValue {
     /// Whether this is `null`, Python's `None`.
     public var isNull: Bool { self == .null }
 
+    /// Nil for `null`. `isNull ? nil : self` would not do, because that `nil` is the literal for `null`.
+    package var unlessNull: CeleryValue? { isNull ? .none : .some(self) }
+
     public var boolValue: Bool? {
         guard case .bool(let value) = self else { return nil }
         return value

@@ -16,6 +16,10 @@ struct ForeignScheduleTests {
             + #"{"name": "né", "task": "t", "interval": 1, "date_changed": "2020-01-05T00:00:00Z"\#(fields)}}"#
     }
 
+    @Test func aCrontabFieldThatIsNullMeansEvery() {
+        #expect(ForeignSchedule.crontab(["minute": 5, "hour": .null]) == ["crontab": "5 * * * *"])
+    }
+
     private func django(_ fields: String) throws -> ForeignSchedule {
         try ForeignSchedule.all(django: Array("[\(Self.interval), \(task(fields))]".utf8))[0]
     }

@@ -67,7 +67,7 @@ struct StateArguments {
         given("ttl") == "never" ? .never : try seconds("ttl").map { .after($0) } ?? .default
     }
 
-    private func given(_ name: String) -> CeleryValue? { values[name].flatMap { $0.isNull ? nil : $0 } }
+    private func given(_ name: String) -> CeleryValue? { values[name]?.unlessNull }
 
     private func missing(_ name: String) -> ExceptionRecord { .typeError("\(task)() requires the argument '\(name)'") }
 

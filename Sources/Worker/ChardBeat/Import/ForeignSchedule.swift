@@ -18,7 +18,7 @@ package struct ForeignSchedule: Sendable {
     /// Celery's five crontab fields, which are strings, numbers or lists.
     static func crontab(_ fields: CeleryValue) -> CeleryValue {
         let texts = ["minute", "hour", "day_of_month", "month_of_year", "day_of_week"].map { name -> String in
-            let value = fields[name].flatMap { $0.isNull ? nil : $0 } ?? "*"
+            let value = fields[name]?.unlessNull ?? "*"
             let parts = (value.arrayValue ?? [value]).map { $0.stringValue ?? PythonRepr.str($0) }
             let text = parts.joined(separator: ",").filter { !$0.isWhitespace && !"[]".contains($0) }
             return text.isEmpty ? "*" : text

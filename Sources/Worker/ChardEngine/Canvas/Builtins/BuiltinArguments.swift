@@ -15,7 +15,7 @@ struct BuiltinArguments {
         self.values = values
     }
 
-    subscript(name: String) -> CeleryValue? { values[name].flatMap { $0 == .null ? nil : $0 } }
+    subscript(name: String) -> CeleryValue? { values[name]?.unlessNull }
 
     /// - Throws: TypeError when the argument is missing or no list.
     func list(_ name: String) throws -> [CeleryValue] {
