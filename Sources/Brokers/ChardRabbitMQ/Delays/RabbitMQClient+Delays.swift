@@ -9,8 +9,8 @@ import Synchronization
 /// a message early delays it again by a smaller power, so a delay takes as many hops as it has bits. Fine delays also use
 /// fractions of a second, from `chard.delay.level.500ms` down to 31 ms.
 extension RabbitMQClient {
-    /// How long a gate is assumed to exist after it was declared.
-    private static let gateTrust = Duration.seconds(600)
+    /// How long a gate is assumed to exist after it was declared. A deleted one holds up the delays of all queues.
+    private static let gateTrust = Duration.seconds(10)
 
     func publish(_ message: BrokerMessage, delay: Duration, isFine: Bool) async throws(AMQPError) {
         guard let level = isFine ? DelayQueue.fineLevel(of: delay) : DelayQueue.level(of: delay) else {
