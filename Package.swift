@@ -203,8 +203,8 @@ let tests: Layers = [
         CeleryProtocol ChardAlerts ChardMonitorModel ChardRedis ChardTestHistory OrderedCollections
         """,
         "ChardDeadLettersTests": """
-        CeleryProtocol CeleryWorker ChardAMQP ChardDeadLetters ChardMonitorModel ChardRabbitMQ ChardTestHistory
-        OrderedCollections
+        CeleryProtocol CeleryWorker ChardAMQP ChardClient ChardDeadLetters ChardMemory ChardMonitorModel ChardRabbitMQ
+        ChardTestHistory OrderedCollections
         """,
         "ChardDurableProcessesTests": "CeleryProtocol ChardDurableProcesses OrderedCollections",
         "ChardHistoryTests": """
@@ -261,7 +261,7 @@ let tests: Layers = [
     ],
     "Brokers": [
         "ChardAMQPTests": "CChardRabbitMQ ChardAMQP ChardIO ChardTestPrograms Logging",
-        "ChardBrokerTests": "ChardBroker ChardClient ChardIO ChardMemory ChardRabbitMQ",
+        "ChardBrokerTests": "ChardBroker ChardClient ChardIO ChardMemory ChardRabbitMQ ChardTestWaiting",
         "ChardRabbitMQManagementTests": """
         ChardAMQP ChardHTTP ChardIO ChardRabbitMQManagement ChardRedis ChardSettings NIOCore NIOPosix
         """,

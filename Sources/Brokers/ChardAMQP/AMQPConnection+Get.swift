@@ -33,7 +33,7 @@ extension AMQPConnection {
         after published: UInt64,
         timeout: Duration,
         channel: UInt16
-    ) throws(AMQPError) -> [AMQPReturn] {
+    ) throws(AMQPError) -> (returned: [AMQPReturn], rejected: Set<UInt64>) {
         for message in messages {
             try publish(
                 exchange: message.exchange,
@@ -51,17 +51,17 @@ extension AMQPConnection {
     /// Waits until the broker has confirmed the publishes of the channel with these tags.
     ///
     /// For calls that own the connection: whatever else the broker says meanwhile is dropped.
-    /// - Returns: Those of them that reached no queue, if they were mandatory.
-    /// - Throws: `AMQPError` with code `nacked`, `channelClosed`, `blocked` or `timedOut`.
+    /// - Returns: Those of them that reached no queue, if they were mandatory, and the tags of those that were nacked.
+    /// - Throws: `AMQPError` with code `channelClosed`, `blocked` or `timedOut`.
     private func awaitConfirms(
         of tags: ClosedRange<UInt64>,
         timeout: Duration,
         channel: UInt16
-    ) throws(AMQPError) -> [AMQPReturn] {
+    ) throws(AMQPError) -> (returned: [AMQPReturn], rejected: Set<UInt64>) {
         let attempt = "waiting for a publisher confirm"
         let deadline = MonotonicTime.now.advanced(by: timeout)
         var (missing, returned, blocked) = (Set(tags), [AMQPReturn](), String?.none)
-        var isRejected = false
+        var rejected: Set<UInt64> = []
         func settle(_ tag: UInt64, multiple: Bool) {
             if multiple { missing = missing.filter { $0 > tag } } else { missing.remove(tag) }
         }
@@ -71,8 +71,8 @@ extension AMQPConnection {
                 case .confirmed(channel, let tag, let multiple): settle(tag, multiple: multiple)
                 case .nacked(channel, let tag, let multiple):
                     // The other confirms must arrive now, or the next channel with this number would receive them.
+                    rejected.formUnion(missing.filter { $0 == tag || multiple && $0 < tag })
                     settle(tag, multiple: multiple)
-                    isRejected = true
                 case .returned(let message) where message.channel == channel: returned.append(message)
                 case .channelClosed(channel, let error): throw error
                 case .blocked(let reason): blocked = reason
@@ -89,8 +89,7 @@ extension AMQPConnection {
             }
         }
         buffers.release(state)
-        if isRejected { throw AMQPError(.nacked, attempt: attempt, reason: "the broker rejected a message") }
-        return returned
+        return (returned, rejected)
     }
 
     /// Takes in one frame, which it waits for.

@@ -61,6 +61,19 @@ extension BrokerError {
         self.init(code, attempt: attempt, reason: reason)
     }
 
+    package static func unroutable(to queue: String) -> BrokerError {
+        BrokerError(
+            kind: .unroutable,
+            attempt: "publishing to \(queue)",
+            reason: "the queue is missing; declare it again"
+        )
+    }
+
+    package static func rejected(by queue: String) -> BrokerError {
+        let reason = "the broker rejected a message; check whether the queue is full"
+        return BrokerError(kind: .rejected, attempt: "publishing to \(queue)", reason: reason)
+    }
+
     /// Whether the broker refused a call and closed its channel.
     package var closesChannel: Bool { if case .channelClosed = code { true } else { false } }
 

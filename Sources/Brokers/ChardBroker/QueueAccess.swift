@@ -38,8 +38,10 @@ package protocol QueueAccess: AnyObject {
     /// If it throws, all messages that were taken return to their queues.
     func take(from queue: String) throws(BrokerError) -> DeliveryBatch?
 
-    /// Publishes and waits for the confirms. Returns the indices of the messages that reached no queue.
-    func publish(_ messages: [BrokerMessage], timeout: Duration) throws(BrokerError) -> Set<Int>
+    /// Publishes and waits for the confirms. Returns, by index, those that were `unroutable` or `rejected`.
+    ///
+    /// The others are in their queues. A caller that moves messages must acknowledge those, or they are doubled.
+    func publish(_ messages: [BrokerMessage], timeout: Duration) throws(BrokerError) -> [Int: BrokerError]
 
     /// Deletes messages that were taken.
     func acknowledge(_ tags: [UInt64]) throws(BrokerError)

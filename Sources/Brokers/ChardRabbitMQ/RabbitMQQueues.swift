@@ -91,10 +91,10 @@ final class RabbitMQQueues: QueueAccess {
         }
     }
 
-    func publish(_ messages: [BrokerMessage], timeout: Duration) throws(BrokerError) -> Set<Int> {
-        guard !messages.isEmpty else { return [] }
-        let returned = try onOwnChannel { () throws(BrokerError) in
-            var published: UInt64 = 0
+    func publish(_ messages: [BrokerMessage], timeout: Duration) throws(BrokerError) -> [Int: BrokerError] {
+        guard !messages.isEmpty else { return [:] }
+        var published: UInt64 = 0
+        let (returned, rejected) = try onOwnChannel { () throws(BrokerError) in
             if case .busy(let count?) = state {
                 published = count
             } else {
@@ -103,8 +103,16 @@ final class RabbitMQQueues: QueueAccess {
             state = .busy(published: published + UInt64(messages.count))
             return try connection.publish(messages, after: published, timeout: timeout, channel: channel)
         }
-        let keys = Set(returned.map(\.routingKey))
-        return Set(messages.indices.filter { keys.contains(messages[$0].routingKey) })
+        let missing = Set(returned.map(\.routingKey))
+        var failures: [Int: BrokerError] = [:]
+        for (index, key) in messages.map(\.routingKey).enumerated() {
+            if missing.contains(key) {
+                failures[index] = .unroutable(to: key)
+            } else if rejected.contains(published + UInt64(index) + 1) {
+                failures[index] = .rejected(by: key)
+            }
+        }
+        return failures
     }
 
     func acknowledge(_ tags: [UInt64]) throws(BrokerError) {

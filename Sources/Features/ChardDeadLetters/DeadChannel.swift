@@ -51,8 +51,8 @@ package struct DeadChannel {
         return (letters, seen)
     }
 
-    /// Sends messages, and returns the numbers of those that no queue took, when the broker has confirmed the rest.
-    func publish(_ messages: [BrokerMessage]) throws(BrokerError) -> Set<Int> {
+    /// Sends messages, and returns by their numbers those that no queue took, when the broker has confirmed the rest.
+    func publish(_ messages: [BrokerMessage]) throws(BrokerError) -> [Int: BrokerError] {
         try access.publish(messages, timeout: Self.patience)
     }
 

@@ -111,7 +111,7 @@ package final class DeadJob: Sendable {
             progress.skipped = SkippedTasks()
             return min(rest, there)
         }
-        var (seen, isOver, check) = (0, false, check)
+        var (seen, isOver, check, failure) = (0, false, check, BrokerError?.none)
         while seen < limit, !isOver, !progress.isCancelled {
             let (size, begin) = (min(batchSize, limit - seen), clock.now)
             let taken = try await reader.perform { (queues) throws(BrokerError) in
@@ -119,16 +119,17 @@ package final class DeadJob: Sendable {
             }
             var verdicts: [RequeueCheck.Verdict] = []
             for one in taken.chosen { verdicts.append(try await check?.judge(one.message, order) ?? .requeue) }
-            let sent = try await reader.perform { [verdicts] (queues) throws(BrokerError) in
+            let (sent, rejection) = try await reader.perform { [verdicts] (queues) throws(BrokerError) in
                 try self.finish(Array(zip(taken.chosen, verdicts)), self.channel(queues))
             }
             await check?.record(sent.compactMap { $0 }, by: order.who)
-            (seen, isOver) = (seen + taken.seen, taken.isOver)
+            (seen, isOver, failure) = (seen + taken.seen, taken.isOver || rejection != nil, rejection)
             changed()
             await keepRate(after: sent.count, since: begin)
         }
         // Closing it in order lets the acknowledgements arrive before what is left goes back.
         try await reader.close()
+        if let failure { throw failure }
     }
 
     var batchSize: Int { order.rate.map { max(1, min(Self.batch, Int($0 / 4))) } ?? Self.batch }
@@ -168,27 +169,28 @@ package final class DeadJob: Sendable {
 
     /// Sends a batch on, waits for the confirms and acknowledges it.
     ///
-    /// - Returns: The task IDs of those that were sent or dropped.
+    /// - Returns: The task IDs of those that were sent or dropped, and the error if a queue rejected any.
     private func finish(
         _ judged: [(Taken, RequeueCheck.Verdict)],
         _ dead: DeadChannel
-    ) throws(BrokerError) -> [String?] {
+    ) throws(BrokerError) -> (sent: [String?], rejection: BrokerError?) {
         let chosen = judged.filter { $1 == .requeue }.map(\.0)
         let steps = judged.filter { $1 == .retriedAsStep }.map(\.0.tag)
         var copies: [BrokerMessage] = []
         for one in chosen where !order.deed.isDrop { copies.append(try order.publication(of: one.message, one.batch, envelopes)) }
-        let refused = try dead.publish(copies)
-        let sent = chosen.indices.filter { !refused.contains($0) }.map { chosen[$0] }
+        let failures = try dead.publish(copies)
+        let sent = chosen.indices.filter { failures[$0] == nil }.map { chosen[$0] }
         try dead.access.acknowledge(sent.map(\.tag) + steps)
         state.withLock { progress in
             progress.done += sent.count + steps.count
             progress.steps += steps.count
-            progress.refused += refused.count
+            progress.refused += failures.values.count { $0.kind == .unroutable }
             if let last = chosen.last { progress.target = last.message.source }
             for case (_, .skip(let reason)) in judged { progress.skipped.add(reason) }
         }
         for case (let one, .skip) in judged { _ = try dead.renewIfWorn(one.tag, one.message, one.batch) }
-        return sent.map(\.message.taskID)
+        for one in failures.keys.sorted().map({ chosen[$0] }) { _ = try dead.renewIfWorn(one.tag, one.message, one.batch) }
+        return (sent.map(\.message.taskID), failures.values.first { $0.kind == .rejected })
     }
 }
 

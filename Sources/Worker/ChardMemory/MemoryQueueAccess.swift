@@ -63,18 +63,18 @@ final class MemoryQueueAccess: QueueAccess, QueueReader {
         }
     }
 
-    func publish(_ messages: [BrokerMessage], timeout: Duration) throws(BrokerError) -> Set<Int> {
-        var unroutable: Set<Int> = []
+    func publish(_ messages: [BrokerMessage], timeout: Duration) throws(BrokerError) -> [Int: BrokerError] {
+        var failures: [Int: BrokerError] = [:]
         for (index, message) in messages.enumerated() {
             do {
                 let now = servers.clock.wallTime
                 try servers.broker { (queues) throws(BrokerError) in try queues.publish(message, now: now) }
             } catch {
-                guard error.kind == .unroutable else { throw error }
-                unroutable.insert(index)
+                guard error.kind == .unroutable || error.kind == .rejected else { throw error }
+                failures[index] = error
             }
         }
-        return unroutable
+        return failures
     }
 
     func acknowledge(_ tags: [UInt64]) { taken.withLock { taken in for tag in tags { taken.entries[tag] = nil } } }

@@ -37,6 +37,9 @@ package struct MemoryQueues: Sendable {
         let untilETA = task?.eta.map { max(0, $0.microsecondsSince1970 - now) } ?? 0
         let wait = delay > .zero ? delay.nanoseconds / 1000 : untilETA
         for queue in targets {
+            if let limit = routing.limits[queue], delay <= .zero, ready.count(where: { $0.queue == queue }) >= limit {
+                throw .rejected(by: queue)
+            }
             published += 1
             let shown = delay > .zero ? delay : .microseconds(wait)
             let entry = Entry(

@@ -14,7 +14,9 @@ package struct MemoryRouting: Sendable {
     var bindings: Set<Binding> = []
     /// The number of consumers, by queue.
     var queues: [String: Int] = [:]
-    /// Their types.
+    /// The lengths at which queues reject messages.
+    private(set) var limits: [String: Int] = [:]
+    /// The type of each exchange.
     private var exchanges: [String: String] = [:]
 
     mutating func declare(_ name: String) { queues[name] = queues[name] ?? 0 }
@@ -22,6 +24,11 @@ package struct MemoryRouting: Sendable {
 
     mutating func declare(_ queue: QueueSettings) {
         declare(queue.name)
+        if queue.arguments["x-overflow"] == .string("reject-publish"),
+            case .integer(let most)? = queue.arguments["x-max-length"]
+        {
+            limits[queue.name] = Int(most)
+        }
         if queue.deadLetter { declare(queue.deadLetterQueue) }
         let own = [queue.routingKey, queue.name].map {
             QueueBinding(exchange: queue.exchange, type: queue.exchangeType.rawValue, routingKey: $0)
@@ -50,7 +57,7 @@ package struct MemoryRouting: Sendable {
         let bound = bindings.filter { $0.exchange == message.exchange && Self.matches($0.key, key, type: type) }
         let found = message.exchange.isEmpty && queues[key] != nil ? [key] : Set(bound.map(\.queue)).sorted()
         guard found.isEmpty, message.mandatory else { return found }
-        throw BrokerError(kind: .unroutable, attempt: attempt, reason: "the message reached no queue")
+        throw .unroutable(to: key)
     }
 
     private static func matches(_ pattern: String, _ key: String, type: String?) -> Bool {

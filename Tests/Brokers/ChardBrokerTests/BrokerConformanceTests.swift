@@ -1,4 +1,4 @@
-import ChardBroker
+import ChardClient
 import Testing
 
 /// What every broker must do for a client: publishing, delays, and operations on queues.
@@ -57,7 +57,7 @@ struct BrokerConformanceTests {
             try await broker.fill("a", "b", "c")
             let (source, target) = (broker.queue.name, broker.queue.deadLetterQueue)
             let copies = [broker.message("b", to: source + ".missing"), broker.message("b", to: target)]
-            let unroutable = try await broker.client.perform { (queues) throws(BrokerError) -> Set<Int> in
+            let unroutable = try await broker.client.perform { (queues) throws(BrokerError) -> [Int: BrokerError] in
                 let taken = [try queues.take(from: source), try queues.take(from: source)]
                 // A failed look at another queue must not return what was taken.
                 _ = try? queues.status(of: source + ".missing")
@@ -65,7 +65,7 @@ struct BrokerConformanceTests {
                 try queues.acknowledge(taken[1]?.deliveries.map(\.deliveryTag) ?? [])
                 return unroutable
             }
-            #expect(unroutable == [0])
+            #expect(unroutable.mapValues(\.kind) == [0: .unroutable])
             try await broker.waitUntilReady(2)
             #expect(try await broker.contents() == ["a", "c"])
             #expect(try await broker.contents(of: target) == ["b"])
@@ -100,6 +100,47 @@ struct BrokerConformanceTests {
             #expect(await session.next() == ["1:later"])
             // Brokers count in whole milliseconds.
             #expect(wait > .zero && wait <= delay && ContinuousClock.now - start >= wait - .milliseconds(1))
+        }
+    }
+
+    /// The broker accepts a part of each batch, and the rest must stay parked.
+    @Test(arguments: BrokerUnderTest.available)
+    func parkedTasksReturnOnceToAFullQueue(kind: BrokerUnderTest) async throws {
+        try await kind.use { broker in
+            var queue = broker.queue
+            queue.arguments = ["x-max-length": .integer(2), "x-overflow": .string("reject-publish")]
+            try await broker.client.perform { [queue] (queues) throws(BrokerError) in try queues.declare(queue) }
+            let holding = BrokerHoldingQueues(broker.celery)
+            defer { holding.close() }
+            let parked = ["a", "b", "c", "d", "e"].map { (broker.message($0, to: broker.holdingQueue), queue) }
+            #expect(try await holding.put(parked).isEmpty)
+            for expected in [["a", "b"], ["c", "d"]] {
+                let error = await #expect(throws: BrokerError.self) { try await holding.empty(0, of: queue.name) }
+                #expect(error?.kind == .rejected)
+                #expect(try await broker.contents(removing: true) == expected)
+                try await broker.waitUntilReady(expected == ["a", "b"] ? 3 : 1, in: broker.holdingQueue)
+            }
+            #expect(try await holding.empty(0, of: queue.name) == 1)
+            #expect(try await broker.contents() == ["e"])
+        }
+    }
+
+    /// RabbitMQ 4 drops a message that has returned to a quorum queue 20 times.
+    @Test(arguments: BrokerUnderTest.available)
+    func aParkedTaskOutlastsAQueueThatStaysFull(kind: BrokerUnderTest) async throws {
+        try await kind.use { broker in
+            var (full, replicated) = (broker.queue, broker.queue)
+            full.arguments = ["x-max-length": .integer(0), "x-overflow": .string("reject-publish")]
+            replicated.kind = .quorum
+            try await broker.client.perform { [full] (queues) throws(BrokerError) in try queues.declare(full) }
+            let holding = BrokerHoldingQueues(broker.celery)
+            defer { holding.close() }
+            #expect(try await holding.put([(broker.message("a", to: broker.holdingQueue), replicated)]).isEmpty)
+            for _ in 0..<25 {
+                await #expect(throws: BrokerError.self) { try await holding.empty(0, of: full.name) }
+                try await broker.waitUntilReady(1, in: broker.holdingQueue)
+            }
+            #expect(try await broker.contents(of: broker.holdingQueue) == ["a"])
         }
     }
 }

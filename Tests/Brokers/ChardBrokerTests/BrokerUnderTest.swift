@@ -1,6 +1,7 @@
 import ChardClient
 import ChardMemory
 import ChardRabbitMQ
+import ChardTestWaiting
 import Foundation
 import Testing
 
@@ -19,8 +20,11 @@ enum BrokerUnderTest: CaseIterable {
         let fixture = BrokerFixture(try make())
         var failure: (any Error)?
         do { try await body(fixture) } catch { failure = error }
-        try await fixture.client.perform { [queue = fixture.queue] (queues) throws(BrokerError) in
-            for name in [queue.name, queue.deadLetterQueue, "chard.delay.to.\(queue.name)"] { try queues.delete(name) }
+        try await fixture.client.perform {
+            [queue = fixture.queue, holding = fixture.holdingQueue] (queues) throws(BrokerError) in
+            for name in [queue.name, queue.deadLetterQueue, holding, "chard.delay.to.\(queue.name)"] {
+                try queues.delete(name)
+            }
         }
         fixture.client.stop()
         if let failure { throw failure }
@@ -47,6 +51,15 @@ struct BrokerFixture {
 
     init(_ broker: any Broker) { (self.broker, client) = (broker, broker.silentClient(name: "chard test")) }
 
+    var holdingQueue: String { ParkedMessage.holdingQueue(0, of: queue.name) }
+
+    /// An app that has this broker.
+    var celery: Celery {
+        var stores = MemoryLink(to: MemoryServers(clock: SystemClock())).stores()
+        stores.broker = broker
+        return Celery(configuration: WorkerConfiguration(), logger: nil, stores: stores)
+    }
+
     func message(_ body: String, to key: String? = nil, exchange: String = "", mandatory: Bool = true) -> BrokerMessage
     {
         let key = key ?? queue.name
@@ -65,21 +78,22 @@ struct BrokerFixture {
         try await client.publish(bodies.map { message($0) })
     }
 
-    /// The bodies in a queue, which stay there.
-    func contents(of name: String? = nil) async throws -> [String] {
+    /// The bodies in a queue.
+    func contents(of name: String? = nil, removing: Bool = false) async throws -> [String] {
         try await client.perform { [name = name ?? queue.name] (queues) throws(BrokerError) in
             var bodies: [String] = []
-            while let batch = try queues.take(from: name) { bodies += batch.bodies }
+            while let batch = try queues.take(from: name) {
+                bodies += batch.bodies
+                if removing { try queues.acknowledge(batch.deliveries.map(\.deliveryTag)) }
+            }
             return bodies
         }
     }
 
     /// A broker may requeue a moment after it has closed a channel.
-    func waitUntilReady(_ count: Int) async throws {
-        let deadline = ContinuousClock.now + .seconds(30)
-        while try await client.status(of: queue.name)?.messages != count {
-            try #require(ContinuousClock.now < deadline, "\(count) messages did not become ready")
-            try await Task.sleep(for: .milliseconds(5))
+    func waitUntilReady(_ count: Int, in name: String? = nil) async throws {
+        try await eventually("\(count) messages are ready", within: .seconds(30)) {
+            try await client.status(of: name ?? queue.name)?.messages == count
         }
     }
 }

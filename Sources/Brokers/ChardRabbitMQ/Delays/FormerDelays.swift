@@ -46,7 +46,10 @@ package enum FormerDelays {
         }
         guard !messages.isEmpty else { return 0 }
         try connection.selectConfirms(channel: channel)
-        let returned = try connection.publish(messages, after: 0, timeout: .seconds(20), channel: channel)
+        let (returned, rejected) = try connection.publish(messages, after: 0, timeout: .seconds(20), channel: channel)
+        guard rejected.isEmpty else {
+            throw AMQPError(.nacked, attempt: "moving \(queue)", reason: "the broker rejected a message")
+        }
         if let message = returned.first {
             throw AMQPError(.unroutable, attempt: "moving \(queue)", reason: "no queue \(message.routingKey)")
         }

@@ -61,12 +61,14 @@ package final class BrokerHoldingQueues: Sendable {
                 let message = ParkedMessage(batch)
                 let isIts = message.belongs(to: line)
                 let copy = isIts ? message.called(line, of: queue.name, token: token) : message.returned(to: queue.name)
-                if try !queues.publish([copy], timeout: .seconds(10)).isEmpty {
+                var failure = try queues.publish([copy], timeout: .seconds(10))[0]
+                if failure?.kind == .unroutable {
                     try queues.declare(copy.routingKey, like: queue)
-                    guard try queues.publish([copy], timeout: .seconds(10)).isEmpty else {
-                        let reason = "queue \(copy.routingKey) is missing"
-                        throw BrokerError(kind: .unroutable, attempt: "requeuing a parked task", reason: reason)
-                    }
+                    failure = try queues.publish([copy], timeout: .seconds(10))[0]
+                }
+                if let failure {
+                    try Self.renewNearLimit([(message, batch.deliveries[0].deliveryTag)], in: source, queues)
+                    throw failure
                 }
                 try queues.acknowledge([batch.deliveries[0].deliveryTag])
                 if isIts { return true }
@@ -112,23 +114,36 @@ package final class BrokerHoldingQueues: Sendable {
         deleting isDeleted: @escaping @Sendable (ParkedMessage) -> Bool
     ) async throws(BrokerError) -> (taken: Int, deleted: Int, turns: [ParkedMessage.Turn]) {
         try await mover.perform { (queues) throws(BrokerError) in
-            var (kept, turns, tags) = ([BrokerMessage](), [ParkedMessage.Turn](), [UInt64]())
+            var (kept, turns, tags) = ([(message: ParkedMessage, tag: UInt64)](), [ParkedMessage.Turn](), [UInt64]())
             while tags.count < Self.perStep, let batch = try queues.take(from: source) {
-                let message = ParkedMessage(batch)
+                let (message, tag) = (ParkedMessage(batch), batch.deliveries[0].deliveryTag)
                 if !isDeleted(message) {
-                    kept.append(message.returned(to: queue))
+                    kept.append((message, tag))
                 } else if let turn = message.turn {
                     turns.append(turn)
                 }
-                tags.append(batch.deliveries[0].deliveryTag)
+                tags.append(tag)
             }
-            guard try queues.publish(kept, timeout: .seconds(15)).isEmpty else {
-                let reason = "queue \(queue) is missing; declare it again"
-                throw BrokerError(kind: .unroutable, attempt: "emptying \(source)", reason: reason)
+            let failures = try queues.publish(kept.map { $0.message.returned(to: queue) }, timeout: .seconds(15))
+            if let failure = failures.values.first {
+                try queues.acknowledge(kept.indices.filter { failures[$0] == nil }.map { kept[$0].tag })
+                try Self.renewNearLimit(failures.keys.sorted().map { kept[$0] }, in: source, queues)
+                throw failure
             }
             try queues.acknowledge(tags)
             return (tags.count, tags.count - kept.count, turns)
         }
+    }
+
+    /// Replaces messages that could not be moved with copies, before their queue drops them for returning too often.
+    private static func renewNearLimit(
+        _ taken: [(message: ParkedMessage, tag: UInt64)],
+        in source: String,
+        _ queues: any QueueAccess
+    ) throws(BrokerError) {
+        let due = taken.filter(\.message.isNearDeliveryLimit)
+        let failures = try queues.publish(due.map { $0.message.renewed(in: source) }, timeout: .seconds(15))
+        try queues.acknowledge(due.indices.filter { failures[$0] == nil }.map { due[$0].tag })
     }
 
     /// Whether any worker consumes the turn queue.

@@ -55,6 +55,18 @@ package struct ParkedMessage {
         copy(to: Self.turns(of: queue), token: token, line: line)
     }
 
+    /// A quorum queue drops a message that has returned 20 times.
+    var isNearDeliveryLimit: Bool { properties?.headers?["x-delivery-count"]?.intValue ?? 0 >= 10 }
+
+    /// The copy that replaces it at the end of the queue that it is in.
+    func renewed(in source: String) -> BrokerMessage {
+        copy(
+            to: source,
+            token: turn?.token,
+            line: properties?.headers?[Self.lineHeader]?.stringValue.flatMap(FlowLine.init)
+        )
+    }
+
     private func copy(to queue: String, token: String?, line: FlowLine?) -> BrokerMessage {
         var properties = properties
         properties?.headers?[Self.turnHeader] = token.map { .string($0) }

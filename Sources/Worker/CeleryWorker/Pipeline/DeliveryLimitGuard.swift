@@ -43,19 +43,28 @@ struct DeliveryLimitGuard: WorkerComponent {
 
     /// Publishes copies and acknowledges the originals. Returns the indices for which that succeeded.
     func renew(_ nearLimit: [Int: Delivery]) async -> Set<Int> {
+        let indices = nearLimit.keys.sorted()
+        var renewed = nearLimit
         do {
-            let copies = try nearLimit.sorted { $0.key < $1.key }.map { BrokerMessage(try $0.value.copy(at: context)) }
-            try await celery.publish(copies, timeout: Self.timeout)
+            let copies = try indices.compactMap { try nearLimit[$0].map { BrokerMessage(try $0.copy(at: context)) } }
+            // A full queue may accept some of them, and those must not run here too.
+            let failures = await celery.publisher.failures(of: copies, timeout: Self.timeout)
+            for failure in failures { renewed[indices[failure.index]] = nil }
+            if let error = failures.first?.error { warn(failures.count, error) }
         } catch {
-            logger.warning("cannot republish \(nearLimit.count.counted("message")) after many redeliveries: \(error)")
+            warn(nearLimit.count, error)
             return []
         }
         logger.debug(
-            "moved \(nearLimit.count.counted("message")) to the end of the queue after \(Self.maxDeliveries) or more redeliveries"
+            "moved \(renewed.count.counted("message")) to the end of the queue after \(Self.maxDeliveries) or more redeliveries"
         )
-        for delivery in nearLimit.values { outbox.append(delivery, .acknowledge) }
+        for delivery in renewed.values { outbox.append(delivery, .acknowledge) }
         outbox.flush()
-        return Set(nearLimit.keys)
+        return Set(renewed.keys)
+    }
+
+    private func warn(_ count: Int, _ error: any Error) {
+        logger.warning("cannot republish \(count.counted("message")) after many redeliveries: \(error)")
     }
 }
 
