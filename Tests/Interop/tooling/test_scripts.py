@@ -54,21 +54,21 @@ def test_a_server_is_not_gone_while_one_of_its_threads_lives() -> None:
         eventually(lambda: not birth(server.pid), what="the end of all threads")
 
 
-def test_objects_are_kept_until_the_manifest_changes(tmp_path: Path) -> None:
+def test_objects_are_kept_until_the_build_settings_change(tmp_path: Path) -> None:
     (tmp_path / "scripts").mkdir()
     library = shutil.copy(ROOT / "scripts" / "lib.sh", tmp_path / "scripts")
     compiled = tmp_path / ".build" / "debug" / "One.build" / "One.o"
 
-    def before_a_build(manifest: str) -> None:
-        (tmp_path / "Package.swift").write_text(manifest)
+    def before_a_build(imports: str, settings: str) -> None:
+        (tmp_path / "Package.swift").write_text(f'"One": "{imports}",\n// MARK: - Build settings\n{settings}\n')
         subprocess.run(["bash", "-c", '. "$1"; forget_objects debug', "bash", library], check=True, timeout=60)
 
-    before_a_build('.target(name: "One")')
+    before_a_build("", "")
     compiled.parent.mkdir(parents=True)
     compiled.touch()
-    before_a_build('.target(name: "One")')
+    before_a_build("Two", "")
     assert compiled.exists()
-    before_a_build('.target(name: "One", swiftSettings: [])')
+    before_a_build("Two", "target.swiftSettings = []")
     assert not compiled.exists()
 
 
