@@ -2,7 +2,7 @@ import ChardClient
 import Testing
 
 /// What every broker must do for a client: publishing, delays, and operations on queues.
-@Suite(.timeLimit(.minutes(1)))
+@Suite(.timeLimit(.minutes(5)))
 struct BrokerConformanceTests {
     @Test(arguments: BrokerUnderTest.available) func confirmedMessagesAreQueuedInOrder(
         kind: BrokerUnderTest

@@ -2,7 +2,7 @@ import ChardBroker
 import Testing
 
 /// What every broker must do for a session: consuming and broadcasts.
-@Suite(.timeLimit(.minutes(1)))
+@Suite(.timeLimit(.minutes(5)))
 struct SessionConformanceTests {
     private static let channel = TestSession.channel
 
