@@ -1,6 +1,11 @@
 extension DeliveryBatch {
     /// A batch of one delivery, for a broker that has no bytes from a socket.
-    package static func single(_ message: BrokerMessage, redelivered: Bool, channel: UInt16, tag: UInt64) -> DeliveryBatch {
+    package static func single(
+        _ message: BrokerMessage,
+        redelivered: Bool,
+        channel: UInt16,
+        tag: UInt64
+    ) -> DeliveryBatch {
         let route = Array(message.exchange.utf8) + message.routingKey.utf8
         let (key, body) = (message.exchange.utf8.count, route.count + message.properties.count)
         return single(

@@ -91,7 +91,10 @@ public enum ConfigKeys {
             "verify_hostname",
             "Whether the server's certificate must match its host name. Default: the value of `verify`."
         )
-        public static let minVersion = ConfigKey("min_version", "The oldest accepted TLS version: 1.2 or 1.3. Default: 1.2.")
+        public static let minVersion = ConfigKey(
+            "min_version",
+            "The oldest accepted TLS version: 1.2 or 1.3. Default: 1.2."
+        )
         public static let requireClientCertificate = ConfigKey(
             "require_client_certificate",
             "Whether Chard's servers accept only clients with a certificate from `ca`. Default: false."

@@ -66,7 +66,14 @@ package struct AlertInputs: Sendable {
         package var since: Double
         package var topic: AlertTopic?
 
-        package init(process: String, title: String, step: String, role: String, since: Double, topic: AlertTopic? = nil) {
+        package init(
+            process: String,
+            title: String,
+            step: String,
+            role: String,
+            since: Double,
+            topic: AlertTopic? = nil
+        ) {
             (self.process, self.title, self.step, self.role, self.since) = (process, title, step, role, since)
             self.topic = topic
         }
