@@ -74,7 +74,7 @@ extension AMQPTable {
         }
     }
 
-    private static func appendInteger(_ number: Int, into bytes: inout [UInt8]) {
+    static func appendInteger(_ number: Int, into bytes: inout [UInt8]) {
         if number.magnitude <= 2_147_483_647 {
             bytes.append(UInt8(ascii: "I"))
             BigEndian.append(Int32(truncatingIfNeeded: number), to: &bytes)
@@ -84,7 +84,7 @@ extension AMQPTable {
         }
     }
 
-    private static func appendText(_ text: some Collection<UInt8>, into bytes: inout [UInt8]) {
+    static func appendText(_ text: some Collection<UInt8>, into bytes: inout [UInt8]) {
         bytes.append(UInt8(ascii: "S"))
         BigEndian.append(UInt32(clamping: text.count), to: &bytes)
         bytes.append(contentsOf: text)

@@ -19,6 +19,8 @@ struct RawProperties {
     var appID: Range<Int>?
     var clusterID: Range<Int>?
 
+    init() {}
+
     /// Reads flags and properties in `range` (AMQP 0-9-1 §4.2.6.1); what can't be read stays nil.
     ///
     /// - Parameter failure: why reading stopped early, nil if it did not.

@@ -12,9 +12,15 @@ package enum MessageJSON {
         var failure: AMQPFormatError?
         let raw = RawProperties(bytes, range: properties, failure: &failure)
         json.append(ASCII.openBracket)
-        writeTable(raw.headers ?? 0..<0, bytes, &json)
+        json.append(ASCII.openBrace)
+        // Chard's own headers describe this delivery. A retry would copy them to the next one.
+        let custom = writeEntries(raw.headers ?? 0..<0, bytes, keepingOwn: false, &json)
+        json.append(ASCII.closeBrace)
         json.append(ASCII.comma)
+        json.append(ASCII.openBrace)
         writeProperties(raw, bytes, &json)
+        if let custom { writeEntries(custom, bytes, keepingOwn: true, &json) }
+        json.append(ASCII.closeBrace)
         json.append(ASCII.comma)
         JSONWriter.append(info.exchange, to: &json)
         json.append(ASCII.comma)
@@ -24,14 +30,26 @@ package enum MessageJSON {
         json.append(ASCII.closeBracket)
     }
 
-    private static func writeTable(_ range: Range<Int>, _ bytes: [UInt8], _ json: inout [UInt8]) {
-        json.append(ASCII.openBrace)
+    /// Appends a table's entries to an open object, and returns where `KombuMessage.propertiesHeader` has its entries.
+    @discardableResult
+    static func writeEntries(
+        _ range: Range<Int>,
+        _ bytes: [UInt8],
+        keepingOwn: Bool,
+        _ json: inout [UInt8]
+    ) -> Range<Int>? {
+        var custom: Range<Int>?
         var at = range.lowerBound
         while at < range.upperBound, let name = try? AMQPTable.entryName(bytes.span, &at, range.upperBound),
             let value = try? AMQPFieldValue.read(bytes.span, &at, range.upperBound)
         {
-            // Chard's own headers describe this delivery. A retry would copy them to the next one.
-            if isOwnHeader(name, bytes) { continue }
+            if isOwnHeader(name, bytes) {
+                if case .table(let entries) = value, bytes[name].elementsEqual(KombuMessage.propertiesHeader.utf8) {
+                    custom = entries
+                    continue
+                }
+                guard keepingOwn else { continue }
+            }
             if json.last != ASCII.openBrace { json.append(ASCII.comma) }
             writeText(name, bytes, &json)
             json.append(ASCII.colon)
@@ -41,7 +59,7 @@ package enum MessageJSON {
             default: JSONWriter.write((try? AMQPTable.celeryValue(value, bytes)) ?? .null, into: &json)
             }
         }
-        json.append(ASCII.closeBrace)
+        return custom
     }
 
     private static func isOwnHeader(_ name: Range<Int>, _ bytes: [UInt8]) -> Bool {
@@ -63,7 +81,6 @@ package enum MessageJSON {
             begin(name)
             JSONWriter.append(magnitude: value, to: &json)
         }
-        json.append(ASCII.openBrace)
         text(#""content_type":"#, raw.contentType)
         text(#""content_encoding":"#, raw.contentEncoding)
         number(#""delivery_mode":"#, raw.deliveryMode.map(UInt64.init))
@@ -77,10 +94,9 @@ package enum MessageJSON {
         text(#""user_id":"#, raw.userID)
         text(#""app_id":"#, raw.appID)
         text(#""cluster_id":"#, raw.clusterID)
-        json.append(ASCII.closeBrace)
     }
 
-    private static func writeText(_ range: Range<Int>, _ bytes: [UInt8], _ json: inout [UInt8]) {
+    static func writeText(_ range: Range<Int>, _ bytes: [UInt8], _ json: inout [UInt8]) {
         guard isPlain(range, bytes) else { return JSONWriter.append(AMQPTable.text(bytes, range), to: &json) }
         writePlain(range, bytes, &json)
     }

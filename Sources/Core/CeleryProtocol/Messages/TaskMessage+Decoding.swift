@@ -58,6 +58,7 @@ extension TaskMessage {
         let headers = TaskHeaders(map)
         do throws(MessageError) {
             if let failure { throw MessageError(.undecodable, failure.description) }
+            if case .string(let reason)? = map[KombuMessage.malformedHeader] { throw MessageError(.undecodable, reason) }
             return try message(headers, map, source, decoder.decode(source.body, headers))
         } catch {
             throw error.with(headers, source)

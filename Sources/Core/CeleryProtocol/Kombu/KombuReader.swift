@@ -1,0 +1,253 @@
+/// Converts kombu's JSON messages to a route, raw basic properties and a body. It keeps its buffers between messages.
+package struct KombuReader {
+    /// Where the parts of a message are in the bytes that it was appended to.
+    package struct Parts {
+        package var exchange: Range<Int>
+        package var routingKey: Range<Int>
+        package var properties: Range<Int>
+        package var body: Range<Int>
+        package var isRedelivered = false
+        package var priority: UInt8 = 0
+    }
+
+    /// The texts are ranges of `texts`, and the body is a range of the JSON with its quotes.
+    private struct Found {
+        var raw = RawProperties()
+        var exchange: Range<Int>?
+        var routingKey: Range<Int>?
+        var body: Range<Int>?
+        var isBodyPlain = true
+        var isBase64 = false
+        var isRedelivered = false
+    }
+
+    private var found = Found()
+    private var texts: [UInt8] = []
+    /// The entries of two AMQP tables.
+    private var headers: [UInt8] = []
+    private var custom: [UInt8] = []
+
+    package init() {}
+
+    /// Appends one message. An entry that is not a message becomes the body of one with `malformedHeader`.
+    ///
+    /// - Parameter queue: The routing key of a message that names none.
+    package mutating func append(_ json: [UInt8], from queue: String, to bytes: inout [UInt8]) -> Parts {
+        let start = bytes.count
+        do {
+            var scanner = JSONScanner(json, range: json.indices, maxDepth: AMQPFieldValue.maxDepth)
+            try read(&scanner)
+            var parts = appendRouteAndProperties(queue, to: &bytes)
+            try appendBody(&scanner, to: &bytes)
+            parts.body = parts.body.lowerBound..<bytes.count
+            return parts
+        } catch {
+            bytes.removeLast(bytes.count - start)
+            reset()
+            let reason = "the entry in Redis is not a Celery message: \(error)"
+            try? AMQPTable.encodeEntry(KombuMessage.malformedHeader, text: reason, into: &headers)
+            var parts = appendRouteAndProperties(queue, to: &bytes)
+            bytes += json
+            parts.body = parts.body.lowerBound..<bytes.count
+            return parts
+        }
+    }
+
+    private mutating func reset() {
+        found = Found()
+        texts.removeAll(keepingCapacity: true)
+        headers.removeAll(keepingCapacity: true)
+        custom.removeAll(keepingCapacity: true)
+    }
+
+    // MARK: Reading
+
+    private mutating func read(_ scanner: inout JSONScanner) throws(JSONError) {
+        reset()
+        scanner.skipSpace()
+        var hasMore = try scanner.openObject()
+        while hasMore {
+            let key = try scanner.skipKey() ?? 0..<0
+            if scanner.byte == ASCII.lowerN {
+                try scanner.word("null")
+            } else if scanner.holds("body", at: key) {
+                guard scanner.byte == ASCII.quote else { throw scanner.error("the body is not a string") }
+                let start = scanner.position
+                found.isBodyPlain = try scanner.skipString()
+                found.body = start..<scanner.position
+            } else if scanner.holds("headers", at: key) {
+                try scanner.appendEntries(to: &headers, depth: 0)
+            } else if scanner.holds("properties", at: key) {
+                try readProperties(&scanner)
+            } else if scanner.holds("content-type", at: key) {
+                found.raw.contentType = try requireText(&scanner)
+            } else if scanner.holds("content-encoding", at: key) {
+                found.raw.contentEncoding = try requireText(&scanner)
+            } else {
+                try skipNotingRedelivery(key, &scanner)
+            }
+            hasMore = try scanner.another(before: ASCII.closeBrace)
+        }
+        try scanner.expectEnd()
+        if found.body == nil { throw JSONError("it has no body", offset: 0) }
+    }
+
+    private mutating func readProperties(_ scanner: inout JSONScanner) throws(JSONError) {
+        var hasMore = try scanner.openObject()
+        while hasMore {
+            let start = scanner.position
+            if try !readProperty(try scanner.skipKey() ?? 0..<0, &scanner) {
+                scanner.position = start
+                try scanner.appendEntry(to: &custom, depth: 1)
+            }
+            hasMore = try scanner.another(before: ASCII.closeBrace)
+        }
+    }
+
+    /// False if AMQP has no field for the property or its value.
+    private mutating func readProperty(_ key: Range<Int>, _ scanner: inout JSONScanner) throws(JSONError) -> Bool {
+        func keep(_ text: Range<Int>?, in field: inout Range<Int>?) -> Bool {
+            field = text
+            return text != nil
+        }
+        if scanner.holds("delivery_info", at: key) {
+            try readDeliveryInfo(&scanner)
+        } else if scanner.holds("delivery_tag", at: key) {
+            try scanner.skipValue(depth: 2)
+        } else if scanner.holds("body_encoding", at: key) {
+            guard scanner.byte == ASCII.quote else { return (try? scanner.word("null")) != nil }
+            found.isBase64 = (try? scanner.word(#""base64""#)) != nil
+            guard found.isBase64 else { throw scanner.error("body_encoding is not base64") }
+        } else if scanner.holds("priority", at: key) {
+            found.raw.priority = UInt8(clamping: try scanner.lenientInt())
+        } else if scanner.holds("delivery_mode", at: key) {
+            found.raw.deliveryMode = scanner.plainInt().flatMap(UInt8.init(exactly:))
+            return found.raw.deliveryMode != nil
+        } else if scanner.holds("correlation_id", at: key) {
+            return keep(try text(&scanner), in: &found.raw.correlationID)
+        } else if scanner.holds("reply_to", at: key) {
+            return keep(try text(&scanner), in: &found.raw.replyTo)
+        } else if scanner.holds("expiration", at: key) {
+            return keep(try text(&scanner), in: &found.raw.expiration)
+        } else if scanner.holds("message_id", at: key) {
+            return keep(try text(&scanner), in: &found.raw.messageID)
+        } else if scanner.holds("type", at: key) {
+            return keep(try text(&scanner), in: &found.raw.type)
+        } else if scanner.holds("app_id", at: key) {
+            return keep(try text(&scanner), in: &found.raw.appID)
+        } else if scanner.holds("timestamp", at: key) {
+            found.raw.timestamp = scanner.plainInt().flatMap(UInt64.init(exactly:))
+            return found.raw.timestamp != nil
+        } else {
+            return false
+        }
+        return true
+    }
+
+    private mutating func readDeliveryInfo(_ scanner: inout JSONScanner) throws(JSONError) {
+        guard scanner.byte == ASCII.openBrace else { return try scanner.skipValue(depth: 2) }
+        var hasMore = try scanner.openObject()
+        while hasMore {
+            let key = try scanner.skipKey() ?? 0..<0
+            if scanner.byte == ASCII.quote, scanner.holds("exchange", at: key) {
+                found.exchange = try scanner.appendString(to: &texts)
+            } else if scanner.byte == ASCII.quote, scanner.holds("routing_key", at: key) {
+                found.routingKey = try scanner.appendString(to: &texts)
+            } else {
+                try skipNotingRedelivery(key, &scanner)
+            }
+            hasMore = try scanner.another(before: ASCII.closeBrace)
+        }
+    }
+
+    private mutating func skipNotingRedelivery(_ key: Range<Int>, _ scanner: inout JSONScanner) throws(JSONError) {
+        if scanner.byte == ASCII.lowerT, scanner.holds("redelivered", at: key) { found.isRedelivered = true }
+        try scanner.skipValue(depth: 2)
+    }
+
+    /// Nil if the value is not a text of at most 255 bytes. The scanner's position is then undefined.
+    private mutating func text(_ scanner: inout JSONScanner) throws(JSONError) -> Range<Int>? {
+        let start = texts.count
+        if scanner.byte == ASCII.quote {
+            _ = try scanner.appendString(to: &texts)
+        } else if let text = try scanner.envelope()?.headerText {
+            texts += text.utf8
+        } else {
+            return nil
+        }
+        return texts.count - start <= 255 ? start..<texts.count : nil
+    }
+
+    private mutating func requireText(_ scanner: inout JSONScanner) throws(JSONError) -> Range<Int> {
+        guard let text = try text(&scanner) else { throw scanner.error("expected a string of at most 255 bytes") }
+        return text
+    }
+
+    // MARK: Writing
+
+    private mutating func appendRouteAndProperties(_ queue: String, to bytes: inout [UInt8]) -> Parts {
+        typealias Flag = BasicProperties.Flag
+        if !custom.isEmpty {
+            headers.append(UInt8(KombuMessage.propertiesHeader.utf8.count))
+            headers += KombuMessage.propertiesHeader.utf8
+            headers.append(UInt8(ascii: "F"))
+            BigEndian.append(UInt32(clamping: custom.count), to: &headers)
+            headers += custom
+        }
+        let (raw, start) = (found.raw, bytes.count)
+        if let exchange = found.exchange { bytes += texts[exchange] }
+        let keyStart = bytes.count
+        if let key = found.routingKey { bytes += texts[key] } else { bytes += queue.utf8 }
+        let propertiesStart = bytes.count
+        var flags = Flag.headers
+        func put(_ text: Range<Int>?, _ flag: UInt16) {
+            guard let text else { return }
+            flags |= flag
+            bytes.append(UInt8(text.count))
+            bytes += texts[text]
+        }
+        func put(number: (some FixedWidthInteger)?, _ flag: UInt16) {
+            guard let number else { return }
+            flags |= flag
+            BigEndian.append(number, to: &bytes)
+        }
+        BigEndian.append(UInt16(0), to: &bytes)
+        put(raw.contentType, Flag.contentType)
+        put(raw.contentEncoding, Flag.contentEncoding)
+        BigEndian.append(UInt32(clamping: headers.count), to: &bytes)
+        bytes += headers
+        put(number: raw.deliveryMode, Flag.deliveryMode)
+        put(number: raw.priority, Flag.priority)
+        put(raw.correlationID, Flag.correlationID)
+        put(raw.replyTo, Flag.replyTo)
+        put(raw.expiration, Flag.expiration)
+        put(raw.messageID, Flag.messageID)
+        put(number: raw.timestamp, Flag.timestamp)
+        put(raw.type, Flag.type)
+        put(raw.appID, Flag.appID)
+        bytes[propertiesStart] = UInt8(flags >> 8)
+        bytes[propertiesStart + 1] = UInt8(truncatingIfNeeded: flags)
+        return Parts(
+            exchange: start..<keyStart,
+            routingKey: keyStart..<propertiesStart,
+            properties: propertiesStart..<bytes.count,
+            body: bytes.count..<bytes.count,
+            isRedelivered: found.isRedelivered,
+            priority: raw.priority ?? 0
+        )
+    }
+
+    private func appendBody(_ scanner: inout JSONScanner, to bytes: inout [UInt8]) throws(JSONError) {
+        guard let body = found.body else { return }
+        scanner.position = body.lowerBound
+        guard found.isBase64 else {
+            _ = try scanner.appendString(to: &bytes)
+            return
+        }
+        let text = found.isBodyPlain ? scanner.bytes : Array(try scanner.string().utf8)
+        let range = found.isBodyPlain ? body.lowerBound + 1..<body.upperBound - 1 : text.indices
+        guard Base64.decode(text.span.extracting(range), into: &bytes) else {
+            throw JSONError("the body is not Base64", offset: body.lowerBound)
+        }
+    }
+}
