@@ -127,8 +127,8 @@ let sources: Layers = [
     ],
     "Client": [
         "ChardClient": """
-        CeleryProtocol ChardBroker ChardCompression ChardCrypto ChardIO ChardRabbitMQ ChardRedis ChardState Logging
-        OrderedCollections Tracing
+        CeleryProtocol ChardBroker ChardCompression ChardCrypto ChardIO ChardRabbitMQ ChardRedis ChardRedisBroker
+        ChardState Logging OrderedCollections Tracing
         """,
         "ChardState": "ChardCompression ChardCrypto ChardIO ChardRedis Logging",
     ],
@@ -137,6 +137,7 @@ let sources: Layers = [
         "ChardBroker": "CeleryProtocol ChardIO ChardSettings Logging OrderedCollections",
         "ChardRabbitMQ": "CeleryProtocol ChardAMQP ChardIO Logging",
         "ChardRabbitMQManagement": "ChardBroker ChardHTTP ChardIO ChardSettings",
+        "ChardRedisBroker": "CeleryProtocol ChardBroker ChardIO ChardRedis DequeModule Logging",
     ],
     "Core": [
         "CeleryProtocol": "OrderedCollections Yams",
@@ -261,7 +262,9 @@ let tests: Layers = [
     ],
     "Brokers": [
         "ChardAMQPTests": "CChardRabbitMQ ChardAMQP ChardIO ChardTestPrograms Logging",
-        "ChardBrokerTests": "ChardBroker ChardClient ChardIO ChardMemory ChardRabbitMQ ChardTestWaiting",
+        "ChardBrokerTests": """
+        ChardBroker ChardClient ChardIO ChardMemory ChardRabbitMQ ChardRedisBroker ChardTestWaiting
+        """,
         "ChardRabbitMQManagementTests": """
         ChardAMQP ChardHTTP ChardIO ChardRabbitMQManagement ChardRedis ChardSettings NIOCore NIOPosix
         """,
@@ -385,7 +388,7 @@ func lastPart(_ path: String) -> String { String(path.split(separator: "/").last
 
 let sharingTheCallersExecutor = [
     "CeleryWorker", "ChardAdmin", "ChardBeat", "ChardBroker", "ChardClient", "ChardConfig", "ChardEngine", "ChardMemory",
-    "ChardPython", "ChardRabbitMQ", "ChardServices", "ChardSettings", "ChardStores", "ChardTesting",
+    "ChardPython", "ChardRabbitMQ", "ChardRedisBroker", "ChardServices", "ChardSettings", "ChardStores", "ChardTesting",
 ]
 
 for target in package.targets where target.type != .system {

@@ -10,6 +10,8 @@ package protocol BrokerConnection: ConsumerConnection, BroadcastConnection {
     var heartbeat: Int { get }
     /// Whether something has been received and not yet passed to the delegate.
     var hasInput: Bool { get }
+    /// See ``BrokerSessionDelegate/sessionWasInterrupted(_:)``.
+    var isInterrupted: Bool { get }
 
     func openChannel(_ channel: UInt16) throws(BrokerError)
     /// Its unacknowledged deliveries return to their places in one step.
@@ -17,6 +19,10 @@ package protocol BrokerConnection: ConsumerConnection, BroadcastConnection {
 
     /// Operates on queues without affecting the caller's channels. `body` must not take or publish messages.
     func withQueues<Value>(_ body: (any QueueAccess) throws(BrokerError) -> Value) throws(BrokerError) -> Value
+}
+
+extension BrokerConnection {
+    package var isInterrupted: Bool { false }
 }
 
 package enum BrokerChannel {

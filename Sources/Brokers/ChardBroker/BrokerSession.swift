@@ -22,6 +22,16 @@ package protocol BrokerSessionDelegate: AnyObject {
     func sessionDidLose(_ error: BrokerError)
     /// The session will try again.
     func sessionCannotConnect(_ error: BrokerError)
+    /// The broker is unavailable, but keeps the session's deliveries. Answers and changes of consumers take effect after
+    /// `sessionDidResume`, and `withQueues` can only declare. `sessionDidLose` follows if the deliveries were not kept.
+    func sessionWasInterrupted(_ error: BrokerError)
+    func sessionDidResume(_ connection: any BrokerConnection)
+}
+
+/// Only a session that consumes queues is interrupted. Others lose their connection.
+extension BrokerSessionDelegate {
+    package func sessionWasInterrupted(_ error: BrokerError) {}
+    package func sessionDidResume(_ connection: any BrokerConnection) {}
 }
 
 package enum BrokerEvent: Sendable {

@@ -8,6 +8,8 @@ package struct Exchange: Sendable, Hashable {
     package var arguments: [String: QueueArgument] = [:]
     /// Whether an existing one is used as it is. That needs no permission to create it.
     package var acceptsExisting = false
+    /// Whether only subscriptions receive its messages, although it routes by key.
+    package var isForSubscriptions = false
 
     package init(_ name: String, type: String, isDurable: Bool) {
         (self.name, self.type, self.isDurable) = (name, type, isDurable)
@@ -26,13 +28,20 @@ package struct Subscription: Sendable {
     package let expiry: Duration
     /// How long a message may wait to be read.
     package let messageTTL: Duration?
+    /// Whether another connection may have the same name, and a broker must look for it.
+    package var hasFixedName = false
 }
 
 /// The names and lifetimes are kombu's and Celery's (`control_queue_expires`, `control_queue_ttl`, `event_queue_expires`).
 extension ControlExchanges {
     package var requestExchange: Exchange { Exchange(requests, type: "fanout", isDurable: false) }
     package var replyExchange: Exchange { Exchange(replies, type: "direct", isDurable: false) }
-    package var eventExchange: Exchange { Exchange(events, type: "topic", isDurable: true) }
+
+    package var eventExchange: Exchange {
+        var exchange = Exchange(events, type: "topic", isDurable: true)
+        exchange.isForSubscriptions = true
+        return exchange
+    }
 
     package func requests(for nodename: String) -> Subscription {
         Subscription(
@@ -41,7 +50,8 @@ extension ControlExchanges {
             keys: [""],
             tag: "control",
             expiry: .seconds(10),
-            messageTTL: .seconds(300)
+            messageTTL: .seconds(300),
+            hasFixedName: true
         )
     }
 

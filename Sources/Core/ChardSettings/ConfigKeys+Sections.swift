@@ -15,8 +15,8 @@ extension ConfigKeys {
     public enum Broker {
         public static let url = ConfigKey(
             "url",
-            "The broker's amqp:// or amqps:// URL. Separate failover URLs with `;`. Default: "
-                + "amqp://guest:guest@localhost:5672//.",
+            "An amqp:// or amqps:// URL for RabbitMQ, or a redis://, rediss://, redis+socket:// or sentinel:// URL for "
+                + "Redis and Valkey. Separate failover URLs with `;`. Default: amqp://guest:guest@localhost:5672//.",
             environment: "CELERY_BROKER_URL"
         )
         public static let urls = ConfigKey(
@@ -44,7 +44,7 @@ extension ConfigKeys {
             "send_sent_event",
             "Whether producers emit a task-sent event for each task (task_send_sent_event). Default: false."
         )
-        public static let tls = ConfigKey("tls", "TLS settings for amqps:// URLs.", isScalar: false)
+        public static let tls = ConfigKey("tls", "TLS settings for amqps:// and rediss:// URLs.", isScalar: false)
         public static let loginMethod = ConfigKey(
             "login_method",
             "How to log in (broker_login_method): plain (user and password) or external (client certificate). "
@@ -62,7 +62,7 @@ extension ConfigKeys {
         )
         public static let all = [
             url, urls, heartbeat, connectTimeout, publishTimeout, failover, sendSentEvent, tls, loginMethod,
-            controlExchange, eventExchange,
+            controlExchange, eventExchange, RedisBroker.section,
         ]
     }
 

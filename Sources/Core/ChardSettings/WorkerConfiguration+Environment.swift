@@ -26,10 +26,14 @@ extension WorkerConfiguration {
 
     /// Moves the broker, the result backend and Consul into the environment. Other sections do so in their readers.
     mutating func applyEnvironment(_ root: SettingsReader) {
+        if broker.isRedis { broker.redis.keyPrefix = environment.redisPrefix(broker.redis.keyPrefix) }
         for index in broker.urls.indices {
-            broker.urls[index].virtualHost = environment.virtualHost(broker.urls[index].virtualHost)
+            let (host, prefix) = (broker.urls[index].virtualHost, broker.redis.keyPrefix)
+            // On Redis, the database and the prefix together separate apps as a virtual host does.
+            broker.urls[index].virtualHost =
+                broker.isRedis ? (prefix.isEmpty ? host : "\(host)/\(prefix)") : environment.virtualHost(host)
         }
-        if broker.urls.contains(where: { $0.virtualHost.utf8.count > 255 }) {
+        if !broker.isRedis, broker.urls.contains(where: { $0.virtualHost.utf8.count > 255 }) {
             root.problem(
                 "makes the virtual host longer than 255 bytes; shorten one of them",
                 ConfigKeys.Root.environment

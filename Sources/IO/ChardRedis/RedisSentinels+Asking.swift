@@ -100,14 +100,14 @@ extension RedisSentinels {
 }
 
 extension RedisSocket {
-    fileprivate func wait(for events: ReactorEvents, until end: MonotonicTime) throws(Failure) {
+    func wait(for events: ReactorEvents, until end: MonotonicTime) throws(Failure) {
         guard isReady(for: events, until: end) else { throw Failure(reason: "no response in time") }
     }
 
     /// Blocks until the socket is ready.
     ///
     /// - Returns: False when it was not in time.
-    fileprivate func isReady(for events: ReactorEvents, until end: MonotonicTime) -> Bool {
+    func isReady(for events: ReactorEvents, until end: MonotonicTime) -> Bool {
         var descriptors = [pollfd(fd: descriptor, events: events.poll, revents: 0)]
         return chard_poll(&descriptors, 1, max(0, end.nanoseconds(since: .now))) > 0
     }

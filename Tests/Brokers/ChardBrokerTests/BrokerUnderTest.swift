@@ -1,19 +1,24 @@
 import ChardClient
 import ChardMemory
 import ChardRabbitMQ
+import ChardRedisBroker
 import ChardTestWaiting
 import Foundation
 import Testing
 
 /// An implementation of the broker contract. A new one needs a case here, and must pass every test of this target.
-enum BrokerUnderTest: CaseIterable {
+enum BrokerUnderTest {
     case memory
     case rabbitMQ
+    case redis
 
     private static let url = ProcessInfo.processInfo.environment["CHARD_TEST_BROKER_URL"]
+    static let redisURL = ProcessInfo.processInfo.environment["CHARD_TEST_REDIS_URL"]
 
-    /// `make test` starts a RabbitMQ and sets `CHARD_TEST_BROKER_URL`.
-    static var available: [BrokerUnderTest] { url == nil ? [.memory] : allCases }
+    /// `make test` starts both servers, and sets `CHARD_TEST_BROKER_URL` and `CHARD_TEST_REDIS_URL`.
+    static var available: [BrokerUnderTest] {
+        [.memory] + (url == nil ? [] : [.rabbitMQ]) + (redisURL == nil ? [] : [.redis])
+    }
 
     /// Runs `body` with a queue of its own, which is not declared yet.
     func use(_ body: (BrokerFixture) async throws -> Void) async throws {
@@ -40,6 +45,11 @@ enum BrokerUnderTest: CaseIterable {
             var configuration = WorkerConfiguration()
             configuration.broker.urls = [try BrokerURL(try #require(Self.url))]
             return RabbitMQBroker(configuration)
+        case .redis:
+            var configuration = WorkerConfiguration()
+            configuration.broker.urls = [try BrokerURL(try #require(Self.redisURL))]
+            configuration.broker.redis.keyPrefix = "chard-test-\(UUID().uuidString):"
+            return RedisBroker(configuration)
         }
     }
 }

@@ -66,6 +66,7 @@ final class TestSession: Sendable {
         }
 
         var interest: ReactorInterest? { session.interest }
+        var moreInterests: [ReactorInterest] { session.moreInterests }
 
         func turn(now: MonotonicTime, ready: ReactorEvents) -> MonotonicTime {
             let deadline = session.turn(now: now, ready: ready)

@@ -49,6 +49,7 @@ final class ControlMailboxLoop: ReactorSource {
     }
 
     var interest: ReactorInterest? { session.interest }
+    var moreInterests: [ReactorInterest] { session.moreInterests }
 
     func turn(now: MonotonicTime, ready: ReactorEvents) -> MonotonicTime {
         waiting += inbox.takeAll()

@@ -18,7 +18,7 @@ package struct SignedHeaders: Sendable {
     ]
     private static let transitNames: Set<String> = [
         "x-delivery-count", "x-acquired-count", "x-received-from", "x-routed-by", "timestamp_in_ms", "chard-route",
-        "CC", "BCC",
+        "CC", "BCC", "redelivered",
     ]
 
     /// Unique for each published message, also for a worker's copy of a message.

@@ -37,6 +37,7 @@ final class EventReceiver: ReactorSource, BrokerSessionDelegate {
     }
 
     var interest: ReactorInterest? { isWaiting ? nil : session.interest }
+    var moreInterests: [ReactorInterest] { isWaiting ? [] : session.moreInterests }
 
     func turn(now: MonotonicTime, ready: ReactorEvents) -> MonotonicTime {
         guard isWaiting else { return session.turn(now: now, ready: ready) }

@@ -1,7 +1,8 @@
 public import ChardIO
+import ChardRedis
 import Foundation
 
-/// Where RabbitMQ is and how to stay connected to it (`broker:` in queues.yaml).
+/// Where the broker is and how to stay connected to it (`broker:` in queues.yaml).
 public struct BrokerSettings: Sendable, Hashable {
     /// The order in which several URLs are tried.
     public enum Failover: String, Sendable, Hashable, CaseIterable {
@@ -25,12 +26,16 @@ public struct BrokerSettings: Sendable, Hashable {
     public var eventExchange = "celeryev"
     /// For `amqps://` URLs. A URL's parameters override these one by one.
     public var tls = TLSSettings()
+    package var redis = RedisBrokerSettings()
 
     public init() {}
 
     init(reading reader: SettingsReader) {
         let keys = ConfigKeys.Broker.self
-        urls = Self.urls(reader) ?? urls
+        let block = reader.tlsBlock()
+        let found = Self.urls(reader, block.settings)
+        urls = found ?? urls
+        redis = RedisBrokerSettings(reading: reader.section(ConfigKeys.RedisBroker.section, known: ConfigKeys.RedisBroker.all))
         heartbeat = reader.integer(keys.heartbeat, in: 0...3600) ?? heartbeat
         connectTimeout =
             reader.duration(keys.connectTimeout, in: .milliseconds(100) ... .seconds(600)) ?? connectTimeout
@@ -40,19 +45,26 @@ public struct BrokerSettings: Sendable, Hashable {
         failover = reader.choice(keys.failover, of: Failover.self) ?? failover
         controlExchange = Self.exchange(reader, keys.controlExchange) ?? controlExchange
         eventExchange = Self.exchange(reader, keys.eventExchange) ?? eventExchange
-        readSecurity(reader)
+        readSecurity(reader, block, hasURLs: found != nil)
     }
 
-    private mutating func readSecurity(_ reader: SettingsReader) {
+    private mutating func readSecurity(_ reader: SettingsReader, _ block: TLSBlock, hasURLs: Bool) {
         let keys = ConfigKeys.Broker.self
-        let block = reader.tlsBlock()
         tls = block.settings
         let method = reader.choice(keys.loginMethod, of: BrokerURL.LoginMethod.self)
         let given = reader.values(keys.url, separator: ";")?.first ?? reader.values(keys.urls)?.first
         // An invalid URL has been reported, and the default has taken its place.
-        guard given == nil || Self.urls(reader) != nil else { return }
+        guard given == nil || hasURLs else { return }
         if !urls.contains(where: \.tls) {
-            reader.reject(block, for: given, reader.has(keys.url) || given == nil ? keys.url : keys.urls, fix: "use amqps://")
+            let fix = isRedis ? "use rediss://, or add ssl=true to sentinel://" : "use amqps://"
+            reader.reject(block, for: given, reader.has(keys.url) || given == nil ? keys.url : keys.urls, fix: fix)
+        }
+        guard !isRedis else {
+            if method == .external { reader.problem("external needs RabbitMQ; remove it", keys.loginMethod) }
+            for url in urls.compactMap(\.redis) where !url.servers.isEmpty {
+                reader.noteConnection(url.tls, hosts: url.servers.map(\.host))
+            }
+            return
         }
         for index in urls.indices {
             urls[index].loginMethod = urls[index].loginMethod ?? method
@@ -76,7 +88,7 @@ public struct BrokerSettings: Sendable, Hashable {
     }
 
     /// `url` from a layer above the file wins over `urls` in the file.
-    private static func urls(_ reader: SettingsReader) -> [BrokerURL]? {
+    private static func urls(_ reader: SettingsReader, _ tls: TLSSettings) -> [BrokerURL]? {
         let keys = ConfigKeys.Broker.self
         let single = reader.values(keys.url, separator: ";")
         let isFromFile = single?.first?.isFromFile ?? true
@@ -85,7 +97,11 @@ public struct BrokerSettings: Sendable, Hashable {
             reader.problem("set either url or urls, not both", keys.urls)
         }
         let key = several == nil ? keys.url : keys.urls
-        guard let values = several ?? single else { return nil }
+        guard var values = several ?? single else { return nil }
+        if let first = values.first, BrokerURL.isSentinel(first.text) {
+            values[0].text = values.map(\.text).joined(separator: ";")
+            values.removeLast(values.count - 1)
+        }
         let separator = isFromFile ? "," : ";"
         let list = values.map(\.text).joined(separator: separator)
         if values.count > 1, let error = ConnectionURLError.splitLogin(in: list, at: separator),
@@ -97,13 +113,16 @@ public struct BrokerSettings: Sendable, Hashable {
         var urls: [BrokerURL] = []
         for value in values {
             do {
-                urls += try BrokerURL.list(value.text)
+                urls += try BrokerURL.list(value.text, redisTLS: tls)
             } catch {
                 reader.problem(error.description, key, at: value)
             }
         }
         for url in urls where !url.ignoredParameters.isEmpty {
             reader.context.warning("\(url): ignored parameters: \(url.ignoredParameters.joined(separator: ", "))")
+        }
+        if Set(urls.map { $0.redis == nil }).count > 1 {
+            reader.problem("names both RabbitMQ and Redis; list only brokers of one kind", key)
         }
         if values.isEmpty {
             reader.problem("must name at least one URL, e.g. amqp://guest:guest@localhost:5672//", key)

@@ -1,11 +1,12 @@
 import ChardIO
+import ChardRedis
 
 /// Where a RabbitMQ broker is and who we are to it: `amqp://user:password@host:port/vhost?heartbeat=30`.
 ///
 /// Read as Celery reads `broker_url` (`kombu/utils/url.py`, `kombu/connection.py`): schemes `amqp`, `pyamqp` and
 /// `librabbitmq` are plain (port 5672), `amqps` is TLS (port 5671); user and password default to `guest`, host to
 /// `localhost`; no path, `/` and `//` all mean the virtual host `/`, `/name` means `name`. Percent-encoding is undone.
-/// `description` masks the password.
+/// `description` masks the password. The URLs of a Redis broker are those of `RedisURL`.
 public struct BrokerURL: Sendable, Hashable, CustomStringConvertible {
     public var tls: Bool
     public var host: String
@@ -28,6 +29,8 @@ public struct BrokerURL: Sendable, Hashable, CustomStringConvertible {
     public var loginMethod: LoginMethod?
     /// Names of query parameters that mean nothing here, for a warning.
     public var ignoredParameters: [String] = []
+    /// Nil for RabbitMQ. Otherwise connections use only this, and the other properties describe it.
+    package var redis: RedisURL?
 
     /// A SASL mechanism.
     public enum LoginMethod: String, Sendable, Hashable, CaseIterable {
@@ -56,18 +59,20 @@ public struct BrokerURL: Sendable, Hashable, CustomStringConvertible {
     }
 
     /// Reads one URL. Throws `ConnectionURLError`, whose text never holds the password.
-    public init(_ text: String) throws(ConnectionURLError) {
+    public init(_ text: String) throws(ConnectionURLError) { try self.init(text, redisTLS: TLSSettings()) }
+
+    private init(_ text: String, redisTLS: TLSSettings) throws(ConnectionURLError) {
+        guard !Self.isRedis(text) else {
+            try self.init(redis: text, tls: redisTLS)
+            return
+        }
         let parts = try URLParts(text)
         let tls: Bool
         switch parts.scheme {
         case "amqp", "pyamqp", "librabbitmq":
             tls = parts.query.contains { $0.name == "ssl" && !["", "0", "false", "no"].contains($0.value.lowercased()) }
         case "amqps", "pyamqps": tls = true
-        default:
-            throw ConnectionURLError(
-                url: text,
-                reason: "unknown scheme \"\(parts.scheme)\" for a broker; use amqp:// or amqps:// (RabbitMQ)"
-            )
+        default: throw Self.unknownScheme(parts.scheme, of: text)
         }
         self.init(
             tls: tls,
@@ -93,19 +98,25 @@ public struct BrokerURL: Sendable, Hashable, CustomStringConvertible {
 
     /// The configured settings with this URL's parameters applied, or nil if the URL does not use TLS.
     package func tlsSettings(over configured: TLSSettings) -> TLSSettings? {
-        tls ? tlsParameters.applied(to: configured) : nil
+        if let redis { return redis.tls }
+        return tls ? tlsParameters.applied(to: configured) : nil
     }
 
     /// Reads URLs separated by `;`, as Celery's `broker_url` allows. Throws for the first bad one, or when there is
     /// none.
     public static func list(_ text: String) throws(ConnectionURLError) -> [BrokerURL] {
+        try list(text, redisTLS: TLSSettings())
+    }
+
+    static func list(_ text: String, redisTLS: TLSSettings) throws(ConnectionURLError) -> [BrokerURL] {
+        if isSentinel(text) { return [try BrokerURL(String(text.trimmingPrefix(while: \.isWhitespace)), redisTLS: redisTLS)] }
         if let error = ConnectionURLError.splitLogin(in: text, at: ";") { throw error }
         var urls: [BrokerURL] = []
         for piece in text.split(separator: ";") {
             let trimmed = piece.drop { $0.isWhitespace }
             guard !trimmed.isEmpty else { continue }
             let end = trimmed.lastIndex { !$0.isWhitespace } ?? trimmed.startIndex
-            urls.append(try BrokerURL(String(trimmed[...end])))
+            urls.append(try BrokerURL(String(trimmed[...end]), redisTLS: redisTLS))
         }
         guard !urls.isEmpty else {
             throw ConnectionURLError(url: text, reason: "no broker URL; use amqp://user:password@host:5672/vhost")
@@ -115,6 +126,7 @@ public struct BrokerURL: Sendable, Hashable, CustomStringConvertible {
 
     /// The URL with `**` for the password, as kombu's `as_uri` prints it.
     public var description: String {
+        if let redis { return redis.description }
         let scheme = tls ? "amqps" : "amqp"
         let vhost = URLParts.encode(virtualHost, keeping: "/")
         return "\(scheme)://\(URLParts.encode(user)):**@\(URLParts.bracketed(host)):\(port)/\(vhost)"

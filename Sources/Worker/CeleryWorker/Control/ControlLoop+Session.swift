@@ -90,7 +90,20 @@ extension ControlLoop: BrokerSessionDelegate {
     private func openInbox(_ connection: any BrokerConnection) throws(BrokerError) {
         let channel = Part.inbox.rawValue
         try connection.declare(exchanges.requestExchange, channel: channel)
-        try connection.subscribe(exchanges.requests(for: core.nodename), channel: channel)
+        var mailbox = exchanges.requests(for: core.nodename)
+        do throws(BrokerError) {
+            try connection.subscribe(mailbox, channel: channel)
+        } catch  where error.kind == .inUse && core.mayShareName {
+            core.logger.warning(
+                """
+                another node is named \(core.nodename), so both will answer commands and monitors cannot tell them \
+                apart; give each node a unique name with -n
+                """
+            )
+            mailbox.hasFixedName = false
+            try connection.openChannel(channel)
+            try connection.subscribe(mailbox, channel: channel)
+        }
     }
 
     private func openGossip(_ connection: any BrokerConnection) throws(BrokerError) {

@@ -60,6 +60,7 @@ final class ControlLoop: ReactorSource {
     }
 
     var interest: ReactorInterest? { session.interest }
+    var moreInterests: [ReactorInterest] { session.moreInterests }
 
     func turn(now: MonotonicTime, ready: ReactorEvents) -> MonotonicTime {
         var deadline = session.turn(now: now, ready: ready)

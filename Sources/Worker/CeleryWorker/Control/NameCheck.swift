@@ -18,6 +18,9 @@ extension WorkerCore {
     /// How long the check waits for the first connection.
     private static let timeout = Duration.seconds(5)
 
+    /// On Redis, Celery's workers may share a name. Partitions are assigned by name, so their workers may not.
+    var mayShareName: Bool { configuration.broker.isRedis && !configuration.consumesPartitions }
+
     /// Throws if a running worker has the same name, as Celery does. Call it before anything is consumed.
     ///
     /// The broker keeps a dead worker's mailbox for a few heartbeats. That worker does not reply, so its successor can start.

@@ -94,9 +94,31 @@ extension ConsumerLoop: BrokerSessionDelegate {
 
     func sessionCannotConnect(_ error: BrokerError) { parts.broker.cannotConnect(error) }
 
+    /// Running tasks keep their messages. Others must not start, because the broker may give them to another worker.
+    func sessionWasInterrupted(_ error: BrokerError) {
+        interruption = (.now, error)
+        parts.broker.disconnected(error)
+        _ = giveBackWaiting(lane: nil)
+    }
+
+    func sessionDidResume(_ connection: any BrokerConnection) {
+        interruption = nil
+        watch.reset()
+        parts.broker.connected(to: connection.url)
+    }
+
+    /// A shutdown must not wait for a broker that stays away. Returns when it wants to be called again.
+    func giveUpInterruptedSession(_ now: MonotonicTime) -> MonotonicTime {
+        guard let (start, error) = interruption else { return .distantFuture }
+        let end = start.advanced(by: .seconds(10))
+        if now >= end { session.lose(error) }
+        return end
+    }
+
     /// What came over the last connection was given back by the broker.
     private func forgetDeliveries() {
         let lanes = parts.pool.lanes.all
+        interruption = nil
         channels = [:]
         turning = []
         yielding = []

@@ -52,6 +52,8 @@ final class ConsumerLoop: ReactorSource {
     var yielding: Set<Int> = []
     private var turns = TurnWatch()
     var isDraining = false
+    /// Since when the broker has been unavailable while it keeps this worker's deliveries.
+    var interruption: (start: MonotonicTime, error: BrokerError)?
     var releases = PartitionReleases()
     var absent = AbsentQueues()
     /// By lane.
@@ -97,11 +99,13 @@ final class ConsumerLoop: ReactorSource {
     }
 
     var interest: ReactorInterest? { session.interest }
+    var moreInterests: [ReactorInterest] { session.moreInterests }
 
     func turn(now: MonotonicTime, ready: ReactorEvents) -> MonotonicTime {
         if now >= napsUntil { parts.outbox.isPaced.store(false, ordering: .relaxed) }
         for request in parts.broker.takeRequests() { carryOut(request) }
         var deadline = session.turn(now: now, ready: ready)
+        if isDraining, interruption != nil { deadline = min(deadline, giveUpInterruptedSession(now)) }
         let hasSent = send(now)
         answer()
         if releases.isBusy { deadline = min(deadline, handOver(now)) }

@@ -18,7 +18,7 @@ struct ConsumptionWatch {
     mutating func turn(_ now: MonotonicTime, _ loop: ConsumerLoop) -> MonotonicTime {
         guard now >= nextCheck else { return nextCheck }
         nextCheck = now.advanced(byNanoseconds: Self.patience)
-        guard let connection = loop.session.connection, !loop.isDraining, loop.unanswered == 0,
+        guard let connection = loop.session.connection, !loop.isDraining, loop.unanswered == 0, !connection.isInterrupted,
             now.nanoseconds(since: lastDelivery) > Self.patience
         else { return nextCheck }
         do throws(BrokerError) {

@@ -17,7 +17,9 @@ struct TurnWatch {
         guard !loop.turning.isEmpty || !loop.yielding.isEmpty else { return .distantFuture }
         guard now >= nextLook else { return nextLook }
         nextLook = now.advanced(by: Self.interval)
-        guard let connection = loop.session.connection, !loop.isDraining else { return .distantFuture }
+        guard let connection = loop.session.connection, !loop.isDraining, !connection.isInterrupted else {
+            return .distantFuture
+        }
         do throws(BrokerError) {
             for lane in loop.parts.pool.consumed { try look(at: lane, loop, connection) }
         } catch {
@@ -53,7 +55,7 @@ struct TurnWatch {
         do throws(BrokerError) {
             let queue = ParkedMessage.turns(of: lane.queue.name)
             return try connection.withQueues { (queues) throws(BrokerError) in try queues.status(of: queue).consumers }
-        } catch  where !error.endsConnection {
+        } catch  where !error.endsConnection || connection.isInterrupted {
             return 0
         }
     }

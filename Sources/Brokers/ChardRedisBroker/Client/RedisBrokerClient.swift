@@ -1,0 +1,97 @@
+import ChardIO
+import Logging
+import Synchronization
+
+/// Passes requests to a ``RedisClientLoop`` on a thread of its own.
+final class RedisBrokerClient: BrokerClient {
+    final class Inbox: Sendable {
+        /// Nil once the client has stopped.
+        let requests = Mutex<[RedisClientLoop.Request]?>([])
+    }
+
+    private let inbox = Inbox()
+    private let reactor: Reactor
+    private let timeout: Duration
+    private let readers = Atomic<Int>(0)
+
+    init(_ broker: RedisBroker, name: String, logger: Logger) {
+        timeout = broker.configuration.broker.publishTimeout
+        reactor = Reactor(name: "redis-publisher") { [inbox] _ in
+            [RedisClientLoop(RedisConnector(broker, name: name, logger: logger), inbox: inbox)]
+        }
+    }
+
+    deinit { stop() }
+
+    func begin(_ messages: [BrokerMessage], timeout: Duration) -> PublishConfirms {
+        begin(messages.map { RedisPublisher.Item(message: $0) }, timeout: timeout)
+    }
+
+    func publish(_ message: BrokerMessage, delay: Duration, isFine: Bool) async throws(BrokerError) {
+        let confirms = begin([RedisPublisher.Item(message: message, delay: delay)], timeout: timeout)
+        if let failure = await confirms.failures.first { throw failure.error }
+    }
+
+    func perform<Value: Sendable>(
+        timeout: Duration,
+        _ body: @escaping @Sendable (any QueueAccess) throws(BrokerError) -> Value
+    ) async throws(BrokerError) -> Value {
+        try await call(timeout: timeout) { (loop, publisher) throws(BrokerError) in
+            try loop.withQueues(on: publisher, body)
+        }
+    }
+
+    func reader() -> any QueueReader { Reader(client: self, id: readers.add(1, ordering: .relaxed).newValue) }
+
+    func stop() {
+        for request in inbox.requests.withLock({ $0.take() }) ?? [] { request.fail(RedisClientLoop.stopped) }
+        reactor.stop()
+    }
+
+    private func begin(_ items: [RedisPublisher.Item], timeout: Duration) -> PublishConfirms {
+        let (confirms, deadline) = (PublishConfirms(count: items.count), MonotonicTime.now.advanced(by: timeout))
+        submit(items.enumerated().map { .publish(.init(item: $1, index: $0, confirms: confirms, deadline: deadline)) })
+        return confirms
+    }
+
+    private func call<Value: Sendable>(
+        timeout: Duration,
+        _ body: @escaping @Sendable (RedisClientLoop, RedisPublisher) throws(BrokerError) -> Value
+    ) async throws(BrokerError) -> Value {
+        let result = await withCheckedContinuation { (done: CheckedContinuation<Result<Value, BrokerError>, Never>) in
+            let call = RedisClientLoop.Call(deadline: .now.advanced(by: timeout)) {
+                (loop, publisher) throws(BrokerError) in
+                done.resume(returning: .success(try body(loop, publisher)))
+            } fail: {
+                done.resume(returning: .failure($0))
+            }
+            submit([.call(call)])
+        }
+        return try result.get()
+    }
+
+    private func submit(_ requests: [RedisClientLoop.Request]) {
+        guard inbox.requests.withLock({ $0?.append(contentsOf: requests) }) == nil else { return reactor.waker.wake() }
+        for request in requests { request.fail(RedisClientLoop.stopped) }
+    }
+
+    private struct Reader: QueueReader {
+        let client: RedisBrokerClient
+        let id: Int
+
+        func perform<Value: Sendable>(
+            timeout: Duration,
+            _ body: @escaping @Sendable (any QueueAccess) throws(BrokerError) -> Value
+        ) async throws(BrokerError) -> Value {
+            try await client.call(timeout: timeout) { [id] (loop, publisher) throws(BrokerError) in
+                try body(try loop.reader(id, on: publisher))
+            }
+        }
+
+        func close() async throws(BrokerError) {
+            try await client.call(timeout: .seconds(20)) { [id] (loop, _) throws(BrokerError) in
+                try loop.closeReader(id)
+            }
+        }
+    }
+}

@@ -1,0 +1,219 @@
+import CeleryProtocol
+import ChardIO
+import ChardRedis
+import DequeModule
+import Synchronization
+
+/// Carries out a client's requests in order. All messages that have piled up go out in one pipeline.
+final class RedisClientLoop: ReactorSource {
+    struct Publish: Sendable {
+        var item: RedisPublisher.Item
+        let index: Int
+        let confirms: PublishConfirms
+        let deadline: MonotonicTime
+    }
+
+    struct Call: Sendable {
+        let deadline: MonotonicTime
+        /// Reports a result itself. The loop passes an error to `fail`.
+        let run: @Sendable (RedisClientLoop, RedisPublisher) throws(BrokerError) -> Void
+        let fail: @Sendable (BrokerError) -> Void
+    }
+
+    enum Request: Sendable {
+        case publish(Publish)
+        case call(Call)
+
+        var deadline: MonotonicTime {
+            switch self {
+            case .publish(let publish): publish.deadline
+            case .call(let call): call.deadline
+            }
+        }
+
+        func fail(_ error: BrokerError) {
+            switch self {
+            case .publish(let publish): publish.confirms.note(error, of: publish.index)
+            case .call(let call): call.fail(error)
+            }
+        }
+    }
+
+    static let stopped = BrokerError(kind: .invalid, attempt: "talking to the broker", reason: "the client has stopped")
+    private static let pause = Duration.milliseconds(100)
+
+    private var connector: RedisConnector
+    private let inbox: RedisBrokerClient.Inbox
+    private var publisher: RedisPublisher?
+    private var waiting: Deque<Request> = []
+    /// Messages that a full server has refused, and those behind them. Calls do not wait for them.
+    private var blocked: Deque<Publish> = []
+    private var retryAt = MonotonicTime(nanoseconds: 0)
+    private var nextDeadlineCheck = MonotonicTime(nanoseconds: 0)
+    private var lastError: BrokerError?
+    /// `queues` is nil after the reader has lost its connection.
+    private var reader: (id: Int, queues: RedisQueues?)?
+    private var nextRenewal = MonotonicTime.distantFuture
+
+    init(_ connector: RedisConnector, inbox: RedisBrokerClient.Inbox) {
+        (self.connector, self.inbox) = (connector, inbox)
+    }
+
+    /// An idle connection becomes readable when the server closes it.
+    var interest: ReactorInterest? {
+        publisher.map { ReactorInterest(descriptor: $0.link.stream.descriptor, events: .read) }
+    }
+
+    func turn(now: MonotonicTime, ready: ReactorEvents) -> MonotonicTime {
+        waiting += inbox.requests.withLock { $0 == nil ? [] : exchange(&$0, with: []) ?? [] }
+        if ready.contains(.read), let link = publisher?.link {
+            // Servers close idle connections, which is not worth a warning.
+            if (try? link.stream.receive()) == nil || link.stream.hasReply { disconnect() }
+        }
+        if publisher == nil, hasWork, now >= connector.nextAttempt { connect() }
+        if let publisher {
+            do throws(BrokerError) {
+                try work(publisher, now: now)
+            } catch {
+                lastError = error
+                connector.lost(error)
+                disconnect()
+            }
+        }
+        guard hasWork else { return nextRenewal }
+        if now >= nextDeadlineCheck { dropOverdue(.now) }
+        let isStuck = publisher == nil || waiting.isEmpty
+        return isStuck ? min(.now.advanced(by: Self.pause), publisher == nil ? connector.nextAttempt : retryAt) : now
+    }
+
+    func shutDown() {
+        try? reader?.queues?.release()
+        for request in waiting + blocked.map(Request.publish) { request.fail(Self.stopped) }
+        (waiting, blocked, reader, publisher) = ([], [], nil, nil)
+    }
+
+    // MARK: Calls
+
+    func withQueues<Value>(
+        on publisher: RedisPublisher,
+        _ body: (any QueueAccess) throws(BrokerError) -> Value
+    ) throws(BrokerError) -> Value {
+        let queues = RedisQueues(publisher)
+        defer { if let lease = queues.lease { connector.abandoned.append(lease.id) } }
+        let result = Result { () throws(BrokerError) in try body(queues) }
+        if case .failure(let error) = result, error.endsConnection { throw error }
+        try queues.release()
+        return try result.get()
+    }
+
+    func reader(_ id: Int, on publisher: RedisPublisher) throws(BrokerError) -> RedisQueues {
+        if reader?.id != id {
+            try reader?.queues?.release()
+            (reader, nextRenewal) = ((id, RedisQueues(publisher)), .now.advanced(by: RedisLease.renewal))
+        }
+        guard let queues = reader?.queues else {
+            throw BrokerError(kind: .unavailable, attempt: "reading a queue", reason: "the connection was lost")
+        }
+        return queues
+    }
+
+    func closeReader(_ id: Int) throws(BrokerError) {
+        guard reader?.id == id else { return }
+        try reader?.queues?.release()
+        (reader, nextRenewal) = (nil, .distantFuture)
+    }
+
+    // MARK: Working
+
+    private var hasWork: Bool { !waiting.isEmpty || !blocked.isEmpty }
+
+    private func connect() {
+        do throws(BrokerError) {
+            (publisher, lastError) = (RedisPublisher(try connector.connect()), nil)
+            connector.succeeded()
+        } catch {
+            lastError = error
+            connector.failed(error)
+            guard error.kind == .loginRefused || error.kind == .invalid else { return }
+            for request in exchange(&waiting, with: []) { request.fail(error) }
+        }
+    }
+
+    private func disconnect() {
+        if let lease = reader?.queues?.lease { connector.abandoned.append(lease.id) }
+        reader?.queues = nil
+        (publisher, nextRenewal) = (nil, .distantFuture)
+    }
+
+    /// Does one step, so that new requests and a stop are noticed.
+    private func work(_ publisher: RedisPublisher, now: MonotonicTime) throws(BrokerError) {
+        if now >= nextRenewal {
+            nextRenewal = now.advanced(by: RedisLease.renewal)
+            try reader?.queues?.renew()
+        }
+        if case .call(let call)? = waiting.first {
+            waiting.removeFirst()
+            do throws(BrokerError) {
+                try call.run(self, publisher)
+            } catch {
+                call.fail(error)
+                if error.endsConnection { throw error }
+            }
+        }
+        var batch: [Publish] = []
+        var bytes = 0
+        let isBlocked = !blocked.isEmpty
+        while case .publish(let next)? = waiting.first, batch.count < 4000, bytes < 16 << 20 {
+            waiting.removeFirst()
+            // Delays and broadcasts succeed on a full server.
+            if isBlocked, next.item.delay <= .zero, next.item.message.mandatory {
+                blocked.append(next)
+            } else {
+                batch.append(next)
+                bytes += next.item.message.body.count
+            }
+        }
+        if !batch.isEmpty { blocked += try send(batch, with: publisher) }
+        guard isBlocked, now >= retryAt else { return }
+        let again = Array(blocked.prefix(100))
+        blocked.removeFirst(again.count)
+        blocked.prepend(contentsOf: try send(again, with: publisher))
+    }
+
+    /// Returns the messages that a full server has refused.
+    private func send(_ batch: [Publish], with publisher: RedisPublisher) throws(BrokerError) -> [Publish] {
+        let failures: [Int: BrokerError]
+        do throws(BrokerError) {
+            failures = try publisher.publish(batch.map(\.item), isMove: false)
+        } catch {
+            let repeats = batch.map { publish in
+                var publish = publish
+                publish.item.message.properties = TaskMessage.markedAsRepeat(publish.item.message.properties)
+                return Request.publish(publish)
+            }
+            waiting.prepend(contentsOf: repeats)
+            throw error
+        }
+        var refused: [Publish] = []
+        for (index, publish) in batch.enumerated() {
+            if let error = failures[index], error.kind == .blocked {
+                refused.append(publish)
+                (lastError, retryAt) = (error, .now.advanced(by: Self.pause))
+            } else {
+                publish.confirms.note(failures[index], of: publish.index)
+            }
+        }
+        return refused
+    }
+
+    private func dropOverdue(_ now: MonotonicTime) {
+        let error = lastError ?? BrokerError(kind: .timedOut, attempt: "publishing", reason: "Redis is too slow")
+        func drop(_ request: Request) -> Bool {
+            if request.deadline <= now { request.fail(error) }
+            return request.deadline <= now
+        }
+        waiting.removeAll(where: drop)
+        blocked.removeAll { drop(.publish($0)) }
+        nextDeadlineCheck = now.advanced(by: Self.pause / 2)
+    }
+}

@@ -1,0 +1,59 @@
+/// The names of keys and channels. kombu's are from `kombu/transport/redis.py`.
+struct RedisKeys: Sendable {
+    let settings: RedisBrokerSettings
+    /// The start of Chard's own keys.
+    let own: String
+    /// The start of broadcast channels.
+    let fanout: String
+
+    init(_ settings: RedisBrokerSettings, database: Int) {
+        self.settings = settings
+        own = settings.keyPrefix + "chard:broker:"
+        fanout = settings.keyPrefix + settings.fanoutPrefix.replacing("{db}", with: String(database))
+    }
+
+    var unacked: String { settings.keyPrefix + settings.unackedKey }
+    var unackedIndex: String { settings.keyPrefix + settings.unackedIndexKey }
+    /// A sorted set of the times at which leases end, in milliseconds by Redis's clock.
+    var leases: String { own + "leases" }
+    /// A hash of declared queues, with the length at which each rejects messages, if any.
+    var queues: String { own + "queues" }
+    /// A hash of exchanges and their types.
+    var exchanges: String { own + "exchanges" }
+    /// A hash of how many messages of each queue Chard's workers have acknowledged.
+    var finished: String { own + "finished" }
+    /// The start of the channels on which sessions learn that they should look at a queue.
+    var wake: String { fanout + "chard.wake." }
+
+    func bindings(of exchange: String) -> String { "\(settings.keyPrefix)_kombu.binding.\(exchange)" }
+    /// Since kombu 5.7, a table of bindings expires unless it has one of these.
+    func permanentBindings(of exchange: String) -> String {
+        "\(settings.keyPrefix)_kombu.binding_permanent.\(exchange)"
+    }
+
+    /// kombu limits a priority to 9 and rounds it down. One below all steps gets the last step.
+    func step(of priority: UInt8) -> Int {
+        let steps = settings.prioritySteps
+        return steps.last { $0 <= min(priority, 9) } ?? steps.last ?? 0
+    }
+
+    func suffix(ofStep step: Int) -> String { step == 0 ? "" : settings.separator + String(step) }
+    func list(_ queue: String, step: Int) -> String { settings.keyPrefix + queue + suffix(ofStep: step) }
+
+    /// In the order in which they are served.
+    func lists(of queue: String) -> [String] { settings.prioritySteps.map { list(queue, step: $0) } }
+
+    func channel(of exchange: String, key: String) -> String {
+        key.isEmpty || !settings.fanoutPatterns ? fanout + exchange : "\(fanout)\(exchange)/\(key)"
+    }
+
+    /// The pattern of the channels for a binding key. Only `*` and `#` in the key are wildcards.
+    func pattern(of exchange: String, key: String) -> String {
+        func escaped(_ text: String, _ special: String) -> String {
+            text.unicodeScalars.map { special.unicodeScalars.contains($0) ? "\\\($0)" : String($0) }.joined()
+        }
+        let start = escaped(fanout + exchange, #"\*?[]"#)
+        guard !key.isEmpty, settings.fanoutPatterns else { return start }
+        return "\(start)/\(escaped(key, #"\?[]"#).replacing("#", with: "*"))"
+    }
+}

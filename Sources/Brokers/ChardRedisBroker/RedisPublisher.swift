@@ -1,0 +1,182 @@
+import CeleryProtocol
+import ChardIO
+import ChardRedis
+
+/// Publishes on one connection, and waits until the server has the messages, and one of its replicas if it has any.
+final class RedisPublisher {
+    struct Item {
+        var message: BrokerMessage
+        var delay = Duration.zero
+    }
+
+    /// Consecutive messages for one list, which go out in one call.
+    private struct Push {
+        let queue: String
+        let list: String
+        let lifetime: Int
+        var call: ScriptCall
+        var indices: [Int] = []
+
+        var isFull: Bool { indices.count >= 500 || call.arguments.count >= 4 << 20 }
+    }
+
+    /// Redis accepts values of up to 512 MiB, and Base64 adds a third.
+    private static let maxBytes = 380 << 20
+    /// In milliseconds, for lists that nobody has declared, because their reader may be gone.
+    private static let (controlReplyLifetime, resultLifetime) = (300_000, 86_400_000)
+    private static let replicaTimeout = 250
+
+    let link: RedisBrokerLink
+    private let tagPrefix = TaskID.make().dropLast(12)
+    /// Starts with a digit that is dropped, so that all tags have one length and delayed messages keep their order.
+    private var serial = 1 << 48
+    private var hasReplica = false
+    private var nextReplicaCheck = MonotonicTime(nanoseconds: 0)
+    private var open: Push?
+    /// For each reply that is due, the messages that it is about. `queue` is nil unless the reply is a count of them.
+    private var expected: [(indices: [Int], queue: String?)] = []
+
+    init(_ link: RedisBrokerLink) { self.link = link }
+
+    /// Returns, by index, the messages that were not accepted. If it throws, any of them may have been.
+    ///
+    /// - Parameter isMove: Whether the messages replace others, so that a full server accepts them.
+    func publish(_ items: [Item], isMove: Bool, awaitsReplica: Bool = true) throws(BrokerError) -> [Int: BrokerError] {
+        var (router, failures) = (RedisRouter(link), [Int: BrokerError]())
+        var routes: [RedisRouter.Route?] = []
+        for (index, item) in items.enumerated() {
+            do throws(BrokerError) {
+                routes.append(try route(item.message, &router))
+            } catch  where !error.endsConnection {
+                routes.append(nil)
+                failures[index] = error
+            }
+        }
+        if awaitsReplica { try checkReplicas() }
+        for (index, item) in items.enumerated() {
+            switch routes[index] {
+            case .broadcast(let channel)?:
+                send(RedisCommand("PUBLISH", channel, encode(item.message)), for: index)
+            case .queues(let queues)?:
+                for queue in queues { add(item, index: index, to: queue, isMove: isMove) }
+            case .missingExchange?, nil: break
+            }
+        }
+        closePush()
+        try collect(into: &failures, awaitsReplica: awaitsReplica && hasReplica)
+        return failures
+    }
+
+    private func route(_ message: BrokerMessage, _ router: inout RedisRouter) throws(BrokerError) -> RedisRouter.Route {
+        var attempt: String { "publishing to \(message.routingKey)" }
+        guard message.body.count + message.properties.count <= Self.maxBytes else {
+            let reason =
+                "the message size is over Redis's limit of \(Self.maxBytes >> 20) MiB; send a reference instead"
+            throw BrokerError(kind: .tooLarge, attempt: attempt, reason: reason)
+        }
+        let route = try router.route(exchange: message.exchange, key: message.routingKey)
+        switch route {
+        case .missingExchange:
+            throw BrokerError(kind: .notFound, attempt: attempt, reason: "no exchange '\(message.exchange)'")
+        case .queues([]) where message.mandatory: throw .unroutable(to: message.routingKey)
+        default: return route
+        }
+    }
+
+    private func makeTag() -> String {
+        serial += 1
+        return String(tagPrefix + String(serial, radix: 16).dropFirst())
+    }
+
+    /// Each copy has its own tag. Celery would take copies with one tag for one message.
+    private func encode(_ message: BrokerMessage) -> [UInt8] {
+        var json: [UInt8] = []
+        let route = DeliveryInfo(exchange: message.exchange, routingKey: message.routingKey)
+        KombuMessage.write(properties: message.properties, body: message.body, route, tag: makeTag(), into: &json)
+        return json
+    }
+
+    private func add(_ item: Item, index: Int, to queue: String, isMove: Bool) {
+        let (message, broker) = (item.message, link.broker)
+        let step = broker.step(of: KombuMessage.priority(of: message.properties), in: queue)
+        let list = broker.keys.list(queue, step: step)
+        guard item.delay <= .zero else { return delay(item, index: index, queue: queue, list: list, step: step) }
+        let lifetime =
+            switch (message.mandatory, message.exchange.isEmpty) {
+            case (true, true): -1
+            case (true, false): 0
+            case (false, true): Self.resultLifetime
+            case (false, false): Self.controlReplyLifetime
+            }
+        if open?.list != list || open?.lifetime != lifetime || open?.isFull == true { closePush() }
+        if open == nil {
+            let call = ScriptCall(broker.scripts.push, queue, list, isMove ? 1 : 0, lifetime)
+            open = Push(queue: queue, list: list, lifetime: lifetime, call: call)
+        }
+        let json = encode(message)
+        open?.call.add(json)
+        open?.indices.append(index)
+    }
+
+    /// If only Celery's workers remain, they restore the message shortly before it is due. They look every 100 s.
+    private func delay(_ item: Item, index: Int, queue: String, list: String, step: Int) {
+        let timeout = Int(link.broker.keys.settings.visibilityTimeout.components.seconds)
+        let (seconds, attoseconds) = item.delay.components
+        let milliseconds = Int(min(seconds, 1 << 38)) * 1000 + Int(attoseconds / 1_000_000_000_000_000) + 1
+        var call = ScriptCall(link.broker.scripts.queue, "delay", queue, list, "chard:delayed:\(makeTag()):\(step)")
+        call.add(encode(item.message))
+        call.add(RedisLease.recordEnd(for: queue))
+        call.add(milliseconds)
+        call.add(timeout + min(120, timeout / 2))
+        closePush()
+        link.append(call)
+        expected.append(([index], nil))
+    }
+
+    private func send(_ command: RedisCommand, for index: Int) {
+        closePush()
+        link.append(command)
+        expected.append(([index], nil))
+    }
+
+    private func closePush() {
+        guard let push = open.take() else { return }
+        link.append(push.call)
+        expected.append((push.indices, push.queue))
+    }
+
+    private func collect(into failures: inout [Int: BrokerError], awaitsReplica: Bool) throws(BrokerError) {
+        let expected = exchange(&self.expected, with: [])
+        let waits = awaitsReplica && !expected.isEmpty
+        if waits { link.append(RedisCommand("WAIT", 1, Self.replicaTimeout)) }
+        for (indices, queue) in expected {
+            let reply = try link.nextReply()
+            do throws(BrokerError) {
+                let count = try link.checked(reply, "publishing to \(queue ?? link.url.description)").integer ?? 0
+                guard let queue, count < indices.count else { continue }
+                for index in indices.dropFirst(max(0, count)) {
+                    failures[index] = count < 0 ? .unroutable(to: queue) : .rejected(by: queue)
+                }
+            } catch  where !error.endsConnection {
+                for index in indices { failures[index] = error }
+            }
+        }
+        if waits, try link.nextReply().integer ?? 0 < 1 { try noteReplicas(false) }
+    }
+
+    /// With a count of 0, `WAIT` answers at once how many replicas have this connection's writes.
+    /// Replicas report that once a second, so a busy connection has to ask `ROLE`.
+    private func checkReplicas() throws(BrokerError) {
+        guard !hasReplica, MonotonicTime.now >= nextReplicaCheck else { return }
+        link.append(RedisCommand("WAIT", 0, 0))
+        link.append(RedisCommand("ROLE"))
+        let (current, role) = (try link.nextReply(), try link.nextReply())
+        try noteReplicas(current.integer.map { $0 > 0 || role.replicaCount ?? 0 > 0 } ?? false)
+    }
+
+    /// A master also loses its replicas when one of them is promoted. What it has accepted since then is lost.
+    private func noteReplicas(_ isAny: Bool) throws(BrokerError) {
+        (hasReplica, nextReplicaCheck) = (isAny, .now.advanced(by: RedisLease.renewal))
+        if !isAny, link.stream.isFormerMaster { throw .formerMaster(link.url) }
+    }
+}

@@ -1,0 +1,97 @@
+extension RedisScripts {
+    /// Arguments: the action, the lease, and the action's own.
+    ///
+    /// Whatever a lease owns is a member of its set `owned`, so that one function releases it however the lease ends.
+    static let leaseSource = #"""
+        local action, me = ARGV[1], ARGV[2]
+        allowFullServer()
+
+        local function drop(id, entry)
+          local kind, name = string.match(entry, '^(%a+):(.*)$')
+          if kind == 'consumer' then
+            local consumers, idle = own .. 'consumers:' .. name, own .. 'idle:' .. name
+            local wasFirst = call('ZRANGE', idle, '0', '0')[1] == id
+            call('ZREM', consumers, id)
+            call('ZREM', idle, id)
+            -- The next consumer of a partition is not in the line.
+            if (wasFirst or call('EXISTS', idle) == 0) and not wakeNext(name) then
+              local successor = call('ZRANGE', consumers, '0', '0')[1]
+              if successor then wake(successor, name) end
+            end
+          elseif kind == 'queue' then
+            call('UNLINK', unpack(listsOf(name)))
+            call('HDEL', own .. 'queues', name)
+            call('HDEL', own .. 'finished', name)
+          elseif kind == 'binding' then
+            local stop = string.find(name, '\0', 1, true)
+            call('SREM', prefix .. '_kombu.binding.' .. string.sub(name, 1, stop - 1), string.sub(name, stop + 1))
+          elseif kind == 'name' and call('HGET', own .. 'names', name) == id then
+            call('HDEL', own .. 'names', name)
+          end
+        end
+
+        local function release(id)
+          local held, owned, count = own .. 'held:' .. id, own .. 'owned:' .. id, 0
+          local receipts = call('HKEYS', held)
+          -- The newest first, so that the oldest ends up at the front.
+          table.sort(receipts, function(a, b) return #a > #b or (#a == #b and a > b) end)
+          for _, receipt in ipairs(receipts) do count = count + giveBack(held, receipt, 'RPUSH') end
+          for _, entry in ipairs(call('SMEMBERS', owned)) do drop(id, entry) end
+          call('DEL', owned)
+          if call('EXISTS', held) == 0 then call('ZREM', leases, id) end
+          return count
+        end
+
+        if action == 'release' then return release(me) end
+        local seconds, time = now()
+        if action == 'begin' then return call('ZADD', leases, text(time + leaseTime), me) end
+        local deadline = call('ZSCORE', leases, me)
+        if not deadline then return false end
+
+        if action == 'drop' then
+          drop(me, ARGV[3])
+          return call('SREM', own .. 'owned:' .. me, ARGV[3])
+        end
+
+        -- Returns 0 if a connected session has the name.
+        if action == 'acquire' then
+          local kind, name = string.match(ARGV[3], '^(%a+):(.*)$')
+          if kind == 'consumer' then
+            call('ZADD', own .. 'consumers:' .. name, 'NX', text(time), me)
+          elseif kind == 'binding' then
+            local stop = string.find(name, '\0', 1, true)
+            call('SADD', prefix .. '_kombu.binding.' .. string.sub(name, 1, stop - 1), string.sub(name, stop + 1))
+          elseif kind == 'name' then
+            local owner = call('HGET', own .. 'names', name)
+            local isAlive = owner and owner ~= me and tonumber(call('ZSCORE', leases, owner) or 0) > time
+            if isAlive and wake(owner, '') then return 0 end
+            call('HSET', own .. 'names', name, me)
+          end
+          call('SADD', own .. 'owned:' .. me, ARGV[3])
+          return 1
+        end
+
+        -- Renews. Arguments: whether to end expired leases, then queues with their new acknowledgements.
+        -- Returns the time, the number of messages returned from expired leases, and this lease's receipts.
+        call('ZADD', leases, text(time + leaseTime), me)
+        local receipts, score = call('HKEYS', own .. 'held:' .. me), text(seconds + leaseTime / 1000)
+        for first = 1, #receipts, 1000 do
+          local scores = {}
+          for i = first, math.min(first + 999, #receipts) do
+            scores[#scores + 1] = score
+            scores[#scores + 1] = receipts[i]
+          end
+          call('ZADD', index, 'XX', unpack(scores))
+        end
+        for i = 4, #ARGV, 2 do call('HINCRBY', own .. 'finished', ARGV[i], ARGV[i + 1]) end
+        local returned = 0
+        -- If this renewal is late, the server may have been stopped, and the other renewals are late too.
+        if ARGV[3] == '1' and deadline - time > leaseTime / 2 then
+          for _, id in ipairs(call('ZRANGEBYSCORE', leases, '-inf', text(time), 'LIMIT', '0', '50')) do
+            returned = returned + release(id)
+            if returned > 5000 then break end
+          end
+        end
+        return {time, returned, receipts}
+        """#
+}

@@ -1,0 +1,136 @@
+extension RedisScripts {
+    /// Adds messages to one list. Returns how many it has accepted, or -1 if the queue does not exist.
+    ///
+    /// Arguments: the queue, the list, whether a full server accepts them, a lifetime, and the messages. The lifetime
+    /// applies to a queue that was not declared: -1 if it must exist, 0 for no limit, or milliseconds.
+    static let pushSource = """
+        local queue, list, lifetime, count = ARGV[1], ARGV[2], 0, #ARGV - 4
+        if ARGV[3] == '1' then allowFullServer() end
+        local limit = call('HGET', own .. 'queues', queue)
+        if not limit then
+          lifetime = call('PTTL', own .. 'expiry:' .. queue)
+          if lifetime < 0 then lifetime = tonumber(ARGV[4]) end
+          if lifetime < 0 and not exists(queue) then return -1 end
+        elseif limit ~= '' then
+          count = math.max(0, math.min(count, limit - length(listsOf(queue))))
+        end
+        if count > 0 then call('LPUSH', list, unpack(ARGV, 5, 4 + count)) end
+        if lifetime > 0 then call('PEXPIRE', list, text(lifetime)) end
+        return count
+        """
+
+    /// Arguments: the action, the queue, and the action's own. Returns nil if the queue must exist and does not.
+    static let queueSource = #"""
+        local action, queue = ARGV[1], ARGV[2]
+        local lists, delayed, consumers = listsOf(queue), own .. 'delayed:' .. queue, own .. 'consumers:' .. queue
+
+        -- The messages that are ready or due, and the consumers whose leases have not ended.
+        local function status()
+          local _, time = now()
+          local count = 0
+          for _, id in ipairs(call('ZRANGE', consumers, '0', '-1')) do
+            if tonumber(call('ZSCORE', leases, id) or 0) > time then count = count + 1 end
+          end
+          return {length(lists) + call('ZCOUNT', delayed, '-inf', text(time)), count}
+        end
+
+        if action == 'status' then return exists(queue) and status() end
+        if action == 'exists' then return exists(queue) and 1 end
+
+        -- Lists entries of Celery's workers that are older than ARGV[3] seconds, from rank ARGV[4] on.
+        -- Returns the rank to continue at, then fields and records.
+        if action == 'overdue' then
+          local count = call('ZCOUNT', index, '-inf', text(now() - ARGV[3]))
+          local rank, out, bytes = tonumber(ARGV[4]), {0}, 0
+          if rank >= count then rank = 0 end
+          if count == 0 then return out end
+          for _, tag in ipairs(call('ZRANGE', index, text(rank), text(math.min(count, rank + 1000) - 1))) do
+            rank = rank + 1
+            local record = string.sub(tag, 1, 6) ~= 'chard:' and call('HGET', unacked, tag)
+            if record then
+              out[#out + 1] = tag
+              out[#out + 1] = record
+              bytes = bytes + #record
+              if bytes >= batchBytes then break end
+            end
+          end
+          out[1] = rank < count and rank or 0
+          return out
+        end
+
+        allowFullServer()
+
+        -- Arguments: the length at which it rejects messages, then pairs of a set and a member to add.
+        if action == 'declare' then
+          -- Fails if one of the keys has the wrong type.
+          length(lists)
+          call('HLEN', unacked)
+          call('ZCARD', index)
+          call('HSETNX', own .. 'queues', queue, ARGV[3])
+          for i = 4, #ARGV, 2 do call('SADD', ARGV[i], ARGV[i + 1]) end
+          return 1
+        end
+
+        if action == 'exchange' then return call('HSET', own .. 'exchanges', queue, ARGV[3]) end
+
+        if action == 'expiring' then
+          call('SET', own .. 'expiry:' .. queue, '', 'PX', ARGV[3])
+          for _, list in ipairs(lists) do call('PEXPIRE', list, ARGV[3]) end
+          return status()
+        end
+
+        -- Returns the number of deleted messages, and whether more are due.
+        if action == 'purge' then
+          if not exists(queue) then return false end
+          local due = promote(queue)
+          local count = length(lists)
+          call('UNLINK', unpack(lists))
+          return {count, due == 0 and 1 or 0}
+        end
+
+        if action == 'delete' then
+          local ending, bindings = separator .. queue, prefix .. '_kombu.binding.' .. queue
+          for _, binding in ipairs(call('SMEMBERS', bindings)) do
+            if string.sub(binding, -#ending) == ending then
+              call('SREM', bindings, binding)
+              call('SREM', prefix .. '_kombu.binding_permanent.' .. queue, binding)
+            end
+          end
+          for _, id in ipairs(call('ZRANGE', consumers, '0', '-1')) do wake(id, queue) end
+          call('HDEL', own .. 'queues', queue)
+          call('HDEL', own .. 'finished', queue)
+          return call('UNLINK', consumers, own .. 'idle:' .. queue, own .. 'expiry:' .. queue, unpack(lists))
+        end
+
+        -- Arguments: the lease, a serial number, and the end of a record.
+        if action == 'take' then
+          local _, time = now()
+          local out = {}
+          call('ZADD', leases, text(time + leaseTime), ARGV[3])
+          for _, list in ipairs(lists) do
+            if take(list, 1, batchBytes, ARGV[3], tonumber(ARGV[4]), ARGV[5], out) > 0 then return out end
+          end
+          return exists(queue) and out
+        end
+
+        -- Arguments: a field of `unacked`, its message, and its lists.
+        if action == 'restore' then
+          if call('HEXISTS', unacked, ARGV[3]) == 0 then return 0 end
+          for i = 5, #ARGV do call('RPUSH', ARGV[i], marked(ARGV[4])) end
+          call('ZREM', index, ARGV[3])
+          return call('HDEL', unacked, ARGV[3])
+        end
+
+        -- Delays. Arguments: the list, a receipt, the message, the end of a record, the delay in milliseconds, and how
+        -- many seconds before it is due Celery should consider the entry received.
+        -- Without one of Chard's consumers nobody would move it in time, and Celery's workers honour its ETA themselves.
+        if call('EXISTS', consumers) == 0 then return call('LPUSH', ARGV[3], ARGV[5]) end
+        local _, time = now()
+        local due = time + ARGV[7]
+        call('ZADD', delayed, text(due), ARGV[4])
+        call('ZADD', index, text(math.max(1, due / 1000 - ARGV[8])), ARGV[4])
+        call('HSET', unacked, ARGV[4], '[' .. ARGV[5] .. ARGV[6])
+        if call('ZRANGE', delayed, '0', '0')[1] == ARGV[4] then wakeNext(queue) end
+        return 1
+        """#
+}

@@ -1,0 +1,104 @@
+import ChardRedis
+
+extension RedisSessionConnection {
+    func prepare(for worker: ConsumerSetup) throws(BrokerError) {
+        isWorker = true
+        // Celery's senders drop a message for a partition that has no binding.
+        for partition in worker.partitions { try queues.declare(partition) }
+    }
+
+    func prepare(_ queue: QueueSettings) throws(BrokerError) {
+        do throws(BrokerError) {
+            try queues.declare(queue)
+        } catch  where error.kind == .refused {
+            // One of its keys has the wrong type. The worker serves its other queues meanwhile.
+            throw BrokerError(kind: .notFound, attempt: error.attempt, reason: error.reason)
+        }
+        prepared[queue.name] = queue
+    }
+
+    func limitPrefetch(_ count: UInt16, channel: UInt16) throws(BrokerError) {
+        try onChannel(channel) { $0.prefetch = Int(count) }
+    }
+
+    func consume(_ queue: String, consumerTag: String, channel: UInt16) throws(BrokerError) {
+        try onChannel(channel) { (channel) throws(BrokerError) in
+            let attempt = "consuming from queue \(queue)"
+            if try write(ScriptCall(broker.scripts.queue, "exists", queue), attempt)?.isNull == true {
+                throw .missingQueue(queue, attempt: attempt)
+            }
+            let (consumer, settings) = (makeConsumer(queue, consumerTag, channel), prepared[queue])
+            consumer.isExclusive = settings?.partition != nil
+            if settings?.broadcast != nil { try acquire(.queue(queue)) }
+            try start(consumer)
+            keepsDeliveries = true
+            // Redis keeps no broadcasts, so they are collected in the queue's list from now on.
+            guard !subscribers.contains(where: { $0.queue == queue }) else { return }
+            for binding in settings?.redisBindings ?? [] where binding.type == "fanout" {
+                subscribers.append(RedisSubscriber(binding.exchange, keys: ["", "#"], channel: channel, queue: queue))
+                try updateListener()
+            }
+        }
+    }
+
+    func cancelConsumer(_ consumerTag: String, channel: UInt16) {
+        for consumer in consumers where consumer.tag == consumerTag && consumer.channel.number == channel {
+            cancel(consumer)
+        }
+    }
+
+    func makeConsumer(_ queue: String, _ tag: String, _ channel: RedisChannel) -> RedisConsumer {
+        RedisConsumer(queue, tag: tag, channel: channel, keys: broker.keys)
+    }
+
+    func start(_ consumer: RedisConsumer) throws(BrokerError) {
+        try acquire(.consumer(queue: consumer.queue))
+        consumers.append(consumer)
+        flush()
+    }
+
+    func cancel(_ consumer: RedisConsumer) {
+        consumer.isCancelled = true
+        consumers.removeAll { $0 === consumer }
+        guard !consumers.contains(where: { $0.queue == consumer.queue }) else { return }
+        operations.append(leaseCall("drop", .consumer(queue: consumer.queue)))
+        wake()
+    }
+
+    // MARK: Answers
+
+    func acknowledge(_ tag: UInt64, multiple: Bool, channel: UInt16) {
+        func note(_ held: RedisChannel.Held) {
+            answers.acknowledged.append(held.serial)
+            held.consumer.finishedCount += 1
+        }
+        guard let channel = channels[channel] else { return }
+        if multiple { channel.answer(through: tag, note) } else { channel.answer(tag).map(note) }
+    }
+
+    func flushAcknowledgements() { flush() }
+
+    func requeue(_ tag: UInt64, channel: UInt16) {
+        guard let held = channels[channel]?.answer(tag) else { return }
+        answers.front.append(held.serial)
+        wake()
+    }
+
+    /// As in Celery, a rejected message goes behind the others. A partition keeps its order.
+    func reject(_ tag: UInt64, requeue: Bool, channel: UInt16) {
+        guard let held = channels[channel]?.answer(tag) else { return }
+        if !requeue {
+            answers.acknowledged.append(held.serial)
+        } else if held.consumer.isExclusive {
+            answers.front.append(held.serial)
+        } else {
+            answers.back.append(held.serial)
+        }
+        wake()
+    }
+
+    func ping(channel: UInt16) {
+        answers.pings.append(channel)
+        flush()
+    }
+}

@@ -1,0 +1,224 @@
+import CeleryProtocol
+import ChardIO
+import ChardRedis
+import DequeModule
+
+extension RedisSessionConnection {
+    /// The serial numbers of answered deliveries.
+    struct Answers {
+        var acknowledged: [Int] = []
+        /// Those that return to the front of their list, and to the back.
+        var front: [Int] = []
+        var back: [Int] = []
+        /// The channels that get a `pong` when Redis has these answers.
+        var pings: [UInt16] = []
+
+        var hasMessages: Bool { !acknowledged.isEmpty || !front.isEmpty || !back.isEmpty }
+
+        mutating func merge(_ other: Answers) {
+            acknowledged += other.acknowledged
+            front += other.front
+            back += other.back
+            pings += other.pings
+        }
+    }
+
+    typealias Fetch = (consumer: RedisConsumer, firstSerial: Int)
+
+    /// What a reply is to.
+    enum Step {
+        case settle(Answers, [Fetch])
+        case operation(ScriptCall)
+        case track([RedisConsumer])
+        case renewal
+        case role
+        case statistics
+        case ignored
+    }
+
+    /// For servers that do not report changes of keys.
+    private static let pollInterval = Duration.milliseconds(100)
+
+    // MARK: Sending
+
+    /// Starts a round, if none is under way and there is anything to send.
+    func flush(fetching: Bool = true) {
+        guard round.isEmpty, let link else { return }
+        let now = MonotonicTime.now
+        if !fetching || upkeep.quietTime(at: now) == nil {
+            // A consumer must be registered before it fetches, and its messages must be back before it leaves.
+            appendSettlement(fetching: fetching && operations.isEmpty, to: link)
+            for call in operations { append(call, .operation(call), to: link) }
+            if !operations.isEmpty { operations = [] }
+        }
+        if fetching { appendTracking(to: link) }
+        if now >= upkeep.next { appendUpkeep(now, to: link) }
+        guard !round.isEmpty else { return }
+        roundStart = now
+        do { try link.flush() } catch { fail(error) }
+    }
+
+    func append(_ call: ScriptCall, _ step: Step, to link: RedisBrokerLink) {
+        link.append(call)
+        round.append(step)
+    }
+
+    func append(_ command: RedisCommand, _ step: Step, to link: RedisBrokerLink) {
+        link.append(command)
+        round.append(step)
+    }
+
+    private func appendSettlement(fetching: Bool, to link: RedisBrokerLink) {
+        guard answers.hasMessages || fetching && consumers.contains(where: { $0.wanted > 0 }) else {
+            for channel in exchange(&answers.pings, with: []) { post(.pong(channel: channel)) }
+            return
+        }
+        let sent = exchange(&answers, with: Answers())
+        var call = ScriptCall(broker.scripts.settle)
+        call.add(lease.id)
+        call.add(sent.acknowledged.count)
+        call.add(sent.front.count)
+        call.add(sent.back.count)
+        for serial in sent.acknowledged { call.add(receipt: serial, of: lease) }
+        // The newest first, so that the oldest ends up at the front.
+        for serial in sent.front.sorted(by: >) + sent.back { call.add(receipt: serial, of: lease) }
+        var fetches: [Fetch] = []
+        for consumer in consumers where fetching && consumer.wanted > 0 {
+            let (wanted, canBeWoken) = (consumer.wanted, listener?.canBeWoken == true)
+            let first = lease.reserve(wanted)
+            call.add(consumer.queue)
+            call.add(wanted)
+            call.add(first)
+            call.add(consumer.isExclusive ? "exclusive" : canBeWoken ? "shared" : "polling")
+            call.add(consumer.recordEnd)
+            (consumer.wantsFetch, consumer.isWatching, consumer.nextLook) = (false, false, .distantFuture)
+            fetches.append((consumer, first))
+        }
+        append(call, .settle(sent, fetches), to: link)
+    }
+
+    /// Redis reports the next change of the keys that `EXISTS` reads. Its reply covers the time since the fetch.
+    private func appendTracking(to link: RedisBrokerLink) {
+        guard listener?.isTracking == true, consumers.contains(where: { $0.isWatching && !$0.isTracked }) else {
+            return
+        }
+        let watchers = consumers.filter { $0.isWatching && !$0.isTracked }
+        for consumer in watchers { consumer.isTracked = true }
+        append(RedisCommand("CLIENT", "CACHING", "YES"), .ignored, to: link)
+        append(RedisCommand("EXISTS", arguments: watchers.flatMap(\.lists)), .track(watchers), to: link)
+    }
+
+    /// Waits until Redis has all answers and operations, or the sockets have failed.
+    func finishRounds() {
+        while let link {
+            if round.isEmpty {
+                guard answers.hasMessages || !operations.isEmpty else { return }
+                flush(fetching: false)
+                continue
+            }
+            do { try handle(try link.nextReply(), link) } catch { fail(error) }
+            wake()
+        }
+    }
+
+    // MARK: Receiving
+
+    /// Handles what has arrived and what is due. Sets `failure` if the sockets fail.
+    func receive(now: MonotonicTime, isReadable: Bool) {
+        guard let link else { return }
+        do throws(BrokerError) {
+            if isReadable { try link.io { (stream) throws(RedisError) in try stream.receive() } }
+            while let reply = link.stream.takeReply() { try handle(reply, link) }
+            if !round.isEmpty {
+                try link.io { (stream) throws(RedisError) in try stream.checkSilence(since: roundStart) }
+            }
+            try receiveBroadcasts(isReadable: isReadable)
+            for consumer in consumers where consumer.nextLook <= now {
+                (consumer.wantsFetch, consumer.nextLook) = (true, .distantFuture)
+            }
+            guard now >= upkeep.nextRestore else { return }
+            do throws(BrokerError) {
+                try restoreOverdueMessages(now)
+            } catch  where !error.endsConnection {
+                logger.warning("\(error)")
+            }
+        } catch {
+            fail(error)
+        }
+    }
+
+    /// The latest time for the next turn.
+    func deadline(after now: MonotonicTime) -> MonotonicTime {
+        // Only a silent server leaves a round unfinished.
+        guard round.isEmpty else { return now.advanced(by: .milliseconds(250)) }
+        if upkeep.givesWay { return upkeep.quietTime(at: now) ?? now.advanced(by: .milliseconds(25)) }
+        return consumers.reduce(upkeep.next) { min($0, $1.nextLook) }
+    }
+
+    private func handle(_ reply: RedisValue, _ link: RedisBrokerLink) throws(BrokerError) {
+        guard let step = round.first else {
+            _ = try link.checked(reply, "talking to \(url)")
+            throw BrokerError(kind: .unavailable, attempt: "talking to \(url)", reason: "received an unexpected reply")
+        }
+        switch step {
+        case .settle(let sent, let fetches):
+            // After an error the step stays in the round, so that its answers are sent again.
+            guard let replies = try link.checked(reply, "fetching messages from \(url)").array else { throw endLease() }
+            for (fetch, reply) in zip(fetches, replies) { received(reply.array ?? [], fetch) }
+            for channel in sent.pings where channels[channel] != nil { post(.pong(channel: channel)) }
+        case .operation:
+            do throws(BrokerError) {
+                _ = try link.checked(reply, "updating a consumer")
+            } catch  where !error.endsConnection {
+                // Repeating it would fail again. A consumer that was not registered is cancelled by its first fetch.
+                logger.warning("\(error)")
+            }
+        case .track(let watchers):
+            if reply.integer != 0 { for consumer in watchers { consumer.wantsFetch = true } }
+        case .renewal: try renewed(try link.checked(reply, "renewing the lease at \(url)"))
+        case .role: try checkMaster(reply, link)
+        case .statistics: upkeep.noteStatistics(reply.text ?? "")
+        case .ignored: break
+        }
+        round.removeFirst()
+    }
+
+    private func received(_ reply: [RedisValue], _ fetch: Fetch) {
+        guard reply.count >= 2 else { return }
+        let (consumer, count) = (fetch.consumer, reply.count - 2)
+        guard !consumer.isCancelled else {
+            answers.front += fetch.firstSerial..<fetch.firstSerial + count
+            return
+        }
+        let size = reply.reduce(0) { $0 + ($1.bytes?.count ?? 0) }
+        if bytes.isEmpty { bytes.reserveCapacity(size) }
+        for (offset, value) in reply.dropFirst(2).enumerated() {
+            var held: RedisChannel.Held? = .init(serial: fetch.firstSerial + offset, consumer: consumer)
+            if consumer.needsAcknowledgement {
+                consumer.heldCount += 1
+            } else {
+                answers.acknowledged.append(fetch.firstSerial + offset)
+                held = nil
+            }
+            deliver(value.bytes ?? [], from: consumer.queue, on: consumer.channel, held: held)
+        }
+        consumer.noteBatch(count: count, bytes: size)
+        switch RedisScripts.Next(rawValue: reply[0].integer ?? 0) ?? .fetch {
+        case .fetch: consumer.wantsFetch = true
+        case .wait: break
+        case .watch:
+            (consumer.isWatching, consumer.isTracked) = (true, false)
+            var pause = listener?.isTracking == true ? Duration.seconds(60) : Self.pollInterval
+            if let due = reply[1].integer, due >= 0 { pause = min(pause, .milliseconds(due)) }
+            consumer.nextLook = .now.advanced(by: pause)
+        case .cancel:
+            cancel(consumer)
+            post(.consumerCancelled(channel: consumer.channel.number))
+        }
+    }
+
+    func deliver(_ json: [UInt8], from queue: String, on channel: RedisChannel, held: RedisChannel.Held?) {
+        let parts = reader.append(json, from: queue, to: &bytes)
+        deliveries.append(BrokerDelivery(parts, channel: channel.number, tag: channel.nextTag(for: held)))
+    }
+}

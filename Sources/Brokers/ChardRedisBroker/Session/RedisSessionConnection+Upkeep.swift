@@ -1,0 +1,122 @@
+import CeleryProtocol
+import ChardIO
+import ChardRedis
+import Logging
+
+/// What a session does every two seconds: it renews its lease, and returns the messages of workers that have died.
+extension RedisSessionConnection {
+    /// Starts anew with each pair of sockets.
+    struct Upkeep {
+        var next = MonotonicTime.now.advanced(by: RedisLease.renewal)
+        var nextRestore = MonotonicTime.now.advanced(by: .seconds(1))
+        /// Where the search for overdue messages continues.
+        var restoreRank = 0
+        /// By Redis's clock, in milliseconds: the last renewal, and the first of those that were all on time.
+        var renewed = 0
+        var steadySince = 0
+        /// Redis's clock minus the monotonic one, in milliseconds.
+        var clockOffset = 0
+        var mostReplicas = 0
+        /// The calls of `WATCH` that the server had counted at the last look.
+        var watchCount: Int?
+        var givesWay = false
+
+        /// After an outage, the others need as much time to renew their leases as a lease lasts. It is asked
+        /// for the next renewal, which comes two seconds later.
+        var mayEndLeases: Bool { renewed - steadySince >= RedisLease.milliseconds - 2500 }
+
+        /// Celery's workers return messages under `WATCH unacked`, and start again after each write to that hash. While
+        /// one does so, all of Chard's workers leave it alone for the same 25 of every 100 ms. Returns the end of that time.
+        func quietTime(at now: MonotonicTime) -> MonotonicTime? {
+            guard givesWay else { return nil }
+            let phase = (Int(now.nanoseconds / 1_000_000) + clockOffset) % 100
+            return phase < 25 ? now.advanced(by: .milliseconds(25 - phase)) : nil
+        }
+
+        mutating func noteStatistics(_ text: String) {
+            let key = "cmdstat_watch:calls="
+            let count = text.firstRange(of: key).flatMap { Int(text[$0.upperBound...].prefix(while: \.isNumber)) } ?? 0
+            givesWay = count - (watchCount ?? count) >= 100
+            watchCount = count
+        }
+    }
+
+    func appendUpkeep(_ now: MonotonicTime, to link: RedisBrokerLink) {
+        upkeep.next = now.advanced(by: RedisLease.renewal)
+        listener?.ping()
+        guard hasLease else { return append(RedisCommand("PING"), .ignored, to: link) }
+        let isBusy = consumers.reduce(0) { $0 + $1.finishedCount } >= 20
+        append(renewal(), .renewal, to: link)
+        guard keepsDeliveries else { return }
+        if isBusy {
+            append(RedisCommand("INFO", "commandstats"), .statistics, to: link)
+        } else {
+            (upkeep.watchCount, upkeep.givesWay) = (nil, false)
+        }
+        if case .sentinel? = url.redis?.endpoint { append(RedisCommand("ROLE"), .role, to: link) }
+    }
+
+    func renewal() -> ScriptCall {
+        var call = ScriptCall(broker.scripts.lease, "renew", lease.id, upkeep.mayEndLeases ? 1 : 0)
+        for consumer in consumers where consumer.finishedCount > 0 {
+            call.add(consumer.queue)
+            call.add(exchange(&consumer.finishedCount, with: 0))
+        }
+        return call
+    }
+
+    func renewed(_ reply: RedisValue) throws(BrokerError) {
+        guard let parts = reply.array, parts.count == 3, let time = parts[0].integer else { throw endLease() }
+        if abs(time - upkeep.renewed) > RedisLease.milliseconds / 2 { upkeep.steadySince = time }
+        upkeep.renewed = time
+        upkeep.clockOffset = time - Int(MonotonicTime.now.nanoseconds / 1_000_000)
+        if let count = parts[1].integer, count > 0 {
+            logger.warning("requeued \(count.counted("message")) of workers that have been silent for 10 s")
+        }
+        // A reply that was lost has left messages that only Redis knows about.
+        var unknown = Set((parts[2].array ?? []).compactMap { lease.serial(ofReceipt: $0.bytes ?? []) })
+        for channel in channels.values { unknown.subtract(channel.held.values.lazy.map(\.serial)) }
+        unknown.subtract([answers.acknowledged, answers.front, answers.back].joined())
+        answers.front += unknown
+        // The first idle consumer of a queue may have died or stalled without passing its turn on.
+        for consumer in consumers { consumer.wantsFetch = true }
+    }
+
+    /// A master that has lost a replica may have been replaced by it.
+    func checkMaster(_ role: RedisValue, _ link: RedisBrokerLink) throws(BrokerError) {
+        let count = role.replicaCount ?? 0
+        upkeep.mostReplicas = max(upkeep.mostReplicas, count)
+        if count < max(1, upkeep.mostReplicas), link.stream.isFormerMaster { throw .formerMaster(url) }
+    }
+
+    /// Returns the messages that Celery's workers have held for longer than the visibility timeout, as they do themselves.
+    ///
+    /// Only those of this worker's queues, because another app in the same database may have a longer timeout.
+    func restoreOverdueMessages(_ now: MonotonicTime) throws(BrokerError) {
+        upkeep.nextRestore = now.advanced(by: .seconds(10))
+        guard keepsDeliveries else { return }
+        let (link, attempt) = (try settledPublisher().link, "restoring the messages of Celery's workers")
+        let timeout = Int(broker.keys.settings.visibilityTimeout.components.seconds)
+        let call = ScriptCall(broker.scripts.queue, "overdue", "", timeout, upkeep.restoreRank)
+        let reply = try link.call(call, attempt).array ?? []
+        var (router, count) = (RedisRouter(link), 0)
+        for index in stride(from: 1, to: reply.count - 1, by: 2) {
+            guard let tag = reply[index].bytes, let record = KombuMessage.parts(ofRecord: reply[index + 1].bytes ?? []),
+                case .queues(let names) = try router.route(exchange: record.exchange, key: record.routingKey),
+                let queue = names.first(where: { name in consumers.contains { $0.queue == name } })
+            else { continue }
+            var bytes: [UInt8] = []
+            let step = broker.step(of: reader.append(record.message, from: queue, to: &bytes).priority, in: queue)
+            var call = ScriptCall(broker.scripts.queue, "restore", queue, tag, record.message)
+            // The record does not say which of an exchange's queues the message came from.
+            for name in names { call.add(broker.keys.list(name, step: step)) }
+            count += try link.call(call, attempt).integer ?? 0
+            // The lease must be renewed in time.
+            if MonotonicTime.now.nanoseconds(since: now) > 200_000_000 { break }
+        }
+        upkeep.restoreRank = count > 0 ? 0 : reply.first?.integer ?? 0
+        guard count > 0 else { return }
+        upkeep.nextRestore = now.advanced(by: .milliseconds(500))
+        logger.warning("requeued \(count.counted("message")) that Celery's workers held for over \(timeout) s")
+    }
+}

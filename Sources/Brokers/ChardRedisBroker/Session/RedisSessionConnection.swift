@@ -1,0 +1,229 @@
+import CeleryProtocol
+import ChardIO
+import ChardRedis
+import DequeModule
+import Logging
+
+/// The state of a session on Redis: its channels, its lease, and what Redis has yet to hear.
+///
+/// Commands go out in *rounds*. A round is one pipeline, and the next starts when all its replies are in. Whatever piles up
+/// meanwhile shares one script call. Calls that wait for a reply first let the rounds finish.
+final class RedisSessionConnection: BrokerConnection {
+    let broker: RedisBroker
+    let name: String
+    let logger: Logger
+    private let waker: Waker
+    private(set) var url: BrokerURL
+    /// Nil after a failure, until the session resumes.
+    private(set) var publisher: RedisPublisher?
+    /// Opened when it is first needed.
+    var listener: RedisListener?
+    /// The reason for the loss of the sockets, until the session takes it.
+    var failure: BrokerError?
+
+    var lease = RedisLease()
+    var hasLease = false
+    /// Whether the delegate has set the connection up.
+    var isEstablished = false
+    /// Whether it has been prepared for a worker, which flushes in every turn.
+    var isWorker = false
+    /// Whether it has consumed messages that need an answer, and its lease has not ended.
+    var keepsDeliveries = false
+
+    var channels: [UInt16: RedisChannel] = [:]
+    var consumers: [RedisConsumer] = []
+    var prepared: [String: QueueSettings] = [:]
+    var subscribers: [RedisSubscriber] = []
+    var confirmCount: UInt64 = 0
+
+    var answers = Answers()
+    /// Calls that may be repeated. They are sent after the answers and before the next fetch.
+    var operations: [ScriptCall] = []
+    /// The replies that are due, and since when.
+    var round: Deque<Step> = []
+    var roundStart = MonotonicTime(nanoseconds: 0)
+    var upkeep = Upkeep()
+
+    var reader = KombuReader()
+    /// What the delegate gets next.
+    var bytes: [UInt8] = []
+    var deliveries: [BrokerDelivery] = []
+    private var events: [BrokerEvent] = []
+
+    init(_ link: RedisBrokerLink, name: String, logger: Logger, waker: Waker) {
+        (broker, url, publisher) = (link.broker, link.url, RedisPublisher(link))
+        (self.name, self.logger, self.waker) = (name, logger, waker)
+    }
+
+    var link: RedisBrokerLink? { publisher?.link }
+    var isInterrupted: Bool { publisher == nil }
+    var isResumable: Bool { isEstablished && keepsDeliveries }
+    var server: String { queues.brokerVersion }
+    var heartbeat: Int { 0 }
+    var hasInput: Bool { !deliveries.isEmpty || !events.isEmpty || failure != nil || listener?.hasInput == true }
+
+    // MARK: Channels
+
+    func openChannel(_ channel: UInt16) {
+        closeChannel(channel)
+        channels[channel] = RedisChannel(channel)
+    }
+
+    func closeChannel(_ number: UInt16) {
+        guard let channel = channels.removeValue(forKey: number) else { return }
+        answers.front += channel.held.values.map(\.serial)
+        deliveries.removeAll { $0.channel == number }
+        for consumer in consumers where consumer.channel === channel { cancel(consumer) }
+        for property in channel.properties { operations.append(leaseCall("drop", property)) }
+        subscribers.removeAll { $0.channel === channel }
+        try? updateListener()
+        wake()
+    }
+
+    /// An error that does not end the connection closes the channel.
+    func onChannel(_ number: UInt16, _ body: (RedisChannel) throws(BrokerError) -> Void) throws(BrokerError) {
+        guard let channel = channels[number] else {
+            throw BrokerError(kind: .refused, attempt: "using channel \(number)", reason: "it is closed")
+        }
+        do throws(BrokerError) {
+            try body(channel)
+        } catch {
+            if !error.endsConnection { closeChannel(number) }
+            throw error
+        }
+    }
+
+    // MARK: Calls that wait
+
+    func withQueues<Value>(_ body: (any QueueAccess) throws(BrokerError) -> Value) throws(BrokerError) -> Value {
+        try noting { () throws(BrokerError) in try body(queues) }
+    }
+
+    var queues: RedisQueues {
+        RedisQueues(broker, publisher: settledPublisher) { [self] (call, attempt) throws(BrokerError) in
+            _ = try write(call, attempt)
+        }
+    }
+
+    /// The publisher, after Redis has answered everything that came before.
+    func settledPublisher() throws(BrokerError) -> RedisPublisher {
+        finishRounds()
+        guard let publisher else {
+            throw failure ?? BrokerError(kind: .unavailable, attempt: "talking to \(url)", reason: "not connected")
+        }
+        return publisher
+    }
+
+    /// Makes a call that may be repeated. Nil if it has to wait for the end of an interruption.
+    func write(_ call: ScriptCall, _ attempt: String) throws(BrokerError) -> RedisValue? {
+        do throws(BrokerError) {
+            return try noting { () throws(BrokerError) in try settledPublisher().link.call(call, attempt) }
+        } catch  where error.endsConnection && isResumable {
+            operations.append(call)
+            return nil
+        }
+    }
+
+    /// Drops the sockets if `body` fails in a way that ends them.
+    func noting<Value>(_ body: () throws(BrokerError) -> Value) throws(BrokerError) -> Value {
+        do throws(BrokerError) {
+            return try body()
+        } catch {
+            if error.endsConnection { fail(error) }
+            throw error
+        }
+    }
+
+    // MARK: The lease
+
+    func leaseCall(_ action: String, _ property: RedisLease.Property) -> ScriptCall {
+        ScriptCall(broker.scripts.lease, action, lease.id, property.entry)
+    }
+
+    /// False if another session has it.
+    @discardableResult
+    func acquire(_ property: RedisLease.Property) throws(BrokerError) -> Bool {
+        if !hasLease {
+            // Others wake the lease's owner from now on, and take silence for its end.
+            try openListener()
+            _ = try write(ScriptCall(broker.scripts.lease, "begin", lease.id), "registering with the broker")
+            (hasLease, upkeep.next) = (true, .now)
+        }
+        let reply = try write(leaseCall("acquire", property), "registering with the broker")
+        if reply?.isNull == true { throw endLease() }
+        return reply?.integer != 0
+    }
+
+    /// Another worker has returned this one's messages, so their deliveries cannot be answered any more.
+    func endLease() -> BrokerError {
+        keepsDeliveries = false
+        fail(.leaseEnded)
+        return .leaseEnded
+    }
+
+    // MARK: Sockets
+
+    /// Drops the sockets. Whatever has had no reply is sent again if the session resumes.
+    func fail(_ error: BrokerError) {
+        guard publisher != nil else { return }
+        (publisher, listener, failure) = (nil, nil, error)
+        var unanswered: [ScriptCall] = []
+        for step in exchange(&round, with: []) {
+            if case .settle(let sent, _) = step { answers.merge(sent) }
+            if case .operation(let call) = step { unanswered.append(call) }
+        }
+        operations = unanswered + operations
+        wake()
+    }
+
+    /// Sets `failure` if that is not possible.
+    func resume(on link: RedisBrokerLink) {
+        (url, publisher, upkeep) = (link.url, RedisPublisher(link), Upkeep())
+        for consumer in consumers { (consumer.wantsFetch, consumer.isWatching) = (true, false) }
+        do throws(BrokerError) {
+            // First, so that the messages of a lost reply return together with the others, in order.
+            try renewed(try link.call(renewal(), "renewing the lease"))
+            try openListener()
+            finishRounds()
+        } catch {
+            fail(error)
+        }
+    }
+
+    /// Returns the unanswered deliveries at once.
+    func close() {
+        finishRounds()
+        if hasLease, let link {
+            if consumers.contains(where: { $0.finishedCount > 0 }) { _ = try? link.call(renewal(), "counting tasks") }
+            let call = ScriptCall(broker.scripts.lease, "release", lease.id)
+            hasLease = (try? link.call(call, "returning messages")) == nil
+        }
+        (publisher, listener) = (nil, nil)
+    }
+
+    // MARK: Input
+
+    /// Makes the reactor take another turn, because the caller may have computed its deadline already.
+    func wake() { waker.wake() }
+
+    func post(_ event: BrokerEvent) {
+        events.append(event)
+        wake()
+    }
+
+    func takeInput() -> (batch: DeliveryBatch?, events: [BrokerEvent]) {
+        let (bytes, deliveries) = (exchange(&bytes, with: []), exchange(&deliveries, with: []))
+        let batch = deliveries.isEmpty ? nil : DeliveryBatch(bytes: bytes, deliveries: deliveries)
+        return (batch, exchange(&events, with: []))
+    }
+
+    /// Deliveries that arrived just before an interruption must not start during it.
+    func requeueUndelivered() {
+        for delivery in exchange(&deliveries, with: []) {
+            if let held = channels[delivery.channel]?.withdraw(delivery.deliveryTag) {
+                answers.front.append(held.serial)
+            }
+        }
+        bytes = []
+    }
+}

@@ -1,0 +1,95 @@
+import ChardIO
+
+/// How Celery's messages are laid out in a Redis broker (`broker.redis:` in queues.yaml).
+///
+/// These are kombu's transport options. All senders and workers of an app must agree on them.
+package struct RedisBrokerSettings: Sendable, Hashable {
+    package var keyPrefix = ""
+    package var visibilityTimeout = Duration.seconds(3600)
+    /// Ascending. Each has a list, and lower numbers are served first.
+    package var prioritySteps = [0, 3, 6, 9]
+    package var separator = "\u{06}\u{16}"
+    package var unackedKey = "unacked"
+    package var unackedIndexKey = "unacked_index"
+    /// `{db}` stands for the database's number.
+    package var fanoutPrefix = "/{db}."
+    package var fanoutPatterns = true
+    /// Half of a lease, so that a worker can reconnect before its lease ends.
+    package var timeout = Duration.seconds(5)
+
+    package init() {}
+
+    init(reading reader: SettingsReader) {
+        let keys = ConfigKeys.RedisBroker.self
+        func exact(_ key: ConfigKey) -> String? { reader.text(key).map { $0.untrimmed ?? $0.text } }
+        keyPrefix = exact(keys.keyPrefix) ?? keyPrefix
+        separator = exact(keys.separator) ?? separator
+        unackedKey = exact(keys.unackedKey) ?? unackedKey
+        unackedIndexKey = exact(keys.unackedIndexKey) ?? unackedIndexKey
+        if let prefix = reader.value(keys.fanoutPrefix), !prefix.isNull {
+            fanoutPrefix = exact(keys.fanoutPrefix) ?? ""
+        }
+        fanoutPatterns = reader.flag(keys.fanoutPatterns) ?? fanoutPatterns
+        let decade = Duration.seconds(315_360_000)
+        visibilityTimeout = reader.duration(keys.visibilityTimeout, in: .seconds(1)...decade) ?? visibilityTimeout
+        timeout = reader.duration(keys.timeout, in: .milliseconds(100) ... .seconds(600)) ?? timeout
+        guard let values = reader.values(keys.prioritySteps) else { return }
+        let steps = values.compactMap { Int($0.text) }
+        guard steps.count == values.count, (1...256).contains(steps.count), steps.allSatisfy((0...255).contains),
+            zip(steps, steps.dropFirst()).allSatisfy({ $0 < $1 })
+        else {
+            reader.problem("must be ascending numbers from 0 to 255, e.g. [0, 3, 6, 9]", keys.prioritySteps)
+            return
+        }
+        prioritySteps = steps
+    }
+}
+
+extension ConfigKeys {
+    package enum RedisBroker {
+        package static let section = ConfigKey(
+            "redis",
+            "Options of a Redis broker (broker_transport_options). They must match those of the app's senders.",
+            isScalar: false
+        )
+        static let keyPrefix = ConfigKey(
+            "key_prefix",
+            "Prefix for every key and channel (global_keyprefix). Default: empty."
+        )
+        static let visibilityTimeout = ConfigKey(
+            "visibility_timeout",
+            "How long a Celery worker may hold a task before others take it back, 1s to 10 years. It does not limit "
+                + "Chard's tasks. Default: 1h."
+        )
+        static let prioritySteps = ConfigKey(
+            "priority_steps",
+            "The priorities that have a list of their own, ascending. 0 is served first. Default: [0, 3, 6, 9].",
+            isScalar: false
+        )
+        static let separator = ConfigKey(
+            "separator",
+            "What stands between a queue's name and a priority (sep). Default: the bytes 06 16."
+        )
+        static let unackedKey = ConfigKey("unacked_key", "The hash of unacknowledged messages. Default: unacked.")
+        static let unackedIndexKey = ConfigKey(
+            "unacked_index_key",
+            "The sorted set of their times. Default: unacked_index."
+        )
+        static let fanoutPrefix = ConfigKey(
+            "fanout_prefix",
+            "The start of broadcast channels, or none. {db} stands for the database's number. Default: /{db}."
+        )
+        static let fanoutPatterns = ConfigKey(
+            "fanout_patterns",
+            "Whether a broadcast's routing key is a part of its channel. Default: true."
+        )
+        static let timeout = ConfigKey(
+            "timeout",
+            "How long Redis may be silent before Chard reconnects, 100ms to 10m. Default: 5s."
+        )
+        package static let all = [
+            keyPrefix, visibilityTimeout, prioritySteps, separator, unackedKey, unackedIndexKey, fanoutPrefix,
+            fanoutPatterns, timeout,
+        ]
+    }
+}
