@@ -13,7 +13,7 @@ import subprocess
 import sys
 import threading
 import uuid
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 # Each lane reads all tests: compiled once, and not beside the sources.
@@ -30,9 +30,11 @@ from support.browser import Browser
 from support.isolation import Isolation
 from support.management import Management
 from support.monitor import Monitor
+from support.private_redis import PrivateRedis
 from support.process import WorkerProcess
 from support.proxy import FaultProxy
 from support.python_apps import PythonApp
+from support.redis_bare import RedisBare
 from support.services import ROOT, Services
 
 zstd.register()
@@ -434,6 +436,66 @@ def chard(services, tmp_path):
 def chard_on(services, tmp_path):
     """chard_on(cluster): `chard` on the command line for a support.rabbit_cluster.RabbitCluster."""
     return lambda cluster: Command(cluster.url(), services.backend, tmp_path, cluster.management_url())
+
+
+# --- Redis as the broker; none of these starts RabbitMQ ---------------------------------------------------------------
+
+@pytest.fixture
+def new_redis(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Callable[..., PrivateRedis]]:
+    """new_redis("maxmemory 4mb", ...) -> a running server with these lines in its redis.conf; ended after the test."""
+    made = []
+
+    def make(*options: str, is_sentinel: bool = False) -> PrivateRedis:
+        made.append(PrivateRedis(tmp_path_factory.mktemp("redis"), *options, is_sentinel=is_sentinel))
+        return made[-1]
+
+    yield make
+    for server in made:
+        server.kill()
+
+
+@pytest.fixture
+def redis_broker(request: pytest.FixtureRequest, new_redis: Callable[..., PrivateRedis]) -> PrivateRedis:
+    """A Redis of the test's own. The marker `redis_options` adds lines to its redis.conf."""
+    marker = request.node.get_closest_marker("redis_options")
+    return new_redis(*(marker.args if marker else ()))
+
+
+@pytest.fixture
+def redis_bare(redis_broker: PrivateRedis) -> Iterator[RedisBare]:
+    client = RedisBare(redis_broker.url)
+    yield client
+    client.close()
+
+
+def logged(request: pytest.FixtureRequest) -> list[WorkerProcess]:
+    """The processes whose logs are shown if the test fails."""
+    return vars(request.node).setdefault("workers", [])
+
+
+@pytest.fixture
+def redis_proj(request: pytest.FixtureRequest, tmp_path: Path, redis_broker: PrivateRedis) -> Iterator[PythonApp]:
+    """Like `proj`, with `redis_broker` as its broker and result backend."""
+    app = PythonApp(tmp_path, redis_broker.url, redis_broker.url, CHARD, clean_environment())
+    app.workers = logged(request)
+    yield app
+    app.close()
+
+
+@pytest.fixture
+def redis_worker(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory,
+                 redis_broker: PrivateRedis) -> Iterator[Workers]:
+    """Like `worker`, with `redis_broker` as its broker and result backend."""
+    workers = Workers(tmp_path_factory.mktemp("workers"), redis_broker.url, redis_broker.url)
+    workers.all = logged(request)
+    yield workers
+    workers.end()
+
+
+@pytest.fixture
+def redis_chard(tmp_path: Path, redis_broker: PrivateRedis) -> Command:
+    """Like `chard`, with `redis_broker` as its broker and result backend."""
+    return Command(redis_broker.url, redis_broker.url, tmp_path)
 
 
 # --- the monitor ------------------------------------------------------------------------------------------------------

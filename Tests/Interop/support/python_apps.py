@@ -1,4 +1,4 @@
-"""A Celery app of the test's own, in its own virtual host, and `chard -A` workers that run it."""
+"""A Celery app of the test's own, in its own virtual host or Redis, and `chard -A` workers that run it."""
 
 import json
 import os
@@ -11,9 +11,9 @@ from pathlib import Path
 import yaml
 from celery import Celery
 
-from .broker import Bare
 from .proc import children
 from .process import WorkerProcess
+from .redis_bare import bare_client, is_redis
 from .waiting import eventually
 
 WAIT = 30
@@ -62,13 +62,14 @@ class PythonApp:
         self.folder, self.broker, self.backend, self.chard = folder, broker, backend, chard
         self.environment = {**environment, "CHARD_PYTHON": PYTHON, "C_FORCE_ROOT": "1"}
         self.workers, self.client = [], None
-        self.bare = Bare(broker)
+        self.bare = bare_client(broker)
 
     def write(self, source="", backend=..., **conf):
         """Writes proj.py, and makes a client with the same settings."""
         backend = self.backend if backend is ... else backend
         # Pauses and limits are kept in Redis, which all tests of a lane share.
-        conf.setdefault("result_backend_transport_options", {"global_keyprefix": self.broker.rsplit("/", 1)[1]})
+        if not is_redis(self.broker):
+            conf.setdefault("result_backend_transport_options", {"global_keyprefix": self.broker.rsplit("/", 1)[1]})
         prelude = PRELUDE.format(folder=str(self.folder), broker=self.broker, backend=backend, conf=conf)
         (self.folder / "proj.py").write_text(prelude + textwrap.dedent(source))
         if self.client is None:
