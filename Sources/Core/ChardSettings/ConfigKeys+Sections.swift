@@ -26,7 +26,8 @@ extension ConfigKeys {
         )
         public static let heartbeat = ConfigKey(
             "heartbeat",
-            "Seconds between AMQP heartbeats, 0 (off) to 3600. `?heartbeat=` in a URL overrides it. Default: 30."
+            "Seconds between AMQP heartbeats, 0 (off) to 3600. `?heartbeat=` in a URL overrides it. RabbitMQ only. "
+                + "Default: 30."
         )
         public static let connectTimeout = ConfigKey(
             "connect_timeout",
@@ -103,7 +104,7 @@ extension ConfigKeys {
         public static let url = ConfigKey(
             "url",
             "The management API's http:// or https:// URL with user and password, for example "
-                + "http://guest:guest@localhost:15672. Default: none.",
+                + "http://guest:guest@localhost:15672. RabbitMQ only. Default: none.",
             environment: "CHARD_MANAGEMENT_URL"
         )
         public static let timeout = ConfigKey("timeout", "Request timeout, 100ms to 10m. Default: 10s.")
@@ -246,8 +247,8 @@ extension ConfigKeys {
         public static let nativeDelayedDelivery = ConfigKey(
             "native_delayed_delivery",
             "Whether to declare Celery's `celery_delayed_*` exchanges and bind the queues to them: true, false or "
-                + "auto. auto does so if the worker consumes a quorum queue or the exchanges already exist. Default: "
-                + "auto."
+                + "auto. auto does so if the worker consumes a quorum queue or the exchanges already exist. RabbitMQ "
+                + "only. Default: auto."
         )
         public static let leaseDuration = ConfigKey(
             "lease_duration",
@@ -334,7 +335,7 @@ extension ConfigKeys {
         )
         public static let type = ConfigKey(
             "type",
-            "The queue type: classic or quorum. Clients must declare the same type. Default: classic."
+            "The queue type: classic or quorum. Clients must declare the same type. RabbitMQ only. Default: classic."
         )
         public static let exchangeType = ConfigKey(
             "exchange_type",
@@ -344,23 +345,26 @@ extension ConfigKeys {
         )
         public static let maxPriority = ConfigKey(
             "max_priority",
-            "The x-max-priority of a classic queue, 1 to 255. Clients must declare the same value. Default: none."
+            "The x-max-priority of a classic queue, 1 to 255. Clients must declare the same value. RabbitMQ only. "
+                + "Default: none."
         )
         public static let arguments = ConfigKey(
             "arguments",
             "Additional arguments for declaring the queue, for example {x-message-ttl: 60000, "
-                + "x-dead-letter-exchange: late}. Use them if your clients declare the queue with arguments. "
+                + "x-dead-letter-exchange: late}. Use them if your clients declare the queue with arguments. On "
+                + "Redis, only x-max-length with x-overflow: reject-publish applies, and only to Chard's senders. "
                 + "Default: none.",
             isScalar: false
         )
         static let durable = ConfigKey(
             "durable",
-            "Whether the queue survives a broker restart. Clients must declare the same value. Default: true."
+            "Whether the queue survives a broker restart. Clients must declare the same value. RabbitMQ only. "
+                + "Default: true."
         )
         static let autoDelete = ConfigKey(
             "auto_delete",
             "Whether the queue is deleted when its last consumer stops. Clients must declare the same value. "
-                + "Default: false."
+                + "RabbitMQ only. Default: false."
         )
         static let bindings = ConfigKey(
             "bindings",
@@ -370,16 +374,16 @@ extension ConfigKeys {
         public static let replication = ConfigKey(
             "replication",
             "How the queue is replicated: none, mirrored (a policy, up to RabbitMQ 3.13) or quorum (a quorum queue). "
-                + "Default: none."
+                + "RabbitMQ only. Default: none."
         )
         public static let messageTTL = ConfigKey(
             "message_ttl",
-            "Time after which the broker dead-letters a queued message, 1ms to 365d. It is set as a policy. Default: "
-                + "none."
+            "Time after which the broker dead-letters a queued message, 1ms to 365d. It is set as a policy. RabbitMQ "
+                + "only. Default: none."
         )
         public static let maxLength = ConfigKey(
             "max_length",
-            "Maximum number of queued messages, at least 1. It is set as a policy. Default: none."
+            "Maximum number of queued messages, at least 1. It is set as a policy. RabbitMQ only. Default: none."
         )
         public static let perQueue = [
             routes, routingKey, priority, concurrency, prefetch, delivery, maxDeliveries, softTimeLimit, timeLimit,

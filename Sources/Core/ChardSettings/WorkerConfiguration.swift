@@ -193,7 +193,13 @@ public struct WorkerConfiguration: Sendable {
             sections[section.key.name] = section.init(reading: root.section(section.key, known: section.known))
         }
         connections = root.context.connections
-        warnOfPolicies(root.context)
+        if broker.isRedis {
+            reportRabbitMQSettings(root)
+            management = ManagementSettings()
+            connections.removeAll { $0.setting == keys.management.name }
+        } else {
+            warnOfPolicies(root.context)
+        }
         root.context.warnOfUnknownVariables()
         warnings = root.context.warnings
     }

@@ -145,6 +145,7 @@ struct ConfigurationProblemTests {
             (
                 "broker:\n  urls:\n    - amqp://ok\n    - http://u:secret@h",
                 "queues.yaml:4: broker.urls: http://u:**@h: unknown scheme \"http\" for a broker; use amqp:// or amqps:// (RabbitMQ)"
+                    + ", or redis://, rediss://, redis+socket:// or sentinel:// (Redis and Valkey)"
             ),
             (
                 "result_backend: {url: \"rediss://:secret@h/0?ssl_cert_reqs=maybe\"}",

@@ -24,7 +24,7 @@ public struct BrokerSettings: Sendable, Hashable {
     public var controlExchange = "celery"
     /// Where events go; Celery's event_exchange.
     public var eventExchange = "celeryev"
-    /// For `amqps://` URLs. A URL's parameters override these one by one.
+    /// For `amqps://` and `rediss://` URLs. A URL's parameters override these one by one.
     public var tls = TLSSettings()
     package var redis = RedisBrokerSettings()
 
@@ -35,7 +35,11 @@ public struct BrokerSettings: Sendable, Hashable {
         let block = reader.tlsBlock()
         let found = Self.urls(reader, block.settings)
         urls = found ?? urls
-        redis = RedisBrokerSettings(reading: reader.section(ConfigKeys.RedisBroker.section, known: ConfigKeys.RedisBroker.all))
+        let redisReader = reader.section(ConfigKeys.RedisBroker.section, known: ConfigKeys.RedisBroker.all)
+        redis = RedisBrokerSettings(reading: redisReader)
+        if !isRedis, redisReader.setsAny(ConfigKeys.RedisBroker.all) {
+            reader.context.warning("\(redisReader.path) has no effect, because the broker is RabbitMQ")
+        }
         heartbeat = reader.integer(keys.heartbeat, in: 0...3600) ?? heartbeat
         connectTimeout =
             reader.duration(keys.connectTimeout, in: .milliseconds(100) ... .seconds(600)) ?? connectTimeout
@@ -123,6 +127,8 @@ public struct BrokerSettings: Sendable, Hashable {
         }
         if Set(urls.map { $0.redis == nil }).count > 1 {
             reader.problem("names both RabbitMQ and Redis; list only brokers of one kind", key)
+        } else if Set(urls.map(\.redis?.database)).count > 1 {
+            reader.problem("names different databases; use the same number in all URLs", key)
         }
         if values.isEmpty {
             reader.problem("must name at least one URL, e.g. amqp://guest:guest@localhost:5672//", key)

@@ -109,7 +109,7 @@ public struct BrokerURL: Sendable, Hashable, CustomStringConvertible {
     }
 
     static func list(_ text: String, redisTLS: TLSSettings) throws(ConnectionURLError) -> [BrokerURL] {
-        if isSentinel(text) { return [try BrokerURL(String(text.trimmingPrefix(while: \.isWhitespace)), redisTLS: redisTLS)] }
+        if isSentinel(text) { return [try BrokerURL(String(text.drop(while: \.isWhitespace)), redisTLS: redisTLS)] }
         if let error = ConnectionURLError.splitLogin(in: text, at: ";") { throw error }
         var urls: [BrokerURL] = []
         for piece in text.split(separator: ";") {

@@ -43,6 +43,13 @@ package struct RedisBrokerSettings: Sendable, Hashable {
         }
         prioritySteps = steps
     }
+
+    /// Whether both name the same keys and channels.
+    func hasSameLayout(as other: Self) -> Bool {
+        var other = other
+        (other.visibilityTimeout, other.timeout) = (visibilityTimeout, timeout)
+        return self == other
+    }
 }
 
 extension ConfigKeys {
@@ -68,7 +75,7 @@ extension ConfigKeys {
         )
         static let separator = ConfigKey(
             "separator",
-            "What stands between a queue's name and a priority (sep). Default: the bytes 06 16."
+            "The separator between a queue's name and a priority (sep). Default: the bytes 06 16."
         )
         static let unackedKey = ConfigKey("unacked_key", "The hash of unacknowledged messages. Default: unacked.")
         static let unackedIndexKey = ConfigKey(
@@ -77,7 +84,7 @@ extension ConfigKeys {
         )
         static let fanoutPrefix = ConfigKey(
             "fanout_prefix",
-            "The start of broadcast channels, or none. {db} stands for the database's number. Default: /{db}."
+            "The start of broadcast channels, or none. {db} is replaced by the database's number. Default: `/{db}.`."
         )
         static let fanoutPatterns = ConfigKey(
             "fanout_patterns",

@@ -84,7 +84,8 @@ extension ConfigKeys {
     public enum Discover {
         public static let broker = ConfigKey(
             "broker",
-            "The service whose instances replace the hosts of all broker URLs."
+            "The service whose instances replace the hosts of all broker URLs. With sentinel://, use the service of "
+                + "the sentinels."
         )
         public static let resultBackend = ConfigKey(
             "result_backend",

@@ -102,6 +102,13 @@ package struct AppSettings: Sendable {
                 key: ConfigKeys.Root.environment.name,
                 line: nil
             )
+        } else if broker.isRedis, final.broker.isRedis, !final.broker.redis.hasSameLayout(as: broker.redis) {
+            context.problem(
+                "differs from the app's broker_transport_options, so the app's tasks would not arrive; remove it, "
+                    + "and set the options in the app",
+                key: "broker.redis",
+                line: nil
+            )
         } else if Set(ours).isDisjoint(with: theirs) {
             context.problem(
                 "points to a different broker (\(ours[0])) than the app (\(theirs[0])), so the app's tasks "
