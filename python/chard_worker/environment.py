@@ -1,4 +1,4 @@
-"""Keeps a Celery app inside its environment: its own virtual host, and its own prefix for result keys.
+"""Keeps a Celery app inside its environment: its own virtual host, and its own prefix for Redis keys.
 
 The rules are those of `Sources/Core/ChardConfig/DeploymentEnvironment.swift`. They are applied to each
 connection and backend, not to the app's settings, because an app may replace those at any time.
@@ -17,6 +17,7 @@ from celery.backends.base import BaseKeyValueStoreBackend
 
 _VARIABLE = "CHARD_ENVIRONMENT"
 _AMQP = (None, "amqp", "amqps", "pyamqp", "librabbitmq")
+_REDIS = re.compile(r"rediss?|sentinel|kombu\.transport\.redis[:.]\w+")
 
 
 def variable(name: str) -> str | None:
@@ -51,6 +52,10 @@ def virtual_host(configured: str | None, name: str) -> str:
     return configured if configured == name or configured.endswith(f".{name}") else f"{configured}.{name}"
 
 
+def redis_prefix(configured: str, name: str) -> str:
+    return configured if configured.startswith(f"{name}:") else f"{name}:{configured}"
+
+
 def install() -> None:
     """Applies the environment to every app in this process. Call it before the app is imported."""
     connect, initialize = Celery._connection, BaseKeyValueStoreBackend.__init__
@@ -63,6 +68,9 @@ def install() -> None:
             options = connection.transport_options
             host = virtual_host(options.get("virtual_host") or connection.virtual_host, name)
             options["virtual_host"] = connection.virtual_host = host
+        elif name and _REDIS.fullmatch(str(connection.transport_cls)):
+            options = connection.transport_options
+            options["global_keyprefix"] = redis_prefix(options.get("global_keyprefix") or "", name)
         return connection
 
     @functools.wraps(initialize)

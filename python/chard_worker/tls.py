@@ -57,6 +57,26 @@ def broker_options(own: object, host: str) -> object:
     return options
 
 
+def redis_broker_options(own: Mapping[str, Any]) -> dict[str, Any]:
+    """redis-py's `ssl_` arguments for a connection to the broker that uses TLS."""
+    return {**own, **(_redis_options(_given["broker"]) if "broker" in _given else {})}
+
+
+def sentinel_options(own: Mapping[str, Any] | None) -> Mapping[str, Any] | None:
+    """The broker's `sentinel_kwargs`."""
+    return redis_broker_options(own) if own and own.get("ssl") else own
+
+
+def _redis_options(block: Mapping[str, Any]) -> dict[str, Any]:
+    options = _files(block, "ssl_") | {
+        "ssl_cert_reqs": ssl.CERT_REQUIRED if block["verify"] else ssl.CERT_NONE,
+        "ssl_check_hostname": block["verify_hostname"],
+    }
+    if block["min_version"] == "1.3":
+        options["ssl_min_version"] = ssl.TLSVersion.TLSv1_3
+    return options
+
+
 def _files(block: Mapping[str, Any], prefix: str) -> dict[str, Any]:
     names = {"ca": "ca_certs", "certificate": "certfile", "key": "keyfile"}
     return {prefix + name: block[key] for key, name in names.items() if block[key]}
@@ -88,13 +108,7 @@ def _install_for_broker() -> None:
 def _install_for_redis() -> None:
     from celery.backends.redis import RedisBackend
 
-    block, initialize = _given["result_backend"], RedisBackend.__init__
-    options = _files(block, "ssl_") | {
-        "ssl_cert_reqs": ssl.CERT_REQUIRED if block["verify"] else ssl.CERT_NONE,
-        "ssl_check_hostname": block["verify_hostname"],
-    }
-    if block["min_version"] == "1.3":
-        options["ssl_min_version"] = ssl.TLSVersion.TLSv1_3
+    options, initialize = _redis_options(_given["result_backend"]), RedisBackend.__init__
 
     @functools.wraps(initialize)
     def initialize_with_tls(backend: Any, *args: Any, **kwargs: Any) -> None:

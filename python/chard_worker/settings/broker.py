@@ -6,8 +6,8 @@ from urllib.parse import quote
 from celery import Celery
 from kombu.utils.url import parse_url
 
-from .. import tls
-from . import broker_tls
+from .. import redis_transport, tls
+from . import broker_tls, redis_broker
 from .report import Report, Unsupported
 from .urls import authority
 from .values import bounded, changed, present, whole
@@ -20,18 +20,9 @@ _TUNING = ("channel_max", "client_properties", "frame_max", "read_timeout", "soc
 
 def translate(app: Celery, report: Report) -> dict[str, Any]:
     conf = app.conf
-    try:
-        servers = [_server(app, url) for url in _split(conf.broker_read_url)]
-        section = _connection(servers, report)
-    except Unsupported as error:
-        report.refuse(str(error))
-        servers, section = [{}], {}
-
-    heartbeat = servers[0].get("heartbeat", conf.broker_heartbeat)
-    timeout = servers[0].get("connect_timeout", conf.broker_connection_timeout)
+    is_redis = redis_transport.is_broker_of(app)
+    section = redis_broker.translate(app, _split(conf.broker_read_url), report) if is_redis else _rabbitmq(app, report)
     section |= present(
-        heartbeat=whole("broker_heartbeat", heartbeat or 0, 0, 3600, report),
-        connect_timeout=bounded("broker_connection_timeout", timeout or 600, 0.1, 600, report),
         failover=_failover(conf.broker_failover_strategy, report),
         send_sent_event=bool(conf.task_send_sent_event) or None,
         control_exchange=_exchange(app, "control_exchange", "celery", report),
@@ -41,10 +32,27 @@ def translate(app: Celery, report: Report) -> dict[str, Any]:
         report.note(
             "broker_write_url is used only by Python code: Chard sends events and its own tasks to the read URL"
         )
-    for name in _TUNING:
+    for name in () if is_redis else _TUNING:
         if name in (conf.broker_transport_options or {}):
             report.note(f"broker_transport_options: {name} applies only to Python's connections, not to Chard's")
     return section
+
+
+def _rabbitmq(app: Celery, report: Report) -> dict[str, Any]:
+    conf = app.conf
+    try:
+        servers = [_server(app, url) for url in _split(conf.broker_read_url)]
+        section = _connection(servers, report)
+    except Unsupported as error:
+        report.refuse(str(error))
+        servers, section = [{}], {}
+
+    heartbeat = servers[0].get("heartbeat", conf.broker_heartbeat)
+    timeout = servers[0].get("connect_timeout", conf.broker_connection_timeout)
+    return section | present(
+        heartbeat=whole("broker_heartbeat", heartbeat or 0, 0, 3600, report),
+        connect_timeout=bounded("broker_connection_timeout", timeout or 600, 0.1, 600, report),
+    )
 
 
 def writes_elsewhere(app: Celery) -> bool:
@@ -61,11 +69,14 @@ def _server(app: Celery, url: str) -> dict[str, Any]:
     conf = app.conf
     scheme = url.partition("://")[0].lower() if "://" in url else None
     for transport in (scheme, conf.broker_transport):
+        if redis_transport.name_for("", transport):
+            raise Unsupported("the app's broker settings name both RabbitMQ and Redis; use brokers of one kind")
         if transport and transport not in _TRANSPORTS:
             is_plain = isinstance(transport, str) and transport.replace("+", "").isalnum()
             name = transport if is_plain else "a custom transport"
             raise Unsupported(
-                f"the app's broker uses {name}, but Chard works only with RabbitMQ; set broker_url to an amqp:// URL"
+                f"the app's broker uses {name}, but Chard works only with RabbitMQ and Redis; set broker_url to an "
+                "amqp:// or redis:// URL"
             )
     try:
         parts = parse_url(url) if scheme else parse_url(f"amqp://{url}")

@@ -44,17 +44,21 @@ def build(app: Celery, kind: type, url: str | None) -> Address:
         # The message may quote a part of the password.
         raise Unsupported(f"Celery rejects the backend's settings ({type(error).__name__})") from None
     options = app.conf.result_backend_transport_options or {}
+    return address(params, options, is_secure="SSL" in getattr(params.get("connection_class"), "__name__", ""))
+
+
+def address(params: Mapping[str, Any], options: Mapping[str, Any], *, is_secure: bool) -> Address:
+    """`params` are those of redis-py's connection, and `options` the transport options."""
     return Address(
-        url=_url(params, options, mask=None),
-        masked=_url(params, options, mask="PASSWORD"),
+        url=_url(params, options, is_secure, mask=None),
+        masked=_url(params, options, is_secure, mask="PASSWORD"),
         timeout=number(params.get("socket_timeout")),
     )
 
 
-def _url(params: Mapping[str, Any], options: Mapping[str, Any], mask: str | None) -> str:
+def _url(params: Mapping[str, Any], options: Mapping[str, Any], is_secure: bool, mask: str | None) -> str:
     user, password = params.get("username"), params.get("password") and (mask or params["password"])
     database = params.get("db") or 0
-    is_secure = "SSL" in getattr(params.get("connection_class"), "__name__", "")
     query = _tls(params) if is_secure else {}
     if "hosts" in params:
         query |= _sentinels(options, query if is_secure else None, mask)
