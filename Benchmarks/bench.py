@@ -21,6 +21,7 @@ How it is done, so that the figures can be trusted:
 * Beside the fastest Python peers: peers.py. Four workers on one queue: scaling.py. Tasks in processes of their own:
   pool.py. Sending: sending.py. Memory and the time until the first task: footprint.py. Ten times the work: growth.py.
 * A Python app under `chard -A` and under Celery: python_apps.py. chart.py draws its results.
+* A Redis broker has a program of its own: redis_broker.py.
 * Events, chords and replies to remote control are measured for Chard and Celery, taking turns: see events.py, chords.py
   and control.py.
 """
