@@ -263,7 +263,7 @@ let tests: Layers = [
     "Brokers": [
         "ChardAMQPTests": "CChardRabbitMQ ChardAMQP ChardIO ChardTestPrograms Logging",
         "ChardBrokerTests": """
-        ChardBroker ChardClient ChardIO ChardMemory ChardRabbitMQ ChardRedisBroker ChardTestWaiting
+        ChardBroker ChardClient ChardIO ChardMemory ChardRabbitMQ ChardRedis ChardRedisBroker ChardTestWaiting
         """,
         "ChardRabbitMQManagementTests": """
         ChardAMQP ChardHTTP ChardIO ChardRabbitMQManagement ChardRedis ChardSettings NIOCore NIOPosix

@@ -3,6 +3,8 @@ struct KombuBinding: Hashable {
     let key: String
     let isTopic: Bool
     let queue: String
+    /// Before kombu 5.7, `*` could span several words.
+    private var hasLooseStars = false
 
     init(key: String, isTopic: Bool, queue: String) { (self.key, self.isTopic, self.queue) = (key, isTopic, queue) }
 
@@ -16,6 +18,7 @@ struct KombuBinding: Hashable {
         } else if parts.count >= 3 {
             let queue = String(decoding: bytes[parts[2].startIndex...], as: UTF8.self)
             self.init(key: String(decoding: parts[0], as: UTF8.self), isTopic: !parts[1].isEmpty, queue: queue)
+            hasLooseStars = parts[1].contains(#".*?[^\.]"#.utf8)
         } else {
             return nil
         }
@@ -24,7 +27,7 @@ struct KombuBinding: Hashable {
     /// As `TopicExchange.key_to_pattern` in `kombu/transport/virtual/exchange.py` writes it.
     func member(separator: String) -> String {
         let words = key.split(separator: ".", omittingEmptySubsequences: false).map { word in
-            if word == "*" { return #".*?[^\.]"# }
+            if word == "*" { return #"[^\.]+"# }
             if word == "#" { return ".*?" }
             return word.unicodeScalars.map { scalar in
                 let isPlain = scalar.properties.isAlphabetic || scalar.properties.numericType != nil
@@ -34,7 +37,7 @@ struct KombuBinding: Hashable {
         return [key, isTopic ? "^\(words.joined(separator: #"\."#))$" : "", queue].joined(separator: separator)
     }
 
-    /// Matches as that expression does. Unlike on RabbitMQ, `*` may span several words, and `a.#` does not match `a`.
+    /// Matches as that expression does. Unlike on RabbitMQ, `a.#` does not match `a`.
     func matches(_ routingKey: String) -> Bool {
         guard isTopic else { return key == routingKey }
         let (text, dot) = (Array(routingKey.utf8), UInt8(ascii: "."))
@@ -46,7 +49,8 @@ struct KombuBinding: Hashable {
             ends =
                 switch word {
                 case "#": Array(first...text.count)
-                case "*": (first..<text.count).filter { text[$0] != dot }.map { $0 + 1 }
+                case "*" where hasLooseStars: (first..<text.count).filter { text[$0] != dot }.map { $0 + 1 }
+                case "*": ends.compactMap { start in text[start...].prefix { $0 != dot }.indices.last.map { $0 + 1 } }
                 default: ends.filter { text[$0...].starts(with: word.utf8) }.map { $0 + word.utf8.count }
                 }
         }

@@ -1,0 +1,184 @@
+import ChardClient
+import ChardRedis
+import ChardTestWaiting
+import Testing
+
+@testable import ChardRedisBroker
+
+/// What the Redis broker does beyond the contract: Celery's keys, leases, and the line of idle consumers.
+@Suite(.timeLimit(.minutes(5)), .enabled(if: BrokerUnderTest.redisURL != nil, "CHARD_TEST_REDIS_URL is not set"))
+struct RedisBrokerTests {
+    private static let channel = TestSession.channel
+
+    private struct Server {
+        let keys: RedisKeys
+        private let client: RedisClient
+
+        init(_ fixture: BrokerFixture) throws {
+            keys = try #require(fixture.broker as? RedisBroker).keys
+            client = RedisClient(url: try RedisURL(try #require(BrokerUnderTest.redisURL)))
+        }
+
+        @discardableResult
+        func callAsFunction(_ name: String, _ arguments: any RedisArgument...) async throws -> RedisValue {
+            try await client.send(RedisCommand(name, arguments: arguments), timeout: .seconds(60))
+        }
+
+        func records() async throws -> [CeleryValue] {
+            try await (self("HVALS", keys.unacked).array ?? []).map { try JSONParser.parse($0.bytes ?? []) }
+        }
+    }
+
+    private func use(_ body: (BrokerFixture, Server) async throws -> Void) async throws {
+        try await BrokerUnderTest.redis.use { try await body($0, try Server($0)) }
+    }
+
+    private func message(_ body: String, priority: UInt8, _ broker: BrokerFixture) throws -> BrokerMessage {
+        var (message, properties) = (broker.message(body), BasicProperties())
+        properties.priority = priority
+        message.properties = try properties.encoded()
+        return message
+    }
+
+    @Test func lowerPrioritiesComeFirstAndReturnToTheirLists() async throws {
+        try await use { broker, redis in
+            try await broker.fill()
+            let messages = try [200, 4, 0, 3, 6].map { try message("p\($0)", priority: $0, broker) }
+            try await broker.client.publish(messages)
+            let session = TestSession(broker.broker)
+            try await session.consume(broker.queue)
+            #expect(await session.next(5) == ["1:p0", "2:p4", "3:p3", "4:p6", "5:p200"])
+            session.stop()
+            try await broker.waitUntilReady(5)
+            #expect(
+                try await redis("LLEN", redis.keys.settings.keyPrefix + broker.queue.name + "\u{06}\u{16}3")
+                    == .integer(2)
+            )
+            #expect(try await broker.contents() == ["p0", "p4", "p3", "p6", "p200"])
+        }
+    }
+
+    @Test func heldAndDelayedMessagesAreWhereCeleryRestoresThem() async throws {
+        try await use { broker, redis in
+            try await broker.fill("held")
+            let session = TestSession(broker.broker)
+            try await session.consume(broker.queue)
+            #expect(await session.next() == ["1:held"])
+            try await broker.client.publish(broker.message("later"), delay: .seconds(7200), isFine: false)
+            let records = try await redis.records().compactMap(\.arrayValue)
+            #expect(
+                records.map { Array($0.dropFirst()) } == Array(repeating: ["", .string(broker.queue.name)], count: 2)
+            )
+            #expect(Set(records.map { $0[0]["body"] }) == ["aGVsZA==", "bGF0ZXI="])
+            // With a visibility timeout of an hour, Celery restores the delayed one two minutes before it is due.
+            let scores = try await redis("ZRANGE", redis.keys.unackedIndex, 0, -1, "WITHSCORES").array ?? []
+            let due = try await redis("ZRANGE", redis.keys.own + "delayed:" + broker.queue.name, 0, 0, "WITHSCORES")
+            let milliseconds = try #require(due.array?.last?.text.flatMap(Double.init))
+            #expect(scores.last?.text.flatMap(Double.init) == (milliseconds / 1000 - 3720).rounded(.down))
+            let count = try await broker.client.perform { (queues) throws(BrokerError) in try queues.delayedCount() }
+            #expect(count == 1)
+        }
+    }
+
+    @Test func aDelayForAQueueWithoutChardWorkersGoesToItsList() async throws {
+        try await use { broker, _ in
+            try await broker.fill()
+            try await broker.client.publish(broker.message("later"), delay: .seconds(7200), isFine: false)
+            #expect(try await broker.contents() == ["later"])
+        }
+    }
+
+    @Test(arguments: [
+        #"{"body":"x","properties":{"delivery_info":{}}}"#,
+        #"{"body":"x","headers":{"a":"\"delivery_info\": {","n":[],"big":12345678901234567}}"#,
+        #"{"headers":{"delivery_info":{}},"body":"x","properties":{"delivery_info" : {"routing_key":"}"}}}"#,
+    ])
+    func aReturnedMessageIsMarkedOnceAndOtherwiseUnchanged(json: String) async throws {
+        try await use { broker, redis in
+            try await broker.fill()
+            let list = redis.keys.list(broker.queue.name, step: 0)
+            try await redis("LPUSH", list, json)
+            for _ in 0..<2 { #expect(try await broker.contents() == ["x"]) }
+            let stored = try #require(try await redis("LINDEX", list, 0).text)
+            #expect(stored.replacing(/"redelivered": true(, )?/, with: "", maxReplacements: 1) == json)
+            let session = TestSession(broker.broker)
+            try await session.consume(broker.queue)
+            #expect(await session.next() == ["1:x!"])
+        }
+    }
+
+    @Test func idleConsumersTakeTurns() async throws {
+        try await use { broker, redis in
+            let sessions = (0..<3).map { _ in TestSession(broker.broker) }
+            for session in sessions { try await session.consume(broker.queue, prefetch: 10) }
+            try await eventually("all are idle") {
+                try await redis("ZCARD", redis.keys.own + "idle:" + broker.queue.name) == .integer(3)
+            }
+            try await broker.client.publish((1...9).map { broker.message("m\($0)") })
+            // The first alone has room for all nine.
+            for session in sessions { #expect(await session.next().count == 1) }
+        }
+    }
+
+    @Test func onlyTheOldestConsumerOfAPartitionGetsMessages() async throws {
+        try await use { broker, _ in
+            let partition = PartitionSettings(exchange: broker.queue.name, count: 1).queue(0)
+            let (first, second) = (TestSession(broker.broker), TestSession(broker.broker))
+            try await first.consume(partition, prefetch: 2)
+            try await broker.client.publish(["a", "b", "c"].map { broker.message($0, to: partition.name) })
+            #expect(await first.next(2) == ["1:a", "2:b"])
+            try await second.consume(partition)
+            #expect(try await second.settle() == [])
+            try await first.run { $0.closeChannel(Self.channel) }
+            #expect(await second.next(3) == ["1:a!", "2:b!", "3:c"])
+        }
+    }
+
+    @Test func aSessionWhoseLeaseHasEndedLosesItsDeliveries() async throws {
+        try await use { broker, redis in
+            try await broker.fill("a")
+            let session = TestSession(broker.broker)
+            try await session.consume(broker.queue)
+            #expect(await session.next() == ["1:a"])
+            try await redis("DEL", redis.keys.leases)
+            #expect(await session.next().first?.contains("returned to their queues") == true)
+            try await broker.waitUntilReady(1)
+        }
+    }
+
+    @Test func aQueueWithAKeyOfTheWrongTypeStopsNothingElse() async throws {
+        try await use { broker, redis in
+            let (session, other) = (TestSession(broker.broker), QueueSettings(name: broker.queue.name + ".other"))
+            try await session.consume(other)
+            try await session.consume(broker.queue)
+            try await redis("SET", redis.keys.list(other.name, step: 0), "text")
+            #expect(await session.next() == ["cancelled"])
+            try await broker.fill("a")
+            #expect(await session.next() == ["1:a"])
+            let error = await #expect(throws: BrokerError.self) { try await session.consume(other) }
+            #expect(error?.kind == .notFound && error?.reason.contains("WRONGTYPE") == true)
+        }
+    }
+
+    @Test func largeMessagesArriveInSeveralBatches() async throws {
+        try await use { broker, _ in
+            try await broker.fill()
+            let padding = String(repeating: "x", count: 3 << 20)
+            try await broker.client.publish((1...6).map { broker.message("\($0)" + padding) }, timeout: .seconds(120))
+            let session = TestSession(broker.broker)
+            try await session.consume(broker.queue)
+            #expect(await session.next(6) == (1...6).map { "\($0):\($0)" + padding })
+        }
+    }
+
+    @Test func settingsCannotEndALuaString() async throws {
+        var configuration = WorkerConfiguration()
+        configuration.broker.urls = [try BrokerURL(try #require(BrokerUnderTest.redisURL))]
+        configuration.broker.redis.keyPrefix = TaskID.make() + "']] error('1\\2\n\0é*"
+        (configuration.broker.redis.separator, configuration.broker.redis.prioritySteps) = ("'", Array(0...9))
+        let broker = BrokerFixture(RedisBroker(configuration))
+        try await broker.fill()
+        try await broker.client.publish([try message("late", priority: 8, broker), broker.message("soon")])
+        #expect(try await broker.contents(removing: true) == ["soon", "late"])
+    }
+}
