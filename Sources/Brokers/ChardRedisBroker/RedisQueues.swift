@@ -6,7 +6,7 @@ import ChardRedis
 final class RedisQueues: QueueAccess {
     private let broker: RedisBroker
     /// Throws while a session is interrupted.
-    private let publisher: () throws(BrokerError) -> RedisPublisher
+    let publisher: () throws(BrokerError) -> RedisPublisher
     /// Sends a call that may be repeated and has no result, now or after an interruption.
     private let write: (ScriptCall, _ attempt: String) throws(BrokerError) -> Void
     /// Nil until a message is taken.

@@ -19,7 +19,16 @@ extension Celery {
         guard isFine || broker.wait(for: delay) > .zero, !QueueSettings.isOfOneWorker(target),
             !configuration.catalogue.broadcasts.contains(target)
         else { return try await publish([message]) }
-        try await publisher.publish(message, delay: delay, isFine: isFine)
+        try await publisher.publish(message, delay: min(delay, longestHop ?? delay), isFine: isFine)
+    }
+
+    /// How much of a delay a message spends in the broker before a worker sees it again.
+    package func hop(of delay: Duration) -> Duration { broker.wait(for: min(delay, longestHop ?? delay)) }
+
+    /// On Redis, a worker sees a delayed task often enough to discard it while its revocation is remembered. Celery
+    /// achieves that by delivering it again after each visibility timeout.
+    private var longestHop: Duration? {
+        configuration.broker.isRedis ? max(configuration.worker.revokeExpires / 2, .seconds(1)) : nil
     }
 }
 

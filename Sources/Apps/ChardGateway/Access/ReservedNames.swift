@@ -1,3 +1,5 @@
+import CeleryWorker
+
 /// Task, queue and header names through which a client could get around its permissions.
 enum ReservedNames {
     /// Chard's administrative tasks reach any session or agent, so no wildcard matches them.
@@ -14,6 +16,15 @@ enum ReservedNames {
     static func needsExactName(queue: String) -> Bool {
         ["chard.", "amq.", "celeryev.", "celery_delayed_"].contains { queue.utf8.starts(with: $0.utf8) }
             || queue.hasSuffix(".dead") || queue.hasSuffix(".pidbox")
+    }
+
+    /// On Redis, a queue's name is a key. A list under one of these would break workers or results, or belong to another queue.
+    static func isKey(_ queue: String, in redis: RedisBrokerSettings) -> Bool {
+        let prefixes = ["chard:", "chard-", "_kombu.", "celery-task-meta-", "celery-taskset-meta-", "chord-unlock-"]
+        let suffixes = redis.prioritySteps.filter { $0 > 0 }.map { redis.separator + String($0) }
+        return [redis.unackedKey, redis.unackedIndexKey, "unacked_mutex"].contains(queue)
+            || prefixes.contains { queue.utf8.starts(with: $0.utf8) }
+            || suffixes.contains { queue.utf8.reversed().starts(with: $0.utf8.reversed()) }
     }
 
     /// Whether Celery, Chard or RabbitMQ acts on a header of this name.

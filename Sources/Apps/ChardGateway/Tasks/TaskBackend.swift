@@ -174,16 +174,26 @@ final class TaskBackend: Sendable {
     }
 
     private func probe() async {
-        let before = status.withLock { $0 }
+        let (before, isRedis) = (status.withLock { $0 }, celery.configuration.broker.isRedis)
         do throws(BrokerError) {
             if before.broker != nil {
                 // Only a publish shows whether the broker still blocks. This one reaches no queue.
-                var probe = BrokerMessage(exchange: "", routingKey: "", properties: [0, 0], body: [])
+                // Redis stores it in a list all the same, which is deleted.
+                let list = isRedis ? "chard.gateway.probe" : ""
+                var probe = BrokerMessage(exchange: "", routingKey: list, properties: [0, 0], body: [])
                 probe.mandatory = false
                 try await celery.publisher.publish([probe], timeout: timeout)
+                if isRedis {
+                    try await prober.perform(timeout: timeout) { (queues) throws(BrokerError) in
+                        try queues.delete(list)
+                    }
+                }
                 status.withLock { $0.broker = nil }
             } else if before.lastConfirm.advanced(by: .seconds(2)) < .now {
-                try await prober.perform(timeout: timeout) { _ in }
+                // A connection to Redis has no heartbeats.
+                try await prober.perform(timeout: timeout) { (queues) throws(BrokerError) in
+                    if isRedis { try queues.ping() }
+                }
             }
         } catch {
             // A rejection shows that the broker is reading again.

@@ -30,6 +30,13 @@ struct TaskEncoder {
 
     /// The queue by Chard's settings. A router function of the app may choose another.
     func queue(of call: TaskCall) throws(Problem) -> String {
+        let configuration = backend.celery.configuration
+        if let name = call.options.queue, configuration.broker.isRedis,
+            ReservedNames.isKey(name, in: configuration.broker.redis), backend.appRoutes?[name] == nil,
+            !configuration.catalogue.queues.contains(where: { $0.name == name })
+        {
+            throw Problem(.invalid, "the queue's name is a key that Celery or Chard uses in Redis; choose another")
+        }
         do {
             return try backend.celery.configuration.catalogue.destination(
                 ofTask: call.name,

@@ -15,7 +15,11 @@ enum TaskSchemas {
             .optional("countdown", seconds, "Seconds to wait before the task starts."),
             .optional("eta", .time, "The earliest start, at most a year ahead. Use either this or `countdown`."),
             .optional("expires", seconds, "The task is revoked if it has not started within this many seconds."),
-            .optional("priority", .integer(0...255), "Higher runs first, if the queue has `max_priority`."),
+            .optional(
+                "priority",
+                .integer(0...255),
+                "On RabbitMQ, higher runs first, if the queue has `max_priority`. On Redis, lower runs first."
+            ),
             .optional("queue", .string(length: 1...200), "The queue, instead of the one that the routes select."),
             .optional("headers", .named("TaskHeaders", "Message headers.", .map(.string())), "Custom headers."),
             .optional("session", .string(length: 1...200), "The session that the task belongs to."),

@@ -11,7 +11,7 @@ extension Signature {
     ///   - countdown: Not before that much time has passed since it is sent.
     ///   - eta: Not before this time.
     ///   - expires: Not run when it has waited longer.
-    ///   - priority: 0 to 255, higher first.
+    ///   - priority: 0 to 255. On RabbitMQ, higher runs first; on Redis, lower.
     ///   - softTimeLimit: After that it is cancelled.
     ///   - hardTimeLimit: After that it is given up.
     ///   - ignoreResult: Nobody will ask for its result, so none is stored.

@@ -48,7 +48,7 @@ enum CelerySettings {
     }
 
     private static func broker(_ broker: BrokerSettings) -> CeleryMap {
-        [
+        var settings: CeleryMap = [
             "broker_url": .string(broker.urls.map(maskedURL).joined(separator: ";")),
             "broker_heartbeat": .int(broker.heartbeat),
             "broker_connection_timeout": .double(broker.connectTimeout.secondsValue),
@@ -56,6 +56,18 @@ enum CelerySettings {
             "broker_connection_max_retries": .null,
             "broker_failover_strategy": broker.failover == .shuffle ? "shuffle" : "round-robin",
             "broker_use_ssl": .bool(broker.urls.contains(where: \.tls)),
+        ]
+        if broker.isRedis { settings["broker_transport_options"] = .map(transportOptions(broker.redis)) }
+        return settings
+    }
+
+    /// The options of kombu's Redis transport that tools such as Flower need to find a queue's lists.
+    static func transportOptions(_ redis: RedisBrokerSettings) -> CeleryMap {
+        [
+            "global_keyprefix": .string(redis.keyPrefix),
+            "priority_steps": .array(redis.prioritySteps.map { .int($0) }),
+            "sep": .string(redis.separator),
+            "visibility_timeout": .double(redis.visibilityTimeout.secondsValue),
         ]
     }
 

@@ -37,6 +37,8 @@ final class Gossip {
         _ loop: ControlLoop,
         _ connection: any BrokerConnection
     ) throws(BrokerError) {
+        // Without `fanout_patterns`, Redis delivers all events.
+        guard !bytes[delivery.routingKey].starts(with: "task.".utf8) else { return }
         let events: [CeleryMap]
         do {
             let message = try loop.signing.open(event: RawMessage(delivery, in: bytes))
@@ -62,6 +64,7 @@ final class Gossip {
             elections.add(vote, to: id, at: .now)
             try loop.publish("worker-elect-ack", ["id": .string(id)], on: connection)
         case "worker-elect-ack": break
+        case _ where !type.hasPrefix("worker-"): break
         case _ where hostname == core.nodename: core.control.clock.forward()
         default:
             core.control.clock.adjust(event["clock"]?.intValue ?? 0)

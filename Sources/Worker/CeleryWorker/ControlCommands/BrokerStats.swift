@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardRedis
 import OrderedCollections
 
 /// The broker's part of `stats`: kombu's connection information, without the password
@@ -9,7 +10,7 @@ enum BrokerStats {
         let url = core.broker.url ?? settings.urls.first ?? BrokerURL()
         let timeout = url.connectTimeout.map { Duration.seconds($0) } ?? settings.connectTimeout
         let seconds = timeout.secondsValue
-        return [
+        var value: CeleryMap = [
             "hostname": .string(url.host),
             "userid": .string(url.user),
             "virtual_host": .string(url.virtualHost),
@@ -26,5 +27,12 @@ enum BrokerStats {
             "alternates": .array(settings.urls.filter { $0 != url }.map { .string($0.description) }),
             "credential_provider": nil,
         ]
+        guard let redis = url.redis else { return value }
+        value["userid"] = redis.user.map { .string($0) } ?? .null
+        value["virtual_host"] = .string(String(redis.database))
+        value["transport"] = "redis"
+        value["transport_options"] = .map(CelerySettings.transportOptions(settings.redis))
+        value["login_method"] = .null
+        return value
     }
 }

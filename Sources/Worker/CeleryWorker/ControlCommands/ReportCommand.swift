@@ -12,6 +12,7 @@ struct ReportCommand: ControlCommand {
     /// The `software -> celery:` that scripts look for names the version whose protocol is spoken.
     static func text(_ configuration: WorkerConfiguration) -> String {
         let settings = CelerySettings.masked(CelerySettings.map(configuration))
+        let transport = configuration.broker.isRedis ? "redis" : "amqp"
         let lines = settings.map { "\($0.key): \(PythonRepr.full($0.value))" }
         return """
 
@@ -19,7 +20,7 @@ struct ReportCommand: ControlCommand {
             platform -> system:Linux arch:\(architecture)
                         kernel version:\(kernel) imp:Swift
             loader   -> chard
-            settings -> transport:amqp results:\(settings["result_backend"]?.stringValue ?? "disabled")
+            settings -> transport:\(transport) results:\(settings["result_backend"]?.stringValue ?? "disabled")
 
             \(lines.joined(separator: "\n"))
 

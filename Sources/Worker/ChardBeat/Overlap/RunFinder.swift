@@ -9,6 +9,7 @@ struct RunFinder: Sendable {
     private static let celeryDelayLevels = 0..<28
 
     private var now: Double { celery.clock.seconds }
+    private var isRedis: Bool { celery.configuration.broker.isRedis }
 
     func hasResult(_ id: String) async throws -> Bool { try await celery.results?.meta(of: id)?.status.isReady == true }
 
@@ -54,13 +55,22 @@ struct RunFinder: Sendable {
             if place == .delayQueue { return RunEvidence(place: .delayed) }
             if place == .process { return RunEvidence(place: .process) }
             if place == .holdingQueue, try await mayBeParked(run, entry) { return RunEvidence(place: .parked) }
-            if found.mayBeQueued { return found }
+            if found.mayBeQueued {
+                // Redis counts only Chard's consumers.
+                if isRedis, !found.hasConsumers, !replies.isEmpty {
+                    found.hasConsumers = await consumers(of: run.queue, among: found.repliers) > 0
+                }
+                return found
+            }
             // Celery's reply to query_task may leave out tasks with an ETA.
             if !replies.isEmpty, await isScheduled(run) { return RunEvidence(place: .delayed) }
             if status == .retry { found.isIncomplete = try await hasCeleryDelays() }
         }
         if found.hasConsumers, !found.isIncomplete {
             found.isIncomplete = await consumers(of: run.queue, among: found.repliers) < queue.consumers
+        }
+        if !found.isIncomplete {
+            found.isIncomplete = await celery.mayHaveSilentHolder(of: run.queue, besides: found.repliers)
         }
         found.hasEnded = try await hasResult(run.id)
         return found
@@ -75,7 +85,8 @@ struct RunFinder: Sendable {
             if occupancy.messages > 0 { return [] }
             let replies = await ask("query_task", ["ids": .array(lost.map { .string($0) })])
             lost = lost.filter { id in !replies.values.contains { $0[id] != nil } }
-            guard !lost.isEmpty, occupancy.consumers > 0 else { continue }
+            guard !lost.isEmpty, occupancy.consumers > 0 || isRedis else { continue }
+            if await celery.mayHaveSilentHolder(of: queue, besides: Set(replies.keys)) { return [] }
             if await consumers(of: queue, among: Set(replies.keys)) < occupancy.consumers { return [] }
             for reply in await ask("scheduled").values {
                 lost.subtract(reply.arrayValue?.compactMap { $0["request"]?["id"]?.stringValue } ?? [])

@@ -33,7 +33,7 @@ package final class Postponement: EngineComponent {
         let isMoved = await delayInBroker(delivery, message, adding: headers, for: wait, isFine: isSoon)
         held.remove(number)
         if isMoved {
-            let hop = isSoon ? wait : celery.broker.wait(for: wait)
+            let hop = isSoon ? wait : celery.hop(of: wait)
             held.putOff(message.id, eta: eta, info: TaskInfo(context: context).kept(message), for: hop)
         }
     }

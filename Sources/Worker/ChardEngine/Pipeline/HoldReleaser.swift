@@ -165,7 +165,7 @@ final class HoldReleaser: EngineComponent {
     /// How long a waiting message cannot vanish. It passes its queue between two delay queues, and may be purged or expire there.
     private func safeTime(of message: TaskMessage, waiting delay: Duration) -> Duration {
         guard message.expires == nil else { return .zero }
-        return delay <= Celery.holdLimit ? delay : celery.broker.wait(for: delay)
+        return delay <= Celery.holdLimit ? delay : celery.hop(of: delay)
     }
 
     private func requeue(_ held: Holds.HeldClaim, delay: Duration, _ store: any HoldStore) async throws {
