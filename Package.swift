@@ -28,8 +28,9 @@ let sources: Layers = [
         "CeleryMonitor": """
         CeleryProtocol CeleryWorker ChardAdmin ChardAlerts ChardBroker ChardCompression ChardConsul ChardCrypto
         ChardDeadLetters ChardDurableProcesses ChardHistory ChardHTTP ChardIO ChardMonitorModel ChardNIOTLS
-        ChardPostgres ChardRabbitMQ ChardRabbitMQManagement ChardRedis ChardServices ChardStores ChardWeb ProcessEngine
-        HTTPTypes Hummingbird Logging Mustache NIOCore NIOHTTP1 OrderedCollections ServiceLifecycle
+        ChardPostgres ChardRabbitMQ ChardRabbitMQManagement ChardRedis ChardRedisBroker ChardServices ChardStores
+        ChardWeb ProcessEngine HTTPTypes Hummingbird Logging Mustache NIOCore NIOHTTP1 OrderedCollections
+        ServiceLifecycle
         """,
         "ChardCLI": """
         CeleryMonitor CeleryProtocol CeleryWorker ChardAdmin ChardBuiltinTasks ChardChildProcesses ChardCommit
@@ -62,7 +63,8 @@ let sources: Layers = [
     ],
     "Features": [
         "ChardAdmin": """
-        CeleryProtocol ChardAMQP ChardClient ChardHTTP ChardIO ChardRabbitMQ ChardRabbitMQManagement ChardRedis Logging
+        CeleryProtocol ChardAMQP ChardClient ChardHTTP ChardIO ChardRabbitMQ ChardRabbitMQManagement ChardRedis
+        ChardRedisBroker Logging
         """,
         "ChardAlerts": """
         CeleryProtocol CeleryWorker ChardAdmin ChardConsul ChardDurableProcesses ChardHTTP ChardIO ChardMail
@@ -74,12 +76,12 @@ let sources: Layers = [
         """,
         "ChardDurableProcesses": "CeleryProtocol OrderedCollections Yams",
         "ChardHistory": """
-        CeleryProtocol CeleryWorker ChardAdmin ChardAlerts ChardConfig ChardCrypto ChardIO ChardMonitorModel
+        CeleryProtocol CeleryWorker ChardAdmin ChardAlerts ChardConfig ChardCrypto ChardIO ChardMonitorModel ChardRedis
         ChardServices ChardSettings ChardWeb GRDB Logging OrderedCollections
         """,
         "ChardMonitorModel": """
         CeleryProtocol CeleryWorker ChardAdmin ChardConsul ChardDurableProcesses ChardHTTP ChardIO ChardRabbitMQ
-        ChardRabbitMQManagement ChardWeb ProcessEngine OrderedCollections
+        ChardRabbitMQManagement ChardRedisBroker ChardWeb ProcessEngine OrderedCollections
         """,
         "ChardOutbox": "CeleryWorker ChardAdmin ChardCrypto ChardIO ChardPostgres ChardStores ProcessEngine Logging",
         "ChardReencryption": "CeleryWorker ChardCrypto ChardPostgres ChardRedis ProcessEngine",

@@ -112,7 +112,11 @@ SECTIONS: list[tuple[str, str, dict[str, tuple[str, str]]]] = [
                                    "[dependency](monitor.md#dependencies): `ok`, `degraded`, `failing`, `unreachable` "
                                    "or `unknown`."),
         "chard_dependency_check_age_seconds": ("dependency", "The time since the dependency was last checked."),
-        "chard_broker_up": ("", "1 if RabbitMQ's management API responds. Always 0 without `management.url`."),
+        "chard_broker_up": ("", "1 if RabbitMQ's management API or the Redis broker responds. On RabbitMQ, always 0 "
+                            "without `management.url`."),
+        "chard_queue_delayed_messages": ("queue", "Delayed messages that are not due yet. Only on a Redis broker."),
+        "chard_broker_memory_bytes": ("kind", "The memory of a Redis broker: `used`, and its `limit` if it has one."),
+        "chard_broker_evicted_keys_total": ("", "Keys that a Redis broker has evicted since it started."),
         "chard_broker_alarms": ("", "Active memory and disk alarms."),
         "chard_broker_node_up": ("node", "1 if the RabbitMQ node is running."),
         "chard_broker_queues_without_majority": ("", "Quorum queues that are unavailable because too many of their "

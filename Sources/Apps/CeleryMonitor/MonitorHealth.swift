@@ -18,7 +18,7 @@ package struct MonitorHealth: HealthSource {
     package func health() async -> ProcessHealth {
         let picture = monitor.broker.picture
         // Without the management API there are no figures, and nobody asked for any.
-        let isAsked = monitor.celery.configuration.management.url != nil
+        let isAsked = monitor.broker.expectsMetrics
         let isBrokerKnown = !isAsked || picture.time > 0 && picture.problem == nil
         let canRead = (try? await monitor.history.size()) != nil
         let upkeep: ProcessHealth.Verdict =

@@ -72,7 +72,15 @@ package struct MonitorServer: Service {
                 )
             }
         )
-        let broker = BrokerWatch(celery: celery, settings: settings, history: history, changes: changes)
+        let fleet = Fleet { [clock = celery.clock] in clock.seconds }
+        let broker = BrokerWatch(
+            celery: celery,
+            settings: settings,
+            history: history,
+            fleet: fleet,
+            inspector: inspector,
+            changes: changes
+        )
         let (metrics, eventStream) = (EventMetrics(), EventStream())
         let deadLetters = DeadLetters(
             celery: celery,
@@ -86,7 +94,7 @@ package struct MonitorServer: Service {
             settings: settings,
             celery: celery,
             history: history,
-            fleet: Fleet { [clock = celery.clock] in clock.seconds },
+            fleet: fleet,
             broker: broker,
             holds: HoldWatch(
                 celery: celery,

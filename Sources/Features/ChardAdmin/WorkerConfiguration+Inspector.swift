@@ -1,6 +1,11 @@
 import ChardRabbitMQManagement
+import ChardRedisBroker
 
 extension WorkerConfiguration {
     /// Nil if the settings give no way to measure all queues.
-    package func makeQueueInspector() -> (any QueueInspector)? { ManagementInspector(self) }
+    ///
+    /// - Parameter queues: Those that the caller needs. Redis has no complete list of its queues.
+    package func makeQueueInspector(watching queues: [String] = []) -> (any QueueInspector)? {
+        broker.isRedis ? RedisInspector(self, watching: queues) : ManagementInspector(self)
+    }
 }

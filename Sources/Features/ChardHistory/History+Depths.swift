@@ -16,11 +16,13 @@ extension History {
                 sql: "INSERT OR IGNORE INTO depths VALUES (?, ?, ?, ?, ?, ?, ?, ?)"
             )
             for sample in samples where sample.time.isFinite && sample.time > 0 && sample.time < 1e10 {
+                let (published, delivered) = (sample.published ?? -1, sample.delivered ?? -1)
                 for (step, _) in Self.thinning {
+                    // The columns cannot be null, so -1 means unknown.
                     try statement.execute(
                         arguments: [
                             step, sample.queue, (sample.time / Double(step)).rounded(.down) * Double(step),
-                            sample.ready, sample.unacknowledged, sample.consumers, sample.published, sample.delivered,
+                            sample.ready, sample.unacknowledged ?? -1, sample.consumers, published, delivered,
                         ]
                     )
                 }
@@ -37,7 +39,8 @@ extension History {
             let rows = try Row.fetchAll(
                 db,
                 sql: """
-                    SELECT queue, min(time), ready, unacknowledged, consumers, avg(published), avg(delivered)
+                    SELECT queue, min(time), ready, nullif(unacknowledged, -1), consumers,
+                      avg(nullif(published, -1)), avg(nullif(delivered, -1))
                     FROM depths
                     WHERE step = ? AND \(queue == nil ? "? IS NULL" : "queue = ?") AND time >= ? AND time < ?
                     GROUP BY queue, CAST(time / ? AS INTEGER) ORDER BY 2, 1 LIMIT 100000

@@ -1,6 +1,7 @@
 import ChardConfig
 import ChardIO
 import ChardMonitorModel
+import ChardRedis
 import ChardSettings
 import ChardWeb
 import Foundation
@@ -43,6 +44,7 @@ package struct HistoryLocation: Sendable {
         guard let broker else { return "monitor.sqlite" }
         var parts = [Format.path(broker.host)]
         if ![5671, 5672].contains(broker.port) { parts.append("\(broker.port)") }
+        if case .sentinel(let sentinels)? = broker.redis?.endpoint { parts.append(Format.path(sentinels.master)) }
         if broker.virtualHost != "/" { parts.append(Format.path(broker.virtualHost)) }
         let text = parts.joined(separator: "+")
         // A file name is limited to 255 bytes, and SQLite adds suffixes.

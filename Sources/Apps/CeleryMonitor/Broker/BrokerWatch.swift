@@ -6,6 +6,7 @@ import ChardHistory
 import ChardIO
 import ChardMonitorModel
 import ChardRabbitMQManagement
+import ChardRedisBroker
 import Logging
 import Synchronization
 
@@ -13,8 +14,13 @@ import Synchronization
 ///
 /// The management API tells everything. Where none is configured, or it does not answer, the depths of the queues of
 /// queues.yaml, and of those it has told of before, come from passive declarations over AMQP.
+///
+/// A Redis broker is read directly. It does not see Celery's workers, so their own reports are added.
 final class BrokerWatch: Sendable {
     private let management: RabbitMQManagement?
+    let redis: RedisInspector?
+    private let fleet: Fleet
+    private let inspector: Inspector
     private let virtualHost: String
     private let catalogue: QueueCatalogue
     private let settings: MonitorSettings
@@ -29,9 +35,18 @@ final class BrokerWatch: Sendable {
     private let memory = Mutex(QueueMemory())
     private let stuckDelays = Mutex(StuckDelays())
 
-    init(celery: Celery, settings: MonitorSettings, history: History, changes: ChangeHub) {
+    init(
+        celery: Celery,
+        settings: MonitorSettings,
+        history: History,
+        fleet: Fleet,
+        inspector: Inspector,
+        changes: ChangeHub
+    ) {
         let configuration = celery.configuration
-        management = configuration.management.url.map {
+        (self.fleet, self.inspector) = (fleet, inspector)
+        redis = configuration.broker.isRedis ? RedisInspector(configuration) : nil
+        management = (configuration.broker.isRedis ? nil : configuration.management.url).map {
             RabbitMQManagement(url: $0, timeout: min(configuration.management.timeout, .seconds(5)))
         }
         virtualHost = configuration.broker.urls.first?.virtualHost ?? "/"
@@ -43,10 +58,14 @@ final class BrokerWatch: Sendable {
         pauser = QueuePauser(celery, paused, patience: Inspector.patience)
         // A broker that is down is shown on the pages; a log line every few seconds would say it again.
         calls = celery.broker.silentClient(name: "chard monitor")
+        if redis != nil { state.withLock { $0.redis = RedisServerState() } }
     }
 
     /// Whether the settings name a management API.
     var hasManagement: Bool { management != nil }
+
+    /// Whether the settings give a way to measure all queues.
+    var expectsMetrics: Bool { management != nil || redis != nil }
 
     var picture: BrokerPicture { state.withLock { $0 } }
 
@@ -91,14 +110,21 @@ final class BrokerWatch: Sendable {
     func isDeadLetterQueue(_ name: String) -> Bool { queue(name)?.isDeadLetters ?? QueueNaming.isDeadLetter(name) }
 
     /// What is in the queue now, over AMQP; nil when there is no such queue.
-    func status(_ name: String) async throws -> QueueStatus? { try await calls.status(of: name, timeout: .seconds(5)) }
+    func status(_ name: String) async throws -> QueueStatus? {
+        try await calls.status(of: name, timeout: .seconds(5))
+            ?? (isListedOnRedis(name) ? QueueStatus(messages: 0, consumers: 0) : nil)
+    }
 
     /// Drops what waits in the queue and says how many messages that were; nil when there is no such queue.
-    func purge(_ name: String) async throws -> Int? { try await calls.purge(name) }
+    func purge(_ name: String) async throws -> Int? { try await calls.purge(name) ?? (isListedOnRedis(name) ? 0 : nil) }
+
+    /// On Redis, an empty queue may have no key at all.
+    private func isListedOnRedis(_ name: String) -> Bool { redis != nil && queue(name) != nil }
 
     // MARK: Asking
 
     private func ask() async -> BrokerPicture {
+        if let redis { return await ask(redis) }
         guard let management else {
             return await askOverAMQP(
                 "No management API is configured, so only the depths of the configured queues are available.",
@@ -141,6 +167,27 @@ final class BrokerWatch: Sendable {
         return new
     }
 
+    private func ask(_ redis: RedisInspector) async -> BrokerPicture {
+        let (workers, surveyed) = (fleet.workers, inspector.surveyed)
+        let hasNewWorker = workers.contains { $0.isAlive && !$0.isChard && $0.firstHeard > surveyed - 2 }
+        let reports = inspector.known(age: hasNewWorker ? 1 : 15)
+        let celery = CeleryConsumers(workers: workers, reports: reports, surveyed: surveyed)
+        do {
+            let (queues, server) = try await redis.inspect(including: Set(celery.workers.keys))
+            return BrokerPicture(redis: server, queues: queues, celery: celery, time: history.clock.seconds)
+        } catch {
+            return lastPicture(after: error)
+        }
+    }
+
+    private func lastPicture(after error: BrokerError) -> BrokerPicture {
+        var last = picture
+        last.isPartial = false
+        last.problem = "The broker is unavailable: \(error)\("\(error)".hasSuffix("?") ? "" : ".")"
+        last.advice = last.time > 0 ? "Showing the last known values." : "Start it, or check broker.url."
+        return last
+    }
+
     private func askOverAMQP(_ problem: String, _ advice: String) async -> BrokerPicture {
         let configured = (catalogue.queues + (catalogue.partitions?.queues ?? [])).flatMap { queue in
             queue.deadLetter ? [queue.name, queue.deadLetterQueue] : [queue.name]
@@ -174,11 +221,7 @@ final class BrokerWatch: Sendable {
             new.version = version.isEmpty ? nil : version
             new.queues = found.map { QueuePicture($0.name, $0.status, known: known[$0.name]) }
         } catch {
-            new = last
-            new.isPartial = false
-            new.problem = "The broker is unavailable: \(error)\("\(error)".hasSuffix("?") ? "" : ".")"
-            new.advice =
-                last.time > 0 ? "Showing the last known values." : "Start it, or check broker.url."
+            new = lastPicture(after: error)
         }
         return new
     }
@@ -210,8 +253,9 @@ final class BrokerWatch: Sendable {
         let now = picture.time
         let unknown = picture.queues.indices.filter { index in
             let queue = picture.queues[index]
-            return queue.oldest == nil && queue.ready > 0 && !QueueNaming.isInternal(queue.name)
-                && !queue.isDeadLetters
+            // On Redis, the inspector's bound covers only a message that stays at the front.
+            let isOpen = queue.oldest == nil || redis != nil && queue.knowsRates && picture.problem == nil
+            return isOpen && queue.ready > 0 && !QueueNaming.isInternal(queue.name) && !queue.isDeadLetters
         }.sorted { picture.queues[$0].ready > picture.queues[$1].ready }
         let (from, gap) = (now - QueueAges.window, max(60, 3 * settings.brokerInterval.totalSeconds))
         for index in unknown.prefix(100) {
@@ -220,7 +264,7 @@ final class BrokerWatch: Sendable {
             else { continue }
             // None of these was there at the newest sample: they have just come.
             let age = QueueAges.atLeast(samples, ready: ready, now: now, gap: gap) ?? 0
-            picture.queues[index].oldest = now - age
+            picture.queues[index].oldest = min(now - age, picture.queues[index].oldest ?? now)
             picture.queues[index].oldestIsAtLeast = true
         }
     }
@@ -231,10 +275,10 @@ final class BrokerWatch: Sendable {
                 queue: queue.name,
                 time: picture.time,
                 ready: queue.ready,
-                unacknowledged: queue.unacknowledged,
+                unacknowledged: queue.knownUnacknowledged,
                 consumers: queue.consumers,
-                published: queue.published,
-                delivered: queue.delivered
+                published: queue.knownRates?.published,
+                delivered: queue.knownRates?.delivered
             )
         }
     }

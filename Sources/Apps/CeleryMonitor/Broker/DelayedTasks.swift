@@ -4,6 +4,7 @@ import ChardCrypto
 import ChardDeadLetters
 import ChardIO
 import ChardMonitorModel
+import ChardRedisBroker
 import OrderedCollections
 import Synchronization
 
@@ -39,12 +40,10 @@ final class DelayedTasks: Sendable {
     func find(_ id: String) async -> TaskRecord? {
         let now = WallClock.seconds
         if let known = answers.withLock({ $0[id] }), known.until > now { return known.task }
-        let queues = broker.picture.queues.filter { QueueNaming.isDelay($0.name) && $0.ready > 0 }.map(\.name)
+        let queues = broker.picture.queues.filter { $0.waitingForTime > 0 }.map(\.name)
         guard !queues.isEmpty else { return nil }
-        let letter = try? await reader.perform { (access) throws(BrokerError) in
-            try Self.look(for: Array(id.utf8), in: queues, access)
-        }
-        let task = letter.flatMap { $0 }.map { TaskRecord(delayed: $0, id: id, redaction, now: now) }
+        let letter = try? await search(id, in: queues)
+        let task = letter.map { TaskRecord(delayed: $0, id: id, redaction, now: now) }
         let eta = task?.eta.flatMap(Timestamp.init(iso:))?.secondsSince1970
         answers.withLock { answers in
             if answers.count >= Self.mostAnswers { answers = answers.filter { $0.value.until > now } }
@@ -52,6 +51,18 @@ final class DelayedTasks: Sendable {
             answers[id] = Answer(task: task, until: task == nil ? now + Self.vainAge : eta ?? now + Self.vainAge)
         }
         return task
+    }
+
+    private func search(_ id: String, in queues: [String]) async throws(BrokerError) -> DeadMessage? {
+        guard let redis = broker.redis else {
+            return try await reader.perform { (access) throws(BrokerError) in
+                try Self.look(for: Array(id.utf8), in: queues, access)
+            }
+        }
+        return try await redis.findDelayed(containing: id, in: queues, limit: Self.most, timeout: Self.patience) {
+            let message = DeadMessage($0, $0.deliveries[0], queue: $1)
+            return message.taskID == id ? message : nil
+        }
     }
 
     private static func look(

@@ -42,9 +42,10 @@ extension FindingRules {
                 )
             }
             let held = silent.queues(stillConsumedBy: worker)
+            let pool = WorkerStats(situation.reports[worker.name]).pool
             let mayBeSolo =
                 worker.software?.hasPrefix("py-celery") == true
-                && WorkerStats(situation.reports[worker.name]).pool == nil
+                && (pool == nil || pool == "solo" && situation.broker.redis != nil)
             guard !held.isEmpty || situation.now - worker.lastHeard < 60 else { return nil }
             return Finding(
                 severity: .warning,

@@ -20,7 +20,8 @@ enum FindingRules {
             + pausedQueues(situation) + deadLetters(situation) + control(situation) + silentWorkers(situation)
             + lostWorkers(situation) + failingTasks(situation) + events(situation)
             + services(situation) + clocks(situation) + gaps(situation)
-        return all.enumerated().sorted { ($1.element.severity, $0.offset) < ($0.element.severity, $1.offset) }
+        let redis = redisServer(situation) + celeryWorkers(situation)
+        return (all + redis).enumerated().sorted { ($1.element.severity, $0.offset) < ($0.element.severity, $1.offset) }
             .map(\.element)
     }
 
@@ -119,8 +120,12 @@ enum FindingRules {
     static func consumers(_ situation: Situation) -> [Finding] {
         guard situation.broker.time > 0 else { return [] }
         return shown(situation).compactMap { queue in
-            guard queue.consumers == 0, !queue.isPaused, !queue.isDeadLetters else { return nil }
+            guard queue.hasNoConsumer, !queue.isPaused, !queue.isDeadLetters else { return nil }
             let claiming = claims(queue.name, situation)
+            // Redis does not see Celery's workers. The next picture will include this report.
+            if situation.broker.redis != nil, claiming.contains(where: { situation.reports[$0]?.isChard != true }) {
+                return nil
+            }
             if !claiming.isEmpty {
                 return Finding(
                     severity: .critical,
@@ -149,7 +154,7 @@ enum FindingRules {
         guard isFresh(situation), !situation.broker.isPartial else { return [] }
         return shown(situation).compactMap { queue in
             let claiming = claims(queue.name, situation)
-            guard queue.unacknowledged > 0, queue.consumers == 0 else { return nil }
+            guard queue.unacknowledged > 0, queue.hasNoConsumer else { return nil }
             return Finding(
                 severity: .warning,
                 text:
@@ -204,12 +209,13 @@ enum FindingRules {
 
     static func control(_ situation: Situation) -> [Finding] {
         guard let reason = situation.refusal else { return [] }
+        let names = situation.broker.redis == nil ? "" : "the channels and keys of "
         return [
             Finding(
                 severity: .note,
                 text: "Cannot inspect or control workers: the broker user has no permission for remote control.",
-                advice: "Events are still received. Grant permissions on celery.pidbox and reply.celery.pidbox "
-                    + "(\(reason)).",
+                advice: "Events are still received. Grant permissions on \(names)celery.pidbox and "
+                    + "reply.celery.pidbox (\(reason)).",
                 link: "/workers"
             )
         ]
@@ -313,5 +319,5 @@ extension FindingRules {
         return "\(shown.joined(separator: ", ")) and \(names.count - 3) more"
     }
 
-    private static func link(_ queue: String) -> String { "/queues/\(Format.path(queue))" }
+    static func link(_ queue: String) -> String { "/queues/\(Format.path(queue))" }
 }

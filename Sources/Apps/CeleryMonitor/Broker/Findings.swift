@@ -84,17 +84,22 @@ final class FindingsKeeper: Sendable {
 /// Where the sources disagree now, the gravest first; of the last seconds.
 func findings(_ monitor: Monitor) async -> [Finding] {
     let causes = monitor.dependencies.all.compactMap(\.finding) + monitor.pauseFindings
-    let others = monitor.history.findings(monitor.settings) + (await monitor.broker.findings.findings(monitor))
+    let others =
+        monitor.history.findings(monitor.settings, isRedis: monitor.broker.redis != nil)
+        + (await monitor.broker.findings.findings(monitor))
     return (causes + others + FindingRules.doubts(monitor.doubts.current)).sorted { $0.severity > $1.severity }
 }
 
 extension History {
     /// What can't be written, and what was lost: figures are too low by that.
-    fileprivate func findings(_ settings: MonitorSettings) -> [Finding] {
+    fileprivate func findings(_ settings: MonitorSettings, isRedis: Bool) -> [Finding] {
         var findings: [Finding] = []
         if let problem {
             let patience = Format.duration(settings.eventPatience.totalSeconds)
-            let advice = "Until this is fixed, events wait in the broker for up to \(patience) and are then lost."
+            let advice =
+                isRedis
+                ? "Until this is fixed, events may be lost."
+                : "Until this is fixed, events wait in the broker for up to \(patience) and are then lost."
             findings.append(Finding(severity: .critical, text: problem, advice: advice))
         }
         if dropped > 0 {

@@ -18,9 +18,9 @@ enum QueueAges {
         var (delivered, time): (Double, Double) = (0, now)
         var oldest: Double?
         for sample in samples.reversed() {
-            guard time - sample.time <= gap else { break }
+            guard time - sample.time <= gap, let rate = sample.delivered else { break }
             // The rate is that of the time before the sample; what lies behind it is counted with the next one's.
-            delivered += max(0, sample.delivered) * max(0, time - sample.time)
+            delivered += max(0, rate) * max(0, time - sample.time)
             time = sample.time
             // A message on its way counts as taken, lest the bound be too high.
             guard Double(sample.ready) > delivered.rounded(.up) else { break }

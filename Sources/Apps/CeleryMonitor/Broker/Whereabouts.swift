@@ -106,8 +106,7 @@ extension TaskTraces {
                 deadReason = letters.letters.first { $0.taskID == id }?.reasonText
             }
         }
-        let delays = broker.queues.filter { QueueNaming.isDelay($0.name) }
-        delayed = broker.isPartial ? nil : delays.reduce(0) { $0 &+ $1.ready }
+        delayed = broker.isPartial ? nil : broker.queues.reduce(0) { $0 &+ $1.waitingForTime }
     }
 }
 

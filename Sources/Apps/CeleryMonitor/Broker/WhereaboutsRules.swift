@@ -55,12 +55,16 @@ enum WhereaboutsRules {
             return "It is probably parked by a pause or a concurrency limit. Queue \(queue.name) has "
                 + "\(Format.number(traces.parked, "parked task")). See the Flow page."
         }
+        if queue.ready == 0, !queue.knowsUnacknowledged {
+            return "Queue \(queue.name) is empty, so a Celery worker that did not reply may hold it. If that worker "
+                + "has died, the task returns after visibility_timeout."
+        }
         if queue.ready == 0, queue.unacknowledged == 0 {
             return
                 "It is not on any worker, and queue \(queue.name) is empty. It was lost with a worker that "
                 + "acknowledges early, was purged, or went to another queue."
         }
-        if queue.consumers == 0 { return "It is probably in queue \(queue.name), which has no consumer." }
+        if queue.hasNoConsumer { return "It is probably in queue \(queue.name), which has no consumer." }
         if queue.ready == 0 {
             return
                 "It is probably on a worker that did not reply. Queue \(queue.name) has only unacknowledged messages."
@@ -124,7 +128,8 @@ enum WhereaboutsRules {
         }
         var text = "\(messages(queue.ready)) ready"
         if queue.ready > 0 { text += ", ahead of or behind this task" }
-        text += "; \(queue.unacknowledged) unacknowledged; \(Format.number(queue.consumers, "consumer"))"
+        text += "; \(queue.knowsUnacknowledged ? "\(queue.unacknowledged) unacknowledged" : queue.unacknowledgedWords)"
+        text += "; \(queue.consumersWords)"
         if queue.isPaused { text += "; paused" }
         return .init(source: "queue \(name)", text: text + doubt)
     }
@@ -161,7 +166,7 @@ enum WhereaboutsRules {
 
     /// When its time comes, somebody must be there.
     private static func lonely(_ traces: TaskTraces) -> String {
-        guard let queue = traces.queue, queue.consumers == 0 else { return "" }
+        guard let queue = traces.queue, queue.hasNoConsumer else { return "" }
         return queue.isPaused ? ", but queue \(queue.name) is paused" : ", but queue \(queue.name) has no consumer"
     }
 

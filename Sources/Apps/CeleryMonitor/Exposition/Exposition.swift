@@ -3,6 +3,7 @@ import ChardAlerts
 import ChardHistory
 import ChardIO
 import ChardMonitorModel
+import ChardRedisBroker
 import Foundation
 
 /// What `/metrics` answers: Flower's families, and what Chard knows beside.
@@ -75,19 +76,28 @@ struct Exposition: Sendable {
         text.family("chard_queue_messages", .gauge, "Messages in a queue, ready or unacknowledged")
         for queue in queues {
             text.sample([("queue", queue.name), ("state", "ready")], Double(queue.ready))
+            guard queue.knowsUnacknowledged else { continue }
             text.sample([("queue", queue.name), ("state", "unacked")], Double(queue.unacknowledged))
         }
         text.family("chard_queue_consumers", .gauge, "Consumers of a queue")
-        for queue in queues { text.sample([("queue", queue.name)], Double(queue.consumers)) }
+        for queue in queues where queue.knowsConsumers { text.sample([("queue", queue.name)], Double(queue.consumers)) }
         text.family("chard_queue_oldest_message_seconds", .gauge, "Age of the oldest message in a queue, if known")
         let now = WallClock.seconds
         for queue in queues {
             if let oldest = queue.oldest { text.sample([("queue", queue.name)], max(0, now - oldest)) }
         }
-        text.family("chard_broker_up", .gauge, "1 if the broker's management API responds")
+        text.family("chard_broker_up", .gauge, "1 if the broker reports its queues")
         text.sample([], picture.time > 0 && picture.problem == nil ? 1 : 0)
         text.family("chard_broker_alarms", .gauge, "Active memory and disk alarms on the broker")
         text.sample([], Double(picture.alarms.count))
+        guard let server = picture.redis else { return }
+        text.family("chard_queue_delayed_messages", .gauge, "Delayed messages of a queue that are not due yet")
+        for queue in queues { text.sample([("queue", queue.name)], Double(queue.delayed ?? 0)) }
+        text.family("chard_broker_memory_bytes", .gauge, "Memory of the Redis broker, used or limit")
+        if let used = server.memoryUsed { text.sample([("kind", "used")], Double(used)) }
+        if let limit = server.memoryLimit { text.sample([("kind", "limit")], Double(limit)) }
+        text.family("chard_broker_evicted_keys_total", .counter, "Keys that the Redis broker has evicted")
+        if let evicted = server.evictedKeys { text.sample([], Double(evicted)) }
     }
 
     private func writeMonitor(_ state: EventMetrics.State, to text: inout PrometheusText) async {

@@ -37,14 +37,16 @@ struct BrokerPage: Page {
     }
 
     struct Model: Sendable {
+        var lead = "RabbitMQ nodes and their metrics."
         var figures: [Figure]
-        var nodes: [Node]
-        var incomplete: [Copies]
+        var nodes: [Node] = []
+        var incomplete: [Copies] = []
         var moreIncomplete: String?
-        var alarms: [String]
+        var alarms: [String] = []
         var findings: [FindingRow]
         var facts: FactGroup
         var nodesProblem: String?
+        var serverProblem: String?
         var problem: String?
         var advice: String?
     }
@@ -63,6 +65,7 @@ struct BrokerPage: Page {
     func model(_ monitor: Monitor) async throws -> Model {
         let picture = monitor.broker.picture
         let urls = monitor.celery.configuration.broker.urls.map { "\($0)" }
+        if let server = picture.redis { return Self.model(server, picture, address: urls.joined(separator: ", ")) }
         let running = picture.nodes.filter(\.running).count
         let situation = Situation(now: Format.now, broker: picture)
         let rules =

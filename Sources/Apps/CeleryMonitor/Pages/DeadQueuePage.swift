@@ -1,4 +1,5 @@
 import ChardAlerts
+import ChardBroker
 import ChardDeadLetters
 import ChardMonitorModel
 
@@ -95,7 +96,9 @@ extension DeadLetters {
     /// What a page says when a queue can't be read.
     static func pageError(_ error: any Error, _ queue: String) -> PageError {
         if let error = error as? PageError { return error }
-        if "\(error)".contains("404") { return .notFound("The broker has no queue \(queue).") }
+        if (error as? BrokerError)?.kind == .notFound || "\(error)".contains("404") {
+            return .notFound("The broker has no queue \(queue).")
+        }
         return .unavailable("Cannot read \(queue): \(error)")
     }
 }

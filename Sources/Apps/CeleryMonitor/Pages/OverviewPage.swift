@@ -2,6 +2,7 @@ import CeleryWorker
 import ChardAdmin
 import ChardHistory
 import ChardMonitorModel
+import ChardRedisBroker
 
 /// The whole at a glance: whether the system is well, and if not, where to look.
 struct OverviewPage: Page {
@@ -137,7 +138,7 @@ struct OverviewPage: Page {
         let picture = monitor.broker.picture
         let queues = picture.queues.filter { !QueueNaming.isInternal($0.name) }
         let ready = queues.reduce(0) { $0 + $1.ready }
-        let unacknowledged = queues.reduce(0) { $0 + $1.unacknowledged }
+        let unacknowledged = queues.reduce(picture.redis?.heldByOthers ?? 0) { $0 + $1.unacknowledged }
         let oldest = queues.compactMap(\.oldest).min()
         let isBrokerKnown = picture.time > 0
         let parked = picture.queues.filter { QueueNaming.isWaitingRoom($0.name) }.reduce(0) { $0 + $1.ready }
@@ -188,7 +189,9 @@ struct OverviewPage: Page {
             return queue.ready + queue.unacknowledged + parked
         }
         var lines: [String: [Double?]] = [:]
-        for sample in depths { lines[sample.queue, default: []].append(Double(sample.ready + sample.unacknowledged)) }
+        for sample in depths {
+            lines[sample.queue, default: []].append(Double(sample.ready + (sample.unacknowledged ?? 0)))
+        }
         return monitor.broker.picture.queues
             .filter { queue in
                 guard !QueueNaming.isInternal(queue.name) else { return false }
@@ -197,14 +200,14 @@ struct OverviewPage: Page {
             .sorted { (depth($0), $1.name) > (depth($1), $0.name) }
             .prefix(8)
             .map { queue in
-                let isBad = queue.ready > 0 && queue.consumers == 0 && !queue.isPaused
+                let isBad = queue.ready > 0 && queue.hasNoConsumer && !queue.isPaused
                 return QueueLine(
                     queueName: queue.name,
                     path: "/queues/\(Format.path(queue.name))",
                     ready: Format.count(queue.ready),
                     held: Format.count(held[queue.name].paused + held[queue.name].waitingForSlot),
-                    unacknowledged: Format.count(queue.unacknowledged),
-                    consumers: Format.count(queue.consumers),
+                    unacknowledged: queue.unacknowledgedText,
+                    consumers: queue.consumersText,
                     spark: Sparkline.svg(lines[queue.name] ?? [], label: "depth of \(queue.name), \(range.words)"),
                     isBad: isBad
                 )

@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardAdmin
+import ChardAlerts
 import ChardHistory
 import ChardMonitorModel
 
@@ -23,6 +24,8 @@ struct QueuePage: Page {
         var changes: Changes?
         var consumersHere: [Consumer]
         var consumersNote: String
+        /// Why Chard's workers get few of its tasks.
+        var sharingNote: String?
         var isAlone: Bool
         var details: FactGroup
         var arguments: FactGroup?
@@ -80,8 +83,9 @@ struct QueuePage: Page {
             charts: await charts(monitor),
             changes: try await Changes(monitor, range, of: name),
             consumersHere: claiming.prefix(Self.mostListed).map { consumer($0, monitor) },
-            consumersNote: note(queue, claiming),
-            isAlone: queue.consumers == 0 && claiming.isEmpty && paused == nil,
+            consumersNote: picture.redis == nil ? note(queue, claiming) : redisNote(queue),
+            sharingNote: FindingRules.sharing([queue]).map { "\($0.text) \($0.advice)" },
+            isAlone: queue.hasNoConsumer && claiming.isEmpty && paused == nil,
             details: details(queue, monitor),
             arguments: group("Arguments", queue.arguments),
             policy: group("Policy \(queue.policy ?? "")", queue.effectivePolicy),
@@ -105,10 +109,10 @@ struct QueuePage: Page {
     /// The broker's view in one line.
     private func flow(_ queue: QueuePicture, _ picture: BrokerPicture) -> String {
         let row = QueueRow(queue, in: picture)
-        var parts = [Format.number(queue.consumers, "consumer"), "\(row.ready) ready"]
-        if !picture.isPartial {
-            parts += ["\(row.unacknowledged) unacknowledged", "in \(row.inRate)", "out \(row.outRate)"]
-        }
+        var parts = [queue.consumersWords, "\(row.ready) ready"]
+        if !picture.isPartial { parts.append(queue.unacknowledgedWords) }
+        if let delayed = queue.delayed, delayed > 0 { parts.append("\(Format.count(delayed)) delayed") }
+        if !picture.isPartial, queue.knowsRates { parts += ["in \(row.inRate)", "out \(row.outRate)"] }
         if queue.oldest != nil { parts.append("oldest \(queue.oldestIsAtLeast ? "at least " : "")\(row.oldest)") }
         return parts.joined(separator: " · ")
     }
@@ -127,7 +131,7 @@ struct QueuePage: Page {
                     .init(
                         name: "unacknowledged",
                         color: "series-3",
-                        values: depths.values(name) { Double($0.unacknowledged) }
+                        values: depths.values(name) { $0.unacknowledged.map(Double.init) }
                     ),
                 ]
             ),
@@ -166,6 +170,19 @@ struct QueuePage: Page {
         return "\(broker), but the queue is listed by \(Format.number(claiming.count, "worker"))."
     }
 
+    private func redisNote(_ queue: QueuePicture) -> String {
+        let celery = queue.celeryConsumers.count
+        let chard = Format.number(queue.consumers - celery, "Chard worker")
+        if celery > 0 {
+            return "Consumed by \(chard) and \(Format.number(celery, "Celery worker")). Redis does not count what Celery "
+                + "workers take from each queue, so its rates are unknown."
+        }
+        guard queue.knowsConsumers else {
+            return "Consumed by \(chard). Redis does not list Celery workers, and not all have reported their queues."
+        }
+        return queue.consumers == 0 ? "This queue has no consumers." : "Consumed by \(chard)."
+    }
+
     private func details(_ queue: QueuePicture, _ monitor: Monitor) -> FactGroup {
         let configured = monitor.celery.configuration.catalogue[name]
         let routes = configured?.routes.map(\.text).joined(separator: ", ")
@@ -178,7 +195,7 @@ struct QueuePage: Page {
                 ("Leader", queue.leader),
                 ("Replicas", queue.members.isEmpty ? nil : queue.members.joined(separator: ", ")),
                 ("In sync", queue.members.isEmpty ? nil : queue.synchronized.joined(separator: ", ")),
-                ("Durable", queue.isDurable ? "yes" : "no"),
+                ("Durable", monitor.broker.redis != nil ? nil : queue.isDurable ? "yes" : "no"),
                 ("Priority", configured.map { "\($0.priority)" }),
                 ("Routes", routes.flatMap { $0.isEmpty ? nil : $0 }),
                 ("Routing key", configured?.routingKey),

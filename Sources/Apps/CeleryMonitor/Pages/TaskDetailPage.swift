@@ -271,12 +271,14 @@ struct TaskDetailPage: Page {
         guard let worker = monitor.fleet.worker(name) else { return [] }
         guard !worker.isAlive else { return [] }
         let heard = Format.ago(now - worker.lastHeard)
+        let waitsLong = monitor.broker.redis != nil && !worker.isChard
         return [
             Note(
                 noteKind: "warning",
                 noteText:
                     "\(name) started this task and was last seen \(heard). If the worker is lost, the broker "
-                    + "will requeue the message when it detects the lost connection."
+                    + "will requeue the message "
+                    + (waitsLong ? "after visibility_timeout." : "when it detects the lost connection.")
             )
         ]
     }

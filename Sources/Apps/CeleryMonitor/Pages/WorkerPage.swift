@@ -15,6 +15,8 @@ struct WorkerPage: Page {
     struct Model: Sendable {
         var line: WorkerLine
         var problem: String?
+        /// Why this Chard worker gets few tasks.
+        var sharingNote: String?
         var figures: [Figure]
         var tabs: [TabLink]
         var canOperate: Bool
@@ -69,9 +71,12 @@ struct WorkerPage: Page {
         let now = Format.now
         let (report, problem) = await report(monitor, worker)
         let stats = WorkerStats(report)
+        let consumed = worker.isAlive && worker.isChard ? report?.queueNames ?? [] : []
+        let sharing = FindingRules.sharing(monitor.broker.picture.queues.filter { consumed.contains($0.name) })
         return Model(
             line: WorkerLine(worker, report, now: now),
             problem: problem,
+            sharingNote: sharing.map { "\($0.text) \($0.advice)" },
             figures: Self.figures(worker, stats, now),
             tabs: Tab.allCases.map {
                 TabLink(

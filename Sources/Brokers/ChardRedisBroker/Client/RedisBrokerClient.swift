@@ -54,7 +54,7 @@ final class RedisBrokerClient: BrokerClient {
         return confirms
     }
 
-    private func call<Value: Sendable>(
+    func call<Value: Sendable>(
         timeout: Duration,
         _ body: @escaping @Sendable (RedisClientLoop, RedisPublisher) throws(BrokerError) -> Value
     ) async throws(BrokerError) -> Value {

@@ -5,7 +5,7 @@ import ChardRabbitMQManagement
 /// The broker, or its management API if one is configured, does not respond.
 package enum BrokerSilentRule: AlertRule {
     package static let name = "broker-silent"
-    package static let summary = "The broker or its management API does not respond, so queues cannot be monitored"
+    package static let summary = "The broker does not respond or reports no metrics, so queues cannot be monitored"
     package static let unit = AlertUnit.flag
     package static let defaults = AlertRuleSettings(hold: 60, severity: .critical)
 
@@ -19,7 +19,8 @@ package enum BrokerSilentRule: AlertRule {
                 value: 1,
                 level: .bad,
                 text: "cannot monitor the broker: \(problem.prefix(300))",
-                advice: "check that the broker is running and that management.url is correct"
+                advice: "check that the broker is running and that "
+                    + "\(inputs.broker.redis == nil ? "management.url" : "broker.url") is correct"
             )
         ]
     }

@@ -9,7 +9,7 @@ package enum NoConsumerRule: AlertRule {
 
     package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         guard inputs.hasQueues else { return nil }
-        return inputs.taskQueues.filter { $0.consumers == 0 && !$0.isPaused }.map { queue in
+        return inputs.taskQueues.filter { $0.hasNoConsumer && !$0.isPaused }.map { queue in
             let waiting = Double(queue.ready)
             return AlertReading(
                 subject: queue.name,
@@ -19,5 +19,9 @@ package enum NoConsumerRule: AlertRule {
                 advice: "start a worker that consumes \(queue.name), or purge the queue"
             )
         }
+    }
+
+    package static func canTell(_ subject: String, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
+        inputs.broker.queue(subject).map { $0.knowsConsumers || $0.consumers > 0 || $0.ready == 0 } ?? true
     }
 }

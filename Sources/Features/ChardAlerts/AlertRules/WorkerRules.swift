@@ -22,6 +22,7 @@ package enum WorkerLostRule: AlertRule {
                 level: silence > settings.threshold ? .bad : .good,
                 text: "\(worker.name) has sent no heartbeat for \(Format.duration(silence))",
                 advice: "check that its process and machine are running; its unacknowledged tasks are redelivered"
+                    + (inputs.broker.redis != nil && !worker.isChard ? " after visibility_timeout" : "")
             )
         }
     }

@@ -10,7 +10,9 @@ package struct SilentWorkers {
 
     /// Its queues that have more consumers than the online workers account for.
     package func queues(stillConsumedBy worker: WorkerStatus) -> [String] {
-        (reports[worker.name]?.queueNames ?? []).filter { name in
+        // Redis does not see Celery's workers, and returns the messages of a frozen Chard worker.
+        guard broker.redis == nil else { return [] }
+        return (reports[worker.name]?.queueNames ?? []).filter { name in
             let online = workers.count { $0.isAlive && reports[$0.name]?.queueNames?.contains(name) ?? true }
             return broker.queue(name)?.consumers ?? 0 > online
         }

@@ -3,6 +3,7 @@ import ChardAdmin
 import ChardHTTP
 import ChardRabbitMQ
 import ChardRabbitMQManagement
+import ChardRedisBroker
 
 /// What the broker says of itself, at a moment.
 package struct BrokerPicture: Sendable {
@@ -23,6 +24,8 @@ package struct BrokerPicture: Sendable {
     package var nodes: [RabbitMQManagement.Node] = []
     /// Why they are not told, e.g. to a user without the tag `monitoring`.
     package var nodesProblem: String?
+    /// Nil unless the broker is Redis or Valkey.
+    package var redis: RedisServerState?
     /// In force: memory, disk.
     package var alarms: [String] = []
     package var queues: [QueuePicture] = []
@@ -73,6 +76,14 @@ package struct QueuePicture: Sendable, Hashable {
     package var published = 0.0
     package var delivered = 0.0
     package var acknowledged = 0.0
+    /// If false, the figures above are lower bounds. Redis does not count what Celery's workers do.
+    package var knowsUnacknowledged = true
+    package var knowsConsumers = true
+    package var knowsRates = true
+    /// On Redis, the Celery workers among its consumers.
+    package var celeryConsumers: [String] = []
+    /// On Redis, the messages that are not due yet. RabbitMQ keeps them in shared queues.
+    package var delayed: Int?
     /// Seconds since 1970 at which the message at its head was published; nil: empty, or nobody told.
     package var oldest: Double?
     /// Its messages carry no time: the one at the head has waited since `oldest` at least, by `QueueAges`.
@@ -101,6 +112,18 @@ package struct QueuePicture: Sendable, Hashable {
     package struct Argument: Sendable, Hashable {
         package var name: String
         package var value: String
+    }
+
+    /// Its delayed messages, on either broker.
+    package var waitingForTime: Int { delayed ?? (QueueNaming.isDelay(name) ? ready : 0) }
+
+    package var hasNoConsumer: Bool { consumers == 0 && knowsConsumers }
+
+    /// Nil if unknown.
+    package var knownUnacknowledged: Int? { knowsUnacknowledged ? unacknowledged : nil }
+    package var knownConsumers: Int? { knowsConsumers ? consumers : nil }
+    package var knownRates: (published: Double, delivered: Double, acknowledged: Double)? {
+        knowsRates ? (published, delivered, acknowledged) : nil
     }
 
     /// Members that are down or behind.

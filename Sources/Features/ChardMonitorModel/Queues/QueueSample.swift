@@ -4,20 +4,21 @@ package struct QueueSample: Sendable, Hashable {
     /// Seconds since 1970.
     package var time: Double
     package var ready: Int
-    package var unacknowledged: Int
+    /// Nil if unknown, as are the rates.
+    package var unacknowledged: Int?
     package var consumers: Int
     /// Messages per second.
-    package var published: Double
-    package var delivered: Double
+    package var published: Double?
+    package var delivered: Double?
 
     package init(
         queue: String,
         time: Double,
         ready: Int,
-        unacknowledged: Int,
+        unacknowledged: Int?,
         consumers: Int,
-        published: Double,
-        delivered: Double
+        published: Double?,
+        delivered: Double?
     ) {
         (self.queue, self.time, self.ready, self.unacknowledged) = (queue, time, ready, unacknowledged)
         (self.consumers, self.published, self.delivered) = (consumers, published, delivered)

@@ -68,7 +68,7 @@ package final class Autoscaler: Sendable {
     package func run() async {
         let names = settings.services.map(\.name).joined(separator: ", ")
         logger.info("autoscaler: Watching \(names) at \(platform.address)\(isDryRun ? " (dry run, nothing is changed)" : "")")
-        if celery.configuration.management.url == nil {
+        if celery.configuration.management.url == nil, !celery.configuration.broker.isRedis {
             let advice = "queue metrics are unavailable, so only CPU and memory are used"
             logger.warning("autoscaler: management.url (CHARD_MANAGEMENT_URL) is not set: \(advice)")
         }

@@ -31,13 +31,16 @@ struct QueueGauge: Sendable {
         sample.queueLength = Double(waiting.reduce(0, +))
         sample.consumers = queues.reduce(0) { $0 + ($1.consumers ?? 0) }
         guard queues.allSatisfy({ $0.arrivalRate != nil && $0.finishRate != nil }) else {
-            sample.missing.append("the broker does not collect message rates")
+            let isMeasured = queues.contains { $0.uncounted != nil }
+            sample.missing.append(
+                isMeasured ? "message rates have not been measured yet" : "the broker does not collect message rates"
+            )
             return
         }
         sample.arrivalRate = queues.reduce(0) { $0 + ($1.arrivalRate ?? 0) }
         sample.finishRate = queues.reduce(0) { $0 + ($1.finishRate ?? 0) }
         let ages = queues.map { age(of: $0, finished: $0.finishRate ?? 0, now: now, time: time) }
-        sample.oldestMessage = ages.max() ?? 0
+        sample.oldestMessage = (ages + queues.compactMap(\.observedWait)).max() ?? 0
     }
 
     /// Of the message at the queue's head, where its sender wrote the time. Celery writes none: then it is how long those

@@ -28,7 +28,7 @@ struct ServiceSurvey: Sendable {
         self.celery = celery
         self.settings = settings
         self.platform = platform
-        inspector = celery.configuration.makeQueueInspector()
+        inspector = celery.configuration.makeQueueInspector(watching: settings.services.flatMap(\.queues))
     }
 
     /// Asks all at once. What fails is missing in the samples, and said in the result.
@@ -45,12 +45,13 @@ struct ServiceSurvey: Sendable {
         result.figuresProblem = queues.problem ?? answers.problem
         let now = MonotonicTime.now.seconds
         let readings = answers.value.map { workers.read(stats: $0.stats, queues: $0.queues, now: now) }
+        let metrics = queues.value?.mapValues { $0.includingCeleryWorkers(among: readings ?? []) }
         for service in settings.services {
             guard var workload = found.value?.first(where: { $0.name == service.name }) else { continue }
             var sample = ServiceSample(replicas: workload.replicas, running: workload.running)
             (sample.update, sample.placeProblem) = (workload.update, workload.placeProblem)
             describeEnd(service, workload, &sample)
-            if let all = queues.value {
+            if let all = metrics {
                 let flowing = service.queues.filter { !paused.contains($0) }
                 self.queues.add(flowing, of: all, to: &sample, now: now, time: WallClock.seconds)
                 HoldGauge.add(service.queues, of: all, paused: paused, to: &sample)
@@ -60,7 +61,7 @@ struct ServiceSurvey: Sendable {
             }
             if let readings {
                 let own = readings.filter { !Set($0.queues).isDisjoint(with: service.queues) }
-                let consumers = service.queues.reduce(into: [String: Int]()) { $0[$1] = queues.value?[$1]?.consumers }
+                let consumers = service.queues.reduce(into: [String: Int]()) { $0[$1] = metrics?[$1]?.consumers }
                 sample.add(own, cpuLimit: workload.cpuLimit, consumersByQueue: consumers)
                 if let namespace = workload.pods?.client.namespace {
                     let local = readings.filter { $0.pod != nil && $0.namespace ?? namespace == namespace }

@@ -22,11 +22,15 @@ struct WorkerGauge: Sendable {
         /// Where a Chard worker runs in Kubernetes.
         var pod: String?
         var namespace: String?
+        var isChard = true
+        /// Tasks per second that it has started since the last look.
+        var startRate: Double?
     }
 
     /// How long workers may take to answer.
     static let patience = Duration.milliseconds(1500)
     private var last: [String: (time: Double, cpu: Double)] = [:]
+    private var lastTotals: [String: (time: Double, tasks: Double)] = [:]
 
     /// Asks all workers.
     ///
@@ -41,11 +45,18 @@ struct WorkerGauge: Sendable {
     /// - Parameter now: Seconds, when they answered.
     mutating func read(stats: CeleryMap, queues: CeleryMap, now: Double) -> [Reading] {
         var next: [String: (time: Double, cpu: Double)] = [:]
+        let totals = exchange(&lastTotals, with: [:])
         let readings = stats.map { name, stats in
             let own = stats["chard"]
             let machine = own?["machine"]
             var reading = Reading()
-            reading.node = name
+            (reading.node, reading.isChard) = (name, own != nil)
+            if let tasks = stats["total"]?.mapValue?.values.compactMap(\.doubleValue).reduce(0, +), tasks.isFinite {
+                lastTotals[name] = (now, tasks)
+                if let before = totals[name], now > before.time, tasks >= before.tasks {
+                    reading.startRate = (tasks - before.tasks) / (now - before.time)
+                }
+            }
             (reading.pod, reading.namespace) = (own?["pod"]?["name"]?.stringValue, own?["pod"]?["namespace"]?.stringValue)
             reading.queues = (queues[name]?.arrayValue ?? []).compactMap { $0["name"]?.stringValue }
             // The queue of process reports has a thousand slots, which no task can use.

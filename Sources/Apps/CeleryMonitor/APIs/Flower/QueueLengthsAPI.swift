@@ -27,13 +27,13 @@ enum QueueLengthsAPI: API {
                 ]
             ],
         ],
-        refusals: [503: "the broker's management API is unavailable"]
+        refusals: [503: "the broker's metrics are unavailable"]
     )
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
         let picture = monitor.broker.picture
         guard picture.time > 0 else {
-            throw APIError.unavailable(picture.problem ?? "the broker's management API has not responded yet")
+            throw APIError.unavailable(picture.problem ?? "the broker has not reported its queues yet")
         }
         let reports = try await monitor.inspector.survey(age: 60)
         var names = Set<String>()
@@ -42,11 +42,14 @@ enum QueueLengthsAPI: API {
         }
         let queues = picture.queues.filter { names.isEmpty ? $0.isConfigured : names.contains($0.name) }
         let values = queues.sorted { $0.name < $1.name }.map { queue -> CeleryValue in
-            [
-                "name": .string(queue.name), "messages": .int(queue.ready + queue.unacknowledged),
-                "messages_ready": .int(queue.ready), "messages_unacknowledged": .int(queue.unacknowledged),
-                "consumers": .int(queue.consumers),
+            // On Redis, Flower reports the length of the lists.
+            let messages = queue.ready + (picture.redis == nil ? queue.unacknowledged : 0)
+            var fields: CeleryMap = [
+                "name": .string(queue.name), "messages": .int(messages), "messages_ready": .int(queue.ready),
             ]
+            fields["messages_unacknowledged"] = queue.knownUnacknowledged.map(CeleryValue.int)
+            fields["consumers"] = queue.knownConsumers.map(CeleryValue.int)
+            return .map(fields)
         }
         return .json(["active_queues": .array(values)])
     }

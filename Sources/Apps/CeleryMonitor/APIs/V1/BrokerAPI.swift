@@ -2,10 +2,11 @@ import CeleryProtocol
 import ChardHTTP
 import ChardMonitorModel
 import ChardRabbitMQManagement
+import ChardRedisBroker
 import HTTPTypes
 import OrderedCollections
 
-/// `GET /api/v1/broker`: the nodes of RabbitMQ's cluster.
+/// `GET /api/v1/broker`: the nodes of RabbitMQ's cluster, or the Redis server.
 enum BrokerAPI: API {
     static let method = HTTPRequest.Method.get
     static let path = "/api/v1/broker"
@@ -13,7 +14,8 @@ enum BrokerAPI: API {
         tag: "Queues",
         summary: "List the broker's nodes and their metrics",
         details:
-            "Sizes are in bytes and uptime is in seconds. The list is empty if the management API reports no nodes.",
+            "Sizes are in bytes and uptime is in seconds. The list is empty if the management API reports no nodes. "
+            + "A Redis broker has `redis` instead of nodes.",
         schema: .list(
             "nodes",
             of: .schema([
@@ -25,17 +27,37 @@ enum BrokerAPI: API {
             more: [
                 "time": ["type": "number"], "problem": ["type": ["string", "null"]],
                 "version": ["type": ["string", "null"]], "cluster": ["type": ["string", "null"]],
+                "redis": .schema([
+                    ("alarms", "array"), ("memory_used", "integer?"), ("memory_limit", "integer?"),
+                    ("eviction_policy", "string?"), ("evicted_keys", "integer?"), ("append_only", "boolean?"),
+                    ("replicas", "integer?"), ("connections", "integer?"), ("uptime", "integer?"),
+                    ("held_by_celery", "integer?"),
+                ]),
             ]
         )
     )
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
         let picture = monitor.broker.picture
-        return .json([
-            "time": .double(picture.time), "problem": CeleryValue(picture.problem ?? picture.nodesProblem),
+        var answer: CeleryMap = [
+            "time": .double(picture.time),
+            "problem": CeleryValue(picture.problem ?? picture.nodesProblem ?? picture.redis?.problem),
             "version": CeleryValue(picture.version), "cluster": CeleryValue(picture.clusterName),
             "nodes": .array(picture.nodes.map { value($0, picture) }),
-        ])
+        ]
+        answer["redis"] = picture.redis.map { value($0, picture) }
+        return .json(.map(answer))
+    }
+
+    private static func value(_ server: RedisServerState, _ picture: BrokerPicture) -> CeleryValue {
+        [
+            "alarms": .array(picture.alarms.map { .string($0) }), "memory_used": CeleryValue(server.memoryUsed),
+            "memory_limit": CeleryValue(server.memoryLimit), "eviction_policy": CeleryValue(server.evictionPolicy),
+            "evicted_keys": CeleryValue(server.evictedKeys),
+            "append_only": server.hasAppendOnlyFile.map(CeleryValue.bool) ?? .null,
+            "replicas": CeleryValue(server.replicas), "connections": CeleryValue(server.clients),
+            "uptime": CeleryValue(server.uptime), "held_by_celery": picture.time > 0 ? .int(server.heldByOthers) : .null,
+        ]
     }
 
     private static func value(_ node: RabbitMQManagement.Node, _ picture: BrokerPicture) -> CeleryValue {

@@ -3,6 +3,7 @@ import ChardAlerts
 import ChardHistory
 import ChardIO
 import ChardMonitorModel
+import ChardRedisBroker
 import HTTPTypes
 import OrderedCollections
 
@@ -34,6 +35,7 @@ enum OverviewAPI: API {
         let bucket = try await monitor.history.total(from: now - span, to: now)
         let size = try await monitor.history.size()
         let (workers, picture) = (monitor.fleet.workers, monitor.broker.picture)
+        let heldByCelery = picture.redis?.heldByOthers ?? 0
         let firing = monitor.alerts.firing
         return .json([
             "time": .double(now),
@@ -46,7 +48,7 @@ enum OverviewAPI: API {
             "queues": [
                 "known": .int(picture.queues.count),
                 "ready": .int(picture.queues.map(\.ready).reduce(0, addingBounded)),
-                "unacknowledged": .int(picture.queues.map(\.unacknowledged).reduce(0, addingBounded)),
+                "unacknowledged": .int(picture.queues.map(\.unacknowledged).reduce(heldByCelery, addingBounded)),
                 "problem": CeleryValue(picture.problem), "time": .double(picture.time),
             ],
             "alerts": [

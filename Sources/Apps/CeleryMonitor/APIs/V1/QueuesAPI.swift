@@ -12,12 +12,13 @@ enum QueuesAPI: API {
     static let description = APIDescription(
         tag: "Queues",
         summary: "List the queues and their broker metrics",
+        details: "On a Redis broker, queues also have `delayed`, and a figure is null if Celery workers make it unknown.",
         schema: .list(
             "queues",
             of: .schema([
                 ("name", "string"), ("type", "string"), ("state", "string?"), ("ready", "integer"),
-                ("unacknowledged", "integer"), ("consumers", "integer"), ("published", "number"),
-                ("delivered", "number"), ("acknowledged", "number"), ("oldest", "number?"), ("leader", "string?"),
+                ("unacknowledged", "integer?"), ("consumers", "integer?"), ("published", "number?"),
+                ("delivered", "number?"), ("acknowledged", "number?"), ("oldest", "number?"), ("leader", "string?"),
                 ("members", "array"), ("policy", "string?"), ("bytes", "integer?"), ("priority", "integer?"),
                 ("is_paused", "boolean"), ("paused", "integer"), ("waiting_for_slot", "integer"),
             ]),
@@ -34,16 +35,19 @@ enum QueuesAPI: API {
     }
 
     private static func value(_ queue: QueuePicture, _ held: HeldCounts.Counts) -> CeleryValue {
-        [
+        let rates = queue.knownRates
+        var fields: CeleryMap = [
             "name": .string(queue.name), "type": .string(queue.type), "state": CeleryValue(queue.state),
-            "ready": .int(queue.ready), "unacknowledged": .int(queue.unacknowledged),
-            "consumers": .int(queue.consumers), "published": .double(queue.published),
-            "delivered": .double(queue.delivered), "acknowledged": .double(queue.acknowledged),
+            "ready": .int(queue.ready), "unacknowledged": CeleryValue(queue.knownUnacknowledged),
+            "consumers": CeleryValue(queue.knownConsumers), "published": CeleryValue(rates?.published),
+            "delivered": CeleryValue(rates?.delivered), "acknowledged": CeleryValue(rates?.acknowledged),
             "oldest": CeleryValue(queue.oldest), "leader": CeleryValue(queue.leader),
             "members": .array(queue.members.map { .string($0) }), "policy": CeleryValue(queue.policy),
             "bytes": CeleryValue(queue.bytes), "priority": CeleryValue(queue.priority),
             "is_paused": .bool(queue.isPaused), "paused": .int(held.paused),
             "waiting_for_slot": .int(held.waitingForSlot),
         ]
+        fields["delayed"] = queue.delayed.map(CeleryValue.int)
+        return .map(fields)
     }
 }

@@ -144,6 +144,7 @@ final class DeadLetters: Sendable {
 
     /// As the management API tells. Without it a queue may have any: half of two is one.
     func deliveryLimit(of queue: String) -> Int? {
+        guard broker.redis == nil else { return nil }
         guard let found = broker.queue(queue), !broker.picture.isPartial else { return 2 }
         return found.deliveryLimit(brokerVersion: broker.picture.version.flatMap(RabbitMQVersion.init))
     }

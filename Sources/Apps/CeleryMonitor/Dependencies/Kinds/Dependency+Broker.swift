@@ -6,29 +6,36 @@ import ChardRabbitMQManagement
 import Synchronization
 
 extension Dependency {
-    /// RabbitMQ: whether it responds, and whether the user still has its permissions.
+    /// The broker: whether it responds, and whether the user still has its permissions.
     static func broker(_ monitor: Monitor) -> Dependency {
         let configuration = monitor.celery.configuration
         let url = configuration.broker.urls.first
+        let isRedis = configuration.broker.isRedis
         let server = Server(
             address: url.map { "\($0)" } ?? "",
             subject: "The broker",
-            advice: "Check that RabbitMQ is running and that broker.url is correct."
+            advice: "Check that \(isRedis ? "Redis" : "RabbitMQ") is running and that broker.url is correct."
         )
         let permissions = BrokerPermissions(configuration)
         var dependency = Dependency(.broker, "Broker", server: server) {
             do throws(BrokerError) {
-                try await permissions.check(monitor.broker.calls)
+                if isRedis {
+                    try await monitor.broker.calls.perform(timeout: DependencyWatch.callTimeout) {
+                        (queues) throws(BrokerError) in try queues.ping()
+                    }
+                } else {
+                    try await permissions.check(monitor.broker.calls)
+                }
             } catch {
                 guard error.kind == .loginRefused || error.kind == .denied else { throw error }
                 return .failing(
                     "access denied",
-                    "The broker denies access to the user \(url?.user ?? "").",
+                    "The broker denies access to the user \(isRedis && url?.user == "" ? "default" : url?.user ?? "").",
                     advice: "Check the password, and grant the permissions in docs/permissions.md. "
                         + DependencyCondition.reason(error)
                 )
             }
-            return condition(monitor.broker.picture, hasManagement: monitor.broker.hasManagement)
+            return condition(monitor.broker.picture, expectsMetrics: monitor.broker.expectsMetrics)
         }
         dependency.link = Section.broker.path
         dependency.explains.formUnion([
@@ -38,12 +45,12 @@ extension Dependency {
     }
 
     /// `FindingRules` reports these problems in detail.
-    private static func condition(_ picture: BrokerPicture, hasManagement: Bool) -> DependencyCondition {
+    private static func condition(_ picture: BrokerPicture, expectsMetrics: Bool) -> DependencyCondition {
         if !picture.alarms.isEmpty { return .failing("blocks publishers") }
         if picture.queues.contains(where: { !$0.missing.isEmpty && !$0.hasMajority }) { return .degraded("no quorum") }
         if picture.nodes.contains(where: { !$0.running }) { return .degraded("node down") }
         if picture.nodes.contains(where: { $0.partitions?.isEmpty == false }) { return .degraded("partitioned") }
-        return hasManagement && picture.problem != nil ? .degraded("no metrics") : .ok()
+        return expectsMetrics && picture.problem != nil ? .degraded("no metrics") : .ok()
     }
 }
 

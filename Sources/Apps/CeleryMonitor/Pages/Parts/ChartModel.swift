@@ -178,7 +178,7 @@ extension ChartModel {
 
     /// Messages in each queue.
     static func depths(_ samples: [QueueSample], times: [Double], step: Double, _ range: TimeRange) -> ChartModel {
-        let values = samples.map { ($0.queue, $0.time, Double($0.ready) + Double($0.unacknowledged)) }
+        let values = samples.map { ($0.queue, $0.time, Double($0.ready) + Double($0.unacknowledged ?? 0)) }
         return highest("Queue depth", note: "messages", kind: .line, values, times: times, step: step)
     }
 

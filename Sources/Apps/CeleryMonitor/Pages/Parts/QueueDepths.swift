@@ -22,12 +22,12 @@ struct QueueDepths: Sendable {
         times = window.times
     }
 
-    func values(_ queue: String, _ value: (QueueSample) -> Double) -> [Double?] {
-        samples[queue]?.map { $0.map(value) } ?? Array(repeating: nil, count: times.count)
+    func values(_ queue: String, _ value: (QueueSample) -> Double?) -> [Double?] {
+        samples[queue]?.map { $0.flatMap(value) } ?? Array(repeating: nil, count: times.count)
     }
 
     func spark(_ queue: String) -> String {
-        let values = values(queue) { Double($0.ready) + Double($0.unacknowledged) }
+        let values = values(queue) { Double($0.ready) + Double($0.unacknowledged ?? 0) }
         let known = values.compactMap { $0 }
         guard let newest = known.last else { return "" }
         let most = Format.count(Int(known.max() ?? newest))

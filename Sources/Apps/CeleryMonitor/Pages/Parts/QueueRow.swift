@@ -35,16 +35,16 @@ struct QueueRow: Sendable {
         path = "/queues/\(Format.path(queue.name))"
         type = queue.type
         ready = Format.count(queue.ready)
-        unacknowledged = picture.isPartial ? "–" : Format.count(queue.unacknowledged)
-        inRate = picture.isPartial ? "–" : Format.rate(queue.published)
-        outRate = picture.isPartial ? "–" : Format.rate(queue.delivered)
-        consumers = Format.count(queue.consumers)
-        (oldest, oldestWhy) = Self.oldest(queue, now)
+        unacknowledged = picture.isPartial ? "–" : queue.unacknowledgedText
+        inRate = picture.isPartial || !queue.knowsRates ? "–" : Format.rate(queue.published)
+        outRate = picture.isPartial || !queue.knowsRates ? "–" : Format.rate(queue.delivered)
+        consumers = queue.consumersText
+        (oldest, oldestWhy) = Self.oldest(queue, now, isRedis: picture.redis != nil)
         self.spark = spark
         priority = queue.priority.map { "\($0)" } ?? ""
         isPaused = queue.isPaused
         let isAlone =
-            queue.consumers == 0 && queue.ready > 0 && !queue.isPaused && !queue.isDeadLetters
+            queue.hasNoConsumer && queue.ready > 0 && !queue.isPaused && !queue.isDeadLetters
             && !QueueNaming.isDelay(queue.name) && !QueueNaming.isWaitingRoom(queue.name)
         isBad = isAlone
         (stateText, stateKind) = Self.state(queue, isAlone: isAlone)
@@ -61,15 +61,16 @@ struct QueueRow: Sendable {
     private static func state(_ queue: QueuePicture, isAlone: Bool) -> (String, String) {
         if queue.isPaused { return ("paused", "warning") }
         switch queue.state {
-        case "down", "crashed", "stopped", "minority": return (queue.state ?? "", "critical")
+        case "down", "crashed", "stopped", "minority", QueuePicture.wrongType: return (queue.state ?? "", "critical")
         case "flow": return ("flow", "warning")
         default: break
         }
         if isAlone { return ("no consumer", "critical") }
+        if queue.consumers == 0, !queue.knowsConsumers { return ("unknown", "off") }
         return queue.consumers > 0 ? ("consumed", "good") : ("idle", "off")
     }
 
-    private static func oldest(_ queue: QueuePicture, _ now: Double) -> (String, String) {
+    private static func oldest(_ queue: QueuePicture, _ now: Double, isRedis: Bool) -> (String, String) {
         if let oldest = queue.oldest {
             let why =
                 queue.oldestIsAtLeast
@@ -77,10 +78,31 @@ struct QueueRow: Sendable {
             return (Format.duration(max(0, now - oldest)), why)
         }
         if queue.ready == 0 { return ("–", "no messages are ready") }
+        if isRedis { return ("unknown", "The messages have no timestamp.") }
         return (
             "unknown",
             "The messages have no timestamp, and reading them would change their order. Estimating their age "
                 + "requires the broker's management API."
         )
+    }
+}
+
+extension QueuePicture {
+    /// For a table: `3`, `3+` if there may be more, or `–` if nothing is known.
+    var unacknowledgedText: String { Self.text(unacknowledged, isExact: knowsUnacknowledged) }
+    var consumersText: String { Self.text(consumers, isExact: knowsConsumers) }
+
+    /// For a sentence.
+    var unacknowledgedWords: String {
+        unacknowledgedText == "–" ? "unacknowledged unknown" : "\(unacknowledgedText) unacknowledged"
+    }
+
+    var consumersWords: String {
+        if knowsConsumers { return Format.number(consumers, "consumer") }
+        return consumers == 0 ? "consumers unknown" : "\(consumersText) consumers"
+    }
+
+    private static func text(_ count: Int, isExact: Bool) -> String {
+        isExact ? Format.count(count) : count > 0 ? "\(Format.count(count))+" : "–"
     }
 }

@@ -57,7 +57,8 @@ struct Verdict: Sendable {
     init(_ monitor: Monitor, findings: [Finding], elsewhere: [Incidents.Incident] = [], now: Double) {
         let workers = monitor.fleet.workers
         let alive = workers.count(where: \.isAlive) + monitor.busySoloWorkers.count
-        let absence = monitor.fleet.deafness.map(Self.unheard) ?? (alive == 0 ? Self.noWorkers(workers) : nil)
+        let unheard = monitor.fleet.deafness.map { Self.unheard($0, isRedis: monitor.broker.redis != nil) }
+        let absence = unheard ?? (alive == 0 ? Self.noWorkers(workers) : nil)
         self.init(
             Incidents(
                 findings: findings + (absence.map { [$0] } ?? []),
@@ -113,13 +114,14 @@ struct Verdict: Sendable {
         verdictLinkText = Section.allCases.first { $0.path == verdictLink }.map { "Open \($0.title)" } ?? "Show details"
     }
 
-    private static func unheard(_ reason: String) -> Finding {
+    private static func unheard(_ reason: String, isRedis: Bool) -> Finding {
         Finding(
             severity: .critical,
             text: "Not receiving events, so workers cannot be shown: \(Format.short(reason, 300))",
             advice:
-                "Check that the broker is running, and that its user can read the celeryev exchange and declare "
-                + "celeryev.* queues.",
+                "Check that the broker is running, and that its user can "
+                + (isRedis
+                    ? "subscribe to the celeryev channels." : "read the celeryev exchange and declare celeryev.* queues."),
             link: "/workers",
             alert: AlertKey(rule: Finding.noWorkers, subject: "")
         )

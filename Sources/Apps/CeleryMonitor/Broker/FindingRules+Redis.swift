@@ -1,0 +1,107 @@
+import ChardAlerts
+import ChardMonitorModel
+import ChardRedisBroker
+
+/// What needs attention on a Redis broker.
+extension FindingRules {
+    /// The share of `maxmemory` from which the server counts as nearly full.
+    static let nearlyFull = 0.9
+
+    static func redisServer(_ situation: Situation) -> [Finding] {
+        guard let server = situation.broker.redis else { return [] }
+        var findings = server.alarms.map { alarm in
+            Finding(
+                severity: .critical,
+                text: "The broker is rejecting new tasks: \(alarm.text).",
+                advice: alarm.advice,
+                link: BrokerPage.path,
+                alert: AlertKey(rule: BrokerAlarmRule.name, subject: alarm.text),
+                explains: Finding.symptoms
+            )
+        }
+        let policy = server.evictionPolicy ?? "noeviction"
+        if !server.isFull, server.memoryShare ?? 0 >= nearlyFull, let memory = server.memoryText {
+            let effect =
+                server.mayEvictQueues
+                ? "deletes keys, including queues"
+                : policy == "noeviction" ? "rejects new tasks" : "deletes keys that have an expiry, such as results"
+            findings.append(
+                Finding(
+                    severity: .warning,
+                    text: "The broker is nearly full: Redis uses \(memory).",
+                    advice: "At the limit it \(effect). Raise maxmemory, add workers, or let results expire sooner.",
+                    link: BrokerPage.path
+                )
+            )
+        }
+        if server.mayEvictQueues {
+            let evicted = server.evictedKeys ?? 0
+            findings.append(
+                Finding(
+                    severity: evicted > 0 ? .critical : .warning,
+                    text: evicted > 0
+                        ? "Redis has evicted \(Format.number(evicted, "key")), so tasks may have been lost."
+                        : "Redis may delete queues when it is full.",
+                    advice: "Its maxmemory-policy is \(policy). Set it to noeviction.",
+                    link: BrokerPage.path
+                )
+            )
+        }
+        return findings
+            + situation.broker.queues.filter { $0.state == QueuePicture.wrongType }.map { queue in
+                Finding(
+                    severity: .critical,
+                    text: "Queue \(queue.name) cannot hold messages: its key in Redis is not a list.",
+                    advice: "Another program uses the key. Rename the queue, or delete the key.",
+                    link: link(queue.name)
+                )
+            }
+    }
+
+    /// Only for the Broker page, because many installations accept this.
+    static func redisPersistence(_ situation: Situation) -> [Finding] {
+        guard situation.broker.redis?.hasAppendOnlyFile == false else { return [] }
+        return [
+            Finding(
+                severity: .note,
+                text: "Redis has no append-only file.",
+                advice: "A crash loses the tasks that were sent since the last snapshot. Set appendonly to yes.",
+                link: BrokerPage.path
+            )
+        ]
+    }
+
+    static func celeryWorkers(_ situation: Situation) -> [Finding] {
+        let queues = situation.broker.queues
+        var findings = [sharing(queues)].compactMap(\.self)
+        if let held = situation.broker.redis?.heldByOthers, held > 0,
+            queues.allSatisfy({ $0.knowsConsumers && $0.celeryConsumers.isEmpty })
+        {
+            findings.append(
+                Finding(
+                    severity: .note,
+                    text: "Redis has \(count(held, "unacknowledged message")) of Celery workers that are not online.",
+                    advice: "They return to their queues after visibility_timeout, by default an hour after they were "
+                        + "taken. They may also belong to another app in this database.",
+                    link: BrokerPage.path
+                )
+            )
+        }
+        return findings
+    }
+
+    /// Explains a quiet Chard worker. Nil unless Celery's and Chard's workers share one of the queues.
+    static func sharing(_ queues: [QueuePicture]) -> Finding? {
+        let shared = queues.filter { !$0.celeryConsumers.isEmpty && $0.consumers > $0.celeryConsumers.count }
+        guard let first = shared.first else { return nil }
+        let workers = Set(shared.flatMap(\.celeryConsumers)).sorted()
+        return Finding(
+            severity: .note,
+            text:
+                "Celery workers get the tasks of queue\(shared.count == 1 ? "" : "s") \(list(shared.map(\.name))) first.",
+            advice: "Redis gives each new message to a Celery worker that has room for it. Chard's workers get tasks "
+                + "only from a backlog. To move all tasks to Chard, stop \(list(workers)).",
+            link: shared.count == 1 ? link(first.name) : Section.queues.path
+        )
+    }
+}

@@ -1,0 +1,112 @@
+import ChardIO
+import ChardRedis
+
+/// What Redis holds for the broker at one moment.
+struct RedisReading {
+    struct Queue: Sendable {
+        var name: String
+        /// In its lists or due. Nil if another program uses one of its keys.
+        var ready: Int?
+        /// By Chard's connections.
+        var held = 0
+        /// Not due yet.
+        var delayed = 0
+        var consumers = 0
+        /// Acknowledged by Chard's workers, in total.
+        var finished = 0
+        /// Seconds since the first delayed message became due.
+        var overdue = 0.0
+        /// A hash of the next message of each list that has one.
+        var heads: [String: Int] = [:]
+    }
+
+    private static let attempt = "reading the queues"
+    private static let mostQueues = 5000
+    /// Each costs the transfer of one message.
+    private static let mostHeads = 200
+
+    private(set) var queues: [Queue] = []
+    private(set) var server: RedisServerState
+
+    /// - Parameters:
+    ///   - named: Queues to read besides the declared ones.
+    ///   - bound: Further queues, which are the first to be left out if there are too many.
+    init(_ link: RedisBrokerLink, named: Set<String>, bound: Set<String>) throws(BrokerError) {
+        let keys = link.broker.keys
+        let first = try link.replies(to: [
+            RedisCommand("INFO"), RedisCommand("TIME"), RedisCommand("HKEYS", keys.queues),
+            RedisCommand("ZRANGE", keys.leases, 0, -1, "WITHSCORES"),
+        ])
+        server = RedisServerState(info: first[0])
+        let now = (first[1].texts.first.flatMap(Double.init).map { $0 + (Double(first[1].texts[1]) ?? 0) / 1e6 })
+        let time = Int((now ?? WallClock.seconds) * 1000)
+        let declared = Set(try link.checked(first[2], Self.attempt).texts).subtracting(named)
+        let names = (named.sorted() + declared.sorted() + bound.subtracting(named).subtracting(declared).sorted())
+            .filter { !QueueSettings.isOfOneWorker($0) }.prefix(Self.mostQueues)
+        let leases = try link.checked(first[3], Self.attempt).numbersByName
+        let lists = try count(Array(names), leases: leases, time: time, on: link).prefix(Self.mostHeads)
+        let heads = try link.replies(to: lists.map { RedisCommand("LINDEX", $0.key, -1) })
+        for (list, head) in zip(lists, heads) { queues[list.queue].heads[list.key] = head.bytes?.hashValue }
+    }
+
+    /// Returns the lists in which tasks wait for a worker.
+    private mutating func count(
+        _ names: [String],
+        leases: [String: Double],
+        time: Int,
+        on link: RedisBrokerLink
+    ) throws(BrokerError) -> [(queue: Int, key: String)] {
+        let keys = link.broker.keys
+        var commands = [RedisCommand("HGETALL", keys.finished), RedisCommand("HLEN", keys.unacked)]
+        commands += leases.keys.map { RedisCommand("HVALS", keys.own + "held:" + $0) }
+        for name in names {
+            let delayed = keys.own + "delayed:" + name
+            commands += keys.lists(of: name).map { RedisCommand("LLEN", $0) }
+            commands += [
+                RedisCommand("ZCARD", delayed), RedisCommand("ZCOUNT", delayed, "-inf", time),
+                RedisCommand("ZRANGE", delayed, 0, 0, "WITHSCORES"),
+                RedisCommand("ZRANGE", keys.own + "consumers:" + name, 0, -1),
+            ]
+        }
+        commands.append(RedisCommand("HLEN", keys.unacked))
+        var replies = try link.replies(to: commands)[...]
+        func next() throws(BrokerError) -> RedisValue {
+            let reply = replies.removeFirst()
+            return reply.firstError?.code == "WRONGTYPE" ? .null : try link.checked(reply, Self.attempt)
+        }
+
+        let (finished, unackedBefore) = (try next().numbersByName, try next().integer ?? 0)
+        var held: [String: Int] = [:]
+        for _ in leases { for list in try next().texts { held[list, default: 0] += 1 } }
+        var own = held.values.reduce(0, +)
+        var filled: [(queue: Int, key: String)] = []
+        for name in names {
+            var queue = Queue(name: name, ready: 0, finished: Int(exactly: finished[name] ?? 0) ?? 0)
+            let awaitsWorker = !name.hasSuffix(".dead") && !name.hasPrefix("chard.waiting.")
+            for list in keys.lists(of: name) {
+                let length = try next().integer
+                queue.ready = length.flatMap { length in queue.ready.map { $0 + length } }
+                queue.held += held[list] ?? 0
+                if awaitsWorker, length ?? 0 > 0 { filled.append((queues.count, list)) }
+            }
+            let (delayed, due) = (try next().integer ?? 0, try next().integer ?? 0)
+            queue.ready? += due
+            queue.delayed = max(0, delayed - due)
+            queue.overdue = try next().numbersByName.values.first.map { max(0, Double(time) - $0) / 1000 } ?? 0
+            queue.consumers = try next().texts.count { leases[$0] ?? 0 > Double(time) }
+            own += delayed
+            queues.append(queue)
+        }
+        // Workers go on between the commands, so only what exceeds Chard's share at both ends counts.
+        server.heldByOthers = max(0, min(unackedBefore, try next().integer ?? 0) - own)
+        return filled
+    }
+}
+
+extension RedisValue {
+    /// Of a flat list of names and numbers.
+    fileprivate var numbersByName: [String: Double] {
+        let texts = texts
+        return stride(from: 1, to: texts.count, by: 2).reduce(into: [:]) { $0[texts[$1 - 1]] = Double(texts[$1]) }
+    }
+}

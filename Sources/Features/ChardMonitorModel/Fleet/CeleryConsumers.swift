@@ -1,0 +1,48 @@
+import CeleryProtocol
+import CeleryWorker
+import OrderedCollections
+
+/// The queues that Celery's workers consume, by their own reports. Redis has no record of these workers.
+package struct CeleryConsumers: Sendable {
+    /// The names of the workers that consume each queue, sorted.
+    package private(set) var workers: [String: [String]] = [:]
+    /// Queues of workers that have gone, and whose messages may not have returned yet.
+    private(set) var former: Set<String> = []
+    /// Queues of silent workers with the solo pool, which may only be busy.
+    private var uncertain: Set<String> = []
+    /// Whether every worker that is online has reported its queues.
+    private var isComplete: Bool
+
+    /// - Parameter surveyed: When all workers were last asked; 0 if their replies are missing or were discarded.
+    package init(workers all: [WorkerStatus], reports: [String: WorkerReport], surveyed: Double) {
+        let statuses = Dictionary(all.map { ($0.name, $0) }) { first, _ in first }
+        let newest = reports.values.reduce(surveyed) { max($0, $1.asked) }
+        isComplete = newest > 0 && all.allSatisfy { !$0.isAlive || $0.isChard || reports[$0.name]?.queueNames != nil }
+        for (name, report) in reports.sorted(by: { $0.key < $1.key }) {
+            let status = statuses[name]
+            guard !report.isChard, status?.isChard != true else { continue }
+            let queues = Set(report.queueNames ?? [])
+            // A worker without heartbeats counts for as long as it replies.
+            let silentSince = status.map { $0.lastHeard + 2 * $0.frequency + 2 } ?? 0
+            if status?.isAlive == true
+                || report.asked >= (surveyed > 0 ? surveyed : newest) && report.asked > silentSince
+            {
+                for queue in queues { workers[queue, default: []].append(name) }
+            } else {
+                former.formUnion(queues)
+                if status?.isOffline != true, WorkerStats(report).pool == "solo" { uncertain.formUnion(queues) }
+            }
+        }
+    }
+
+    /// Whether `workers` names all that consume the queue.
+    func knowsAll(of queue: String) -> Bool { isComplete && !uncertain.contains(queue) }
+}
+
+extension WorkerStatus {
+    package var isChard: Bool { software?.hasPrefix("chard ") == true }
+}
+
+extension WorkerReport {
+    package var isChard: Bool { stats?["chard"] != nil }
+}

@@ -1,0 +1,47 @@
+import CeleryWorker
+import ChardRedisBroker
+
+extension BrokerPicture {
+    /// Joins what Redis holds and what Celery's workers report.
+    package init(redis server: RedisServerState, queues: [QueueMetrics], celery: CeleryConsumers, time: Double) {
+        self.init()
+        (self.time, redis, version, connections) = (time, server, server.version, server.clients)
+        alarms = server.alarms.map(\.text)
+        self.queues = queues.map { QueuePicture($0, celery: celery, time: time) }
+    }
+}
+
+extension QueuePicture {
+    /// The state of a queue whose key another program uses.
+    package static let wrongType = "wrong type"
+
+    fileprivate init(_ metrics: QueueMetrics, celery: CeleryConsumers, time: Double) {
+        name = metrics.name
+        type = "list"
+        state = metrics.ready == nil ? Self.wrongType : nil
+        (ready, unacknowledged, delayed) = (metrics.ready ?? 0, metrics.unacknowledged ?? 0, metrics.delayed)
+        (published, acknowledged) = (metrics.arrivalRate ?? 0, metrics.finishRate ?? 0)
+        delivered = metrics.deliveryRate ?? 0
+        celeryConsumers = celery.workers[name] ?? []
+        consumers = (metrics.consumers ?? 0) + celeryConsumers.count
+        let isForTasks = !QueueNaming.isInternal(name) && !isDeadLetters
+        knowsConsumers = !isForTasks || celery.knowsAll(of: name)
+        let isChardsAlone = knowsConsumers && celeryConsumers.isEmpty
+        knowsRates = isChardsAlone && metrics.finishRate != nil
+        knowsUnacknowledged = isChardsAlone && !celery.former.contains(name) || metrics.uncounted?.mostHeld == 0
+        if isForTasks, let wait = metrics.observedWait { (oldest, oldestIsAtLeast) = (time - wait, true) }
+    }
+}
+
+extension RedisServerState {
+    /// The conditions that make Redis reject new messages.
+    package var alarms: [(text: String, advice: String)] {
+        (isFull ? [("Redis is out of memory", "Raise maxmemory, or add workers to empty the queues.")] : [])
+            + (cannotSave ? [("Redis cannot save to disk", "Check its log, and the free space on its disk.")] : [])
+    }
+
+    /// Such as `1.2 GB of 2 GB`.
+    package var memoryText: String? {
+        memoryUsed.map { Format.bytes($0) + (memoryLimit.map { " of \(Format.bytes($0))" } ?? "") }
+    }
+}
