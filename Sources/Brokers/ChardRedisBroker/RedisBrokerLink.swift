@@ -50,6 +50,7 @@ final class RedisBrokerLink {
         do {
             stream = try RedisStream(url: server, options: options, attempt: attempt, beside: other)
         } catch {
+            if case .authenticationRefused = error { RefusedLogins.note() }
             throw BrokerError(error, attempt: "connecting to \(url)")
         }
     }

@@ -171,7 +171,7 @@ final class RedisQueues: QueueAccess {
 
 extension QueueSettings {
     /// A queue without bindings of its own is bound to its exchange by its routing key and by its name.
-    var redisBindings: [QueueBinding] {
+    package var redisBindings: [QueueBinding] {
         if broadcast != nil { return [QueueBinding(exchange: exchange, type: "fanout")] }
         return bindings
             ?? Set([routingKey, name]).map {

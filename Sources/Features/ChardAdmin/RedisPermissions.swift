@@ -57,7 +57,11 @@ package enum RedisPermissions {
 
 extension SettingsCheck {
     /// Reports missing Redis permissions.
-    package static func redisPermissions(_ missing: [String], user: String?) -> [Finding] {
+    package static func redisPermissions(
+        _ missing: [String],
+        user: String?,
+        subject: String = "result backend rights"
+    ) -> [Finding] {
         guard !missing.isEmpty else { return [] }
         let user = user ?? "default"
         let text =
@@ -65,6 +69,6 @@ extension SettingsCheck {
             user \(user) lacks permissions: \(missing.joined(separator: ", ")); grant them with `ACL SETUSER \(user) \
             …` and the rules in docs/permissions.md
             """
-        return [Finding(.problem, "result backend rights", text)]
+        return [Finding(.problem, subject, text)]
     }
 }

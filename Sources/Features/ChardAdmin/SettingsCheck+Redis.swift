@@ -93,7 +93,7 @@ extension SettingsCheck {
         return findings
     }
 
-    private static func facts(_ info: String) -> [String: String] {
+    static func facts(_ info: String) -> [String: String] {
         var facts: [String: String] = [:]
         for line in info.split(whereSeparator: \.isNewline) where !line.hasPrefix("#") {
             guard let colon = line.firstIndex(of: ":") else { continue }

@@ -11,6 +11,10 @@ extension SecurityAudit {
     func broker() async -> [SecurityFinding] {
         var findings: [SecurityFinding] = []
         for url in configuration.broker.urls {
+            if let server = url.redis {
+                findings += await redis("broker", server)
+                continue
+            }
             let usesCertificate = url.loginMethod == .external
             if !usesCertificate {
                 findings += SecurityFinding.rabbitMQLogin("broker", user: url.user, password: url.password)

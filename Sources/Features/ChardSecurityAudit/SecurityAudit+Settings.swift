@@ -9,7 +9,13 @@ extension SecurityAudit {
     func connections(tested: Set<String>) -> [SecurityFinding] {
         configuration.connections.map {
             let isLocal = !$0.hosts.isEmpty && $0.hosts.allSatisfy(HostName.isLoopback)
-            return .connection($0.setting, tls: $0.tls, isLocal: isLocal, isTested: tested.contains($0.setting))
+            return .connection(
+                $0.setting,
+                tls: $0.tls,
+                isLocal: isLocal,
+                isTested: tested.contains($0.setting),
+                isRedisBroker: configuration.broker.isRedis
+            )
         }
     }
 

@@ -24,8 +24,8 @@ package struct ServiceTarget: Sendable {
     static func ofEveryProcess(_ configuration: WorkerConfiguration) -> [ServiceTarget] {
         var targets: [ServiceTarget] = []
         if let service = configuration.consul.discover.broker {
-            let brokers = configuration.broker.urls.map { ServerAddress($0.host, $0.port) }
-            targets.append(ServiceTarget(service, for: brokers, .broker))
+            let brokers = configuration.broker.urls.flatMap { $0.redis?.servers ?? [ServerAddress($0.host, $0.port)] }
+            targets.append(ServiceTarget(service, for: brokers, configuration.broker.isRedis ? .redis : .broker))
         }
         if let service = configuration.consul.discover.resultBackend, let url = configuration.resultBackend.url {
             targets.append(ServiceTarget(service, for: url.servers, .redis))

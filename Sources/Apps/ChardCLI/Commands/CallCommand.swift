@@ -45,7 +45,10 @@ struct CallCommand: AsyncParsableCommand {
     @Option(name: .long, help: "Seconds until the task expires.")
     var expires: Seconds?
 
-    @Option(name: .long, help: "0 to 255; higher runs first. Requires a queue with max_priority.")
+    @Option(
+        name: .long,
+        help: "0 to 255. On RabbitMQ, higher runs first if the queue has max_priority. On Redis, 0 runs first, 9 last."
+    )
     var priority: UInt8 = 0
 
     @Option(name: .long, help: "json, msgpack or yaml.")

@@ -9,6 +9,7 @@ enum CheckBroker {
     typealias Finding = SettingsCheck.Finding
 
     static func findings(_ configuration: WorkerConfiguration) async -> [Finding] {
+        guard !configuration.broker.isRedis else { return await CheckRedisBroker.findings(configuration) }
         var findings: [Finding] = []
         for url in configuration.broker.urls {
             findings += await check(url, configuration, isFirst: url == configuration.broker.urls.first)

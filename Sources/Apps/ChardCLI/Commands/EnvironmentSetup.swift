@@ -9,7 +9,8 @@ enum EnvironmentSetup {
     /// Shows the derived names, which plain Celery clients need, and reports a missing virtual host.
     static func findings(_ configuration: WorkerConfiguration) async -> [SettingsCheck.Finding] {
         guard let name = configuration.environment.name, let url = configuration.broker.urls.first else { return [] }
-        var names = ["virtual host \(url.virtualHost)"]
+        let broker = configuration.broker
+        var names = [broker.isRedis ? "broker prefix \(broker.redis.keyPrefix)" : "virtual host \(url.virtualHost)"]
         if configuration.resultBackend.url != nil {
             names.append("Redis prefix \(configuration.resultBackend.keyPrefix)")
         }

@@ -9,8 +9,8 @@ struct PartitionsCommand: AsyncParsableCommand {
         discussion: """
             The owner is the worker that was assigned the partition through Redis. "served by" lists the current \
             consumers. During a handover it includes the previous owner until that worker's running tasks finish. Any \
-            additional consumer is a hung worker, which the broker disconnects after two missed heartbeats. Exits \
-            with 1 if a partition has queued messages but no consumer.
+            additional consumer is a hung worker, which the broker disconnects after two missed heartbeats (on \
+            Redis, after 10 s). Exits with 1 if a partition has queued messages but no consumer.
             """
     )
 

@@ -47,7 +47,9 @@ struct PurgeCommand: AsyncParsableCommand {
         defer { celery.close() }
         for name in names {
             let count: Int? = try await celery.audited("queue-purge", name, outcome: { $0.map { "\($0) dropped" } ?? "no such queue" }) {
-                guard let count = try await broker.purge(name) else { return nil }
+                guard let count = try await broker.purge(name) else {
+                    return Self.mayHaveNoKey(name, configuration) ? 0 : nil
+                }
                 return dead ? count : count + (try await celery.purgeParked(of: name))
             }
             purged.append((name, count))
@@ -55,7 +57,14 @@ struct PurgeCommand: AsyncParsableCommand {
         let waiting = try await broker.perform { (queues) throws(BrokerError) in try queues.delayedCount() }
         broker.stop()
         show(purged)
-        if waiting > 0 { output.note("\(waiting) delayed task\(waiting == 1 ? "" : "s") in this vhost will be kept") }
+        let scope = configuration.broker.isRedis ? "database" : "vhost"
+        guard waiting > 0 else { return }
+        output.note("\(waiting) delayed task\(waiting == 1 ? "" : "s") in this \(scope) will be kept")
+    }
+
+    /// On Redis, an empty queue that only Celery uses may have no key.
+    private static func mayHaveNoKey(_ name: String, _ configuration: WorkerConfiguration) -> Bool {
+        configuration.broker.isRedis && configuration.catalogue[name] != nil
     }
 
     private func show(_ purged: [(queue: String, count: Int?)]) {
@@ -78,7 +87,7 @@ struct PurgeCommand: AsyncParsableCommand {
         _ configuration: WorkerConfiguration,
         _ broker: any BrokerClient
     ) async throws {
-        for name in names where try await broker.status(of: name) == nil {
+        for name in names where try await broker.status(of: name) == nil && !mayHaveNoKey(name, configuration) {
             let near = Suggestion.nearest(to: name, among: configuration.catalogue.allQueues.map(\.name).filter { $0 != name })
             let hint = near.map { "; did you mean \"\($0)\"?" } ?? ""
             throw CeleryError.notRunning("the broker has no queue \"\(name)\", so nothing was dropped\(hint)")

@@ -17,6 +17,10 @@ struct TopologyApply: AsyncParsableCommand {
 
     func run() async throws {
         let configuration = try settings.load()
+        if configuration.broker.isRedis {
+            show(try await RedisTopology.apply(configuration))
+            return output.note(RedisTopology.note)
+        }
         var steps = try await EnvironmentSetup.createVirtualHost(configuration)
         let (admin, url) = try await AMQPBrokerAdmin.connect(configuration.broker, name: "chard topology apply")
         let version = RabbitMQVersion(admin.brokerVersion)
@@ -33,9 +37,7 @@ struct TopologyApply: AsyncParsableCommand {
         if let management {
             steps += try await plan.setPolicies(through: management, virtualHost: url.virtualHost)
         }
-        var table = TextTable("outcome", "what", "detail")
-        for step in steps { table.add(step.outcome.rawValue, output.reworded(step.subject), step.detail) }
-        output.show(table)
+        show(steps)
         for note in plan.notes { output.note(note) }
         if management == nil, !plan.policies.isEmpty {
             output.note(
@@ -46,6 +48,12 @@ struct TopologyApply: AsyncParsableCommand {
             )
         }
         if steps.contains(where: { $0.outcome == .failed }) || !plan.notes.isEmpty { throw ExitCode.failure }
+    }
+
+    private func show(_ steps: [TopologyPlan.Step]) {
+        var table = TextTable("outcome", "what", "detail")
+        for step in steps { table.add(step.outcome.rawValue, output.reworded(step.subject), step.detail) }
+        output.show(table)
     }
 }
 

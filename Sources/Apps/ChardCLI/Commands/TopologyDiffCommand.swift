@@ -19,8 +19,11 @@ struct TopologyDiffCommand: AsyncParsableCommand {
 
     func run() async throws {
         let configuration = try settings.load()
+        if configuration.broker.isRedis { output.note("on a Redis broker, only missing queues are reported") }
         let differences =
-            if let management = configuration.management.client {
+            if configuration.broker.isRedis {
+                try await RedisTopology.differences(configuration)
+            } else if let management = configuration.management.client {
                 try await compare(configuration, management)
             } else {
                 try await compareByAMQP(configuration)

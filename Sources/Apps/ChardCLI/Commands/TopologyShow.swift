@@ -24,15 +24,17 @@ struct TopologyShow: AsyncParsableCommand {
         if let version, RabbitMQVersion(version) == nil {
             throw ValidationError("--version: \"\(version)\" is not a valid version; use e.g. 3.13 or 4.1.2")
         }
-        let plan = TopologyPlan(
-            queues: configuration.catalogue.allQueues,
-            version: version.flatMap { RabbitMQVersion($0) }
-        )
+        let (queues, isRedis) = (configuration.catalogue.allQueues, configuration.broker.isRedis)
+        if version != nil, isRedis { throw ValidationError("--version is for RabbitMQ, but the broker is Redis") }
+        let plan =
+            isRedis
+            ? TopologyPlan(redis: queues) : TopologyPlan(queues: queues, version: version.flatMap(RabbitMQVersion.init))
         if output.json { return Self.value(plan).printAsJSON() }
-        Self.queues(configuration.catalogue.allQueues, plan).show()
+        Self.queues(queues, plan).show()
         print("")
         Self.bindings(plan).show()
         print("")
+        guard !isRedis else { return output.note(RedisTopology.note) }
         Self.policies(plan).show()
         for note in plan.notes { print("\nnote: \(note)") }
     }

@@ -2,6 +2,7 @@ import ChardAMQP
 import ChardHTTP
 import ChardRabbitMQ
 import ChardRabbitMQManagement
+import ChardRedisBroker
 
 /// What the queues of a catalogue need on the broker: a pure value, in the order in which it is to be declared.
 ///
@@ -76,6 +77,24 @@ package struct TopologyPlan: Sendable, Hashable {
         // Tasks may still wait there that a version before today's put off.
         if settings.contains(where: { $0.replication == .mirrored }), version?.hasMirroring ?? true {
             policies.append(Self.policy(for: "chard.delay", Self.mirroring, pattern: #"^chard\.delay\.[0-9]+(ms)?$"#))
+        }
+    }
+
+    /// The plan for a Redis broker, which has only queues and bindings.
+    package init(redis settings: [QueueSettings]) {
+        var known: Set<String> = []
+        for queue in settings {
+            if queue.deadLetter, known.insert(queue.deadLetterQueue).inserted {
+                queues.append(Queue(name: queue.deadLetterQueue, deadLettersOf: queue.exchange))
+            }
+            if !queue.isForEveryWorker { queues.append(Queue(name: queue.name)) }
+            for binding in queue.redisBindings.sorted(by: { $0.routingKey < $1.routingKey }) {
+                if !exchanges.contains(where: { $0.name == binding.exchange }) {
+                    exchanges.append(Exchange(name: binding.exchange, type: binding.type))
+                }
+                guard !queue.isForEveryWorker else { continue }
+                bindings.append(Binding(queue: queue.name, exchange: binding.exchange, routingKey: binding.routingKey))
+            }
         }
     }
 

@@ -7,7 +7,14 @@ extension SecurityFinding {
     ///   - tls: Nil if it may be in clear text.
     ///   - isLocal: Whether it uses only loopback or a Unix socket.
     ///   - isTested: Whether the audit has connected to its servers.
-    package static func connection(_ setting: String, tls: TLSSettings?, isLocal: Bool, isTested: Bool) -> Self {
+    ///   - isRedisBroker: Whether the broker is Redis, which needs other advice than RabbitMQ.
+    package static func connection(
+        _ setting: String,
+        tls: TLSSettings?,
+        isLocal: Bool,
+        isTested: Bool,
+        isRedisBroker: Bool = false
+    ) -> Self {
         let level: SettingsCheck.Level = isLocal ? .note : .problem
         guard let tls else {
             // libpq's default mode uses TLS if the server offers it.
@@ -17,7 +24,7 @@ extension SecurityFinding {
                 setting,
                 (isPostgres ? "the connection does not require encryption" : "the connection is not encrypted")
                     + (isLocal ? ", but it stays on this machine" : ""),
-                fix: "enable TLS on the server, and \(tlsAdvice(setting)); see docs/tls.md"
+                fix: "enable TLS on the server, and \(tlsAdvice(setting, isRedisBroker)); see docs/tls.md"
             )
         }
         guard tls.verifiesPeer else {
@@ -34,7 +41,8 @@ extension SecurityFinding {
                 setting,
                 "the server's name is not verified, so any certificate from the same CA is accepted",
                 fix: "remove verify_hostname: false, ssl_check_hostname or sslmode=verify-ca"
-                    + (setting == "broker" ? ", or with -A set server_hostname in broker_use_ssl" : "")
+                    + (setting == "broker" && !isRedisBroker
+                        ? ", or with -A set server_hostname in broker_use_ssl" : "")
                     + "; see docs/tls.md"
             )
         }
@@ -43,11 +51,11 @@ extension SecurityFinding {
         return .ok(setting, "the settings require TLS\(suffix), but no connection was made to test it")
     }
 
-    private static func tlsAdvice(_ setting: String) -> String {
+    private static func tlsAdvice(_ setting: String, _ isRedisBroker: Bool) -> String {
         let parts = setting.split(separator: ".")
         return switch parts.first {
         case "monitor" where parts.last == "email": "use smtps:// or STARTTLS"
-        case "broker": "use an amqps:// URL"
+        case "broker": isRedisBroker ? "use rediss://, or sentinel:// with ssl=true" : "use an amqps:// URL"
         case "result_backend", "state": "use rediss://, rediss+cluster:// or sentinel:// with ssl=true"
         case "processes", "relay", "shards": "add ?sslmode=verify-full to the URL"
         case "vectors": "use chroma+https:// or qdrant+https://"

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardRedis
 import OrderedCollections
 
 /// A worker's configuration under the names of Celery's settings (`celery/app/defaults.py`).
@@ -59,6 +60,13 @@ enum CelerySettings {
         ]
         if broker.isRedis { settings["broker_transport_options"] = .map(transportOptions(broker.redis)) }
         return settings
+    }
+
+    /// The name of kombu's transport.
+    static func transport(_ broker: BrokerSettings) -> String {
+        guard let url = broker.urls.first?.redis else { return "amqp" }
+        if case .sentinel = url.endpoint { return "sentinel" }
+        return url.tls == nil ? "redis" : "rediss"
     }
 
     /// The options of kombu's Redis transport that tools such as Flower need to find a queue's lists.

@@ -17,7 +17,7 @@ enum BrokerStats {
             "port": .int(url.port),
             "insist": false,
             "ssl": .bool(url.tls),
-            "transport": "amqp",
+            "transport": .string(CelerySettings.transport(settings)),
             "connect_timeout": seconds == seconds.rounded() ? .int(Int(seconds)) : .double(seconds),
             "transport_options": [:],
             "login_method": "PLAIN",
@@ -30,7 +30,6 @@ enum BrokerStats {
         guard let redis = url.redis else { return value }
         value["userid"] = redis.user.map { .string($0) } ?? .null
         value["virtual_host"] = .string(String(redis.database))
-        value["transport"] = "redis"
         value["transport_options"] = .map(CelerySettings.transportOptions(settings.redis))
         value["login_method"] = .null
         return value

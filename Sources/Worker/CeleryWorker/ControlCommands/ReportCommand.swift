@@ -12,7 +12,7 @@ struct ReportCommand: ControlCommand {
     /// The `software -> celery:` that scripts look for names the version whose protocol is spoken.
     static func text(_ configuration: WorkerConfiguration) -> String {
         let settings = CelerySettings.masked(CelerySettings.map(configuration))
-        let transport = configuration.broker.isRedis ? "redis" : "amqp"
+        let transport = CelerySettings.transport(configuration.broker)
         let lines = settings.map { "\($0.key): \(PythonRepr.full($0.value))" }
         return """
 
