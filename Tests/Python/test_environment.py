@@ -16,6 +16,16 @@ def test_the_virtual_host_also_after_a_failover(monkeypatch):
     assert Celery(broker="redis://r/3").connection_for_write().virtual_host == "3"
 
 
+def test_a_redis_broker_has_the_prefix_once(monkeypatch):
+    monkeypatch.setenv("CHARD_ENVIRONMENT", "staging")
+    environment.install()
+    for url in "redis://r", "redis+socket:///r.sock", "sentinel://a;sentinel://b":
+        for configured, expected in ("", "staging:"), ("shop:", "staging:shop:"), ("staging:a", "staging:a"):
+            app = Celery(broker=url, broker_transport_options={"global_keyprefix": configured})
+            assert app.connection_for_write().clone().transport_options["global_keyprefix"] == expected
+            assert app.conf.broker_transport_options == {"global_keyprefix": configured}
+
+
 def test_each_kind_of_key_has_the_prefix_once(redis_app):
     redis_app.conf.chard_environment = "staging"
     environment.install()

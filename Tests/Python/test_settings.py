@@ -217,7 +217,7 @@ def test_tls_is_as_strict_as_the_apps(check: Check) -> None:
 @pytest.mark.parametrize(
     ("settings", "word"),
     [
-        ({"broker_url": "redis://:s3cret@r/0"}, "redis"),
+        ({"broker_url": "amqp://r;redis://:s3cret@r/0"}, "Redis"),
         ({"broker_url": "sqs://key:s3cret@"}, "sqs"),
         ({"broker_url": "amqp://r;sqla+postgresql://a:s3cret@r/db"}, "RabbitMQ"),
         ({"broker_transport": "memory"}, "memory"),

@@ -40,3 +40,15 @@ def test_only_connections_that_use_tls_are_changed():
     assert not plain.connection_for_write().ssl and "ssl_ca_certs" not in plain.backend.connparams
     expected = {"ssl_cert_reqs": ssl.CERT_REQUIRED, "ssl_ca_certs": "/ca.pem", "ssl_check_hostname": True}
     assert secure.backend.connparams.items() >= expected.items()
+
+
+def test_the_block_applies_to_a_redis_broker_that_uses_tls(caplog):
+    install(broker=BLOCK)
+    assert not Celery(broker="redis://a").connection_for_write().ssl
+    expected = {"ssl_cert_reqs": ssl.CERT_REQUIRED, "ssl_ca_certs": "/ca.pem", "ssl_check_hostname": True}
+    for app in Celery(broker="rediss://a;rediss://b"), Celery(broker="redis://a", broker_use_ssl={"ssl_cert_reqs": 0}):
+        connection = app.connection_for_write()
+        for _ in range(3):
+            assert connection.ssl.items() >= expected.items()
+            connection.maybe_switch_next()
+    assert "insecure" not in caplog.text

@@ -10,6 +10,8 @@ from typing import Any, NamedTuple
 
 from kombu.utils import json as kombu_json
 
+from . import redis_transport
+
 
 class Role(enum.IntEnum):
     TASKS = 0
@@ -53,6 +55,8 @@ class Order(NamedTuple):
 
     def _with_envelopes(self) -> Any:
         value = kombu_json.loads(self.text)
+        if redis_transport.is_worker_broker:
+            return value
         if fields := value if self.kind == RUN else value[2] if self.kind == REQUEST else None:
             fields[0] = _naive(fields[0])
         return value

@@ -4,6 +4,7 @@ So `-A`, `--workdir`, the app's own options and settings after `--` all mean wha
 """
 
 import contextlib
+import functools
 import os
 import sys
 from collections.abc import Callable
@@ -11,6 +12,7 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 import click
+from celery import Celery
 from celery.apps.beat import Beat
 from celery.apps.worker import Worker
 from celery.bin import beat as beat_command
@@ -18,7 +20,7 @@ from celery.bin import worker as worker_command
 from celery.bin.celery import celery as celery_command
 from celery.platforms import maybe_drop_privileges, parse_gid, parse_uid
 
-from . import environment, manifest, patches, signing, tls, worker_state
+from . import environment, manifest, patches, redis_transport, signing, tls, worker_state
 from .children import Setup
 from .command_line import CommandLine
 from .loader import Loader
@@ -108,6 +110,7 @@ def _load_daemon(line: CommandLine, loader: Loader, serves: bool) -> None:
             loader.exit()
 
     def start_worker(worker: Any) -> None:
+        redis_transport.is_worker_broker = redis_transport.is_broker_of(worker.app)
         if serves:
             MainProcess(worker, loader).run(lambda: describe(worker))
         else:
@@ -116,11 +119,26 @@ def _load_daemon(line: CommandLine, loader: Loader, serves: bool) -> None:
     if serves and line.command == "worker":
         _join_terminal()
         worker_state.install()
+    if redis_transport.lacks_library():
+        _refuse_redis_connections()
     Worker.start = start_worker
     Beat.run = lambda beat: loader.report(manifest.of_beat(beat, line, own))
     worker_command.maybe_drop_privileges = beat_command.maybe_drop_privileges = _drop_privileges
     defaults = _pod_options() if line.command == "worker" else []
     _run_celery([*line.globals, line.command, *defaults, *line.rest])
+
+
+def _refuse_redis_connections() -> None:
+    """Without redis-py, importing kombu's transport fails with an `AttributeError` that does not name the cause."""
+    connect = Celery._connection
+
+    @functools.wraps(connect)
+    def connect_unless_redis(app: Celery, *args: Any, **kwargs: Any) -> Any:
+        if redis_transport.is_broker_of(app):
+            raise Unsupported(redis_transport.MISSING_LIBRARY)
+        return connect(app, *args, **kwargs)
+
+    Celery._connection = connect_unless_redis
 
 
 def _join_terminal() -> None:

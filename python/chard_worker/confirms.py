@@ -25,11 +25,11 @@ def install() -> None:
     Channel.basic_publish_confirm = _publish_confirm
 
 
-def _continues_task(message: Any) -> bool:
+def continues_task(headers: dict[str, Any] | None) -> bool:
     job = current_job.get()
     if job is None or job.task is None:
         return False
-    request, headers = job.request, message.headers or {}
+    request, headers = job.request, headers or {}
     if "task" not in headers:
         return False
     in_workflow = any(request.get(link) for link in ("chain", "chord", "callbacks", "errbacks"))
@@ -38,7 +38,7 @@ def _continues_task(message: Any) -> bool:
 
 def _publish(self: Any, message: Any, *args: Any, **options: Any) -> Any:
     connection = self.connection
-    if connection is None or not _continues_task(message):
+    if connection is None or not continues_task(message.headers):
         return _plain_publish(self, message, *args, **options)
     # A second channel, because confirm mode cannot be turned off again.
     options["confirm_timeout"] = options.get("confirm_timeout") or _TIMEOUT

@@ -1,5 +1,6 @@
 """Runs the app's consumer bootsteps. They start when the worker has connected, and again after each reconnection."""
 
+import contextlib
 import time
 from collections.abc import Callable
 from typing import Any
@@ -11,6 +12,7 @@ from celery.worker.heartbeat import Heart
 from kombu import Queue
 from kombu.asynchronous import Hub
 
+from . import redis_transport
 from .in_process import build_tracers
 from .main_loop import MainLoop
 from .stand_ins import Unavailable, add_properties, is_celerys, replace_step
@@ -34,6 +36,9 @@ class ConsumerSteps:
         self._heartbeat_interval = 0.0
         self._heartbeat: Any = None
         self._socket = -1
+        #: What kombu's Redis transport has added to the event loop.
+        self._redis_ticks: set[Any] = set()
+        self._redis_timers: set[Any] = set()
         #: The timers that were set before the steps started, and those that the steps have set.
         self._older_timers: set[Any] = set()
         self._step_timers: set[Any] = set()
@@ -152,9 +157,29 @@ class ConsumerSteps:
         if self._consumer.blueprint.state != bootsteps.RUN or state.should_terminate:
             return None
         connection = self._consumer.connection_for_read(heartbeat=0)
+        if redis_transport.is_used_by(connection):
+            self._register_redis(connection)
+            return connection
         connection.transport.register_with_event_loop(connection.connection, self._hub)
         self._socket = connection.connection.sock.fileno()
         return connection
+
+    def _register_redis(self, connection: Any) -> None:
+        hub = self._hub
+        ticks, timers = set(hub.on_tick), {scheduled.entry for scheduled in hub.timer.queue}
+        connection.transport.register_with_event_loop(connection.connection, hub)
+        self._redis_ticks = set(hub.on_tick) - ticks
+        self._redis_timers = {scheduled.entry for scheduled in hub.timer.queue} - timers
+
+    def _close_redis(self, connection: Any) -> None:
+        self._hub.on_tick.difference_update(self._redis_ticks)
+        for entry in self._redis_timers:
+            entry.cancel()
+        for descriptor in list(connection.transport.cycle.fds):
+            self._hub.remove(descriptor)
+        # Closing a channel returns its messages, which needs the server.
+        with contextlib.suppress(*connection.connection_errors, *connection.channel_errors):
+            connection.collect(socket_timeout=1)
 
     def _open_dispatcher(self) -> Any:
         consumer = self._consumer
@@ -166,6 +191,8 @@ class ConsumerSteps:
     def _close_connection(self) -> None:
         vars(self._consumer).pop("event_dispatcher", None)
         if connection := vars(self._consumer).pop("connection", None):
+            if redis_transport.is_used_by(connection):
+                return self._close_redis(connection)
             self._hub.remove(self._socket)
             # Without waiting for a broker that may be gone.
             connection.collect(socket_timeout=1)

@@ -29,6 +29,7 @@ from . import (
     ignored_steps,
     monitor_log,
     outages,
+    redis_transport,
     retry_owner,
     retry_state,
     shortcuts,
@@ -61,6 +62,11 @@ class Executor:
         self._own_requests = {name for name, task in app.tasks.items() if has_own_request(task)}
         self._handover = handover.Handover(app)
         confirms.install()
+        if redis_transport.is_broker_of(app):
+            # Imported late, because it imports redis-py.
+            from . import redis_publishing
+
+            redis_publishing.install()
         monitor_log.install()
         outages.install(app)
         retry_owner.install()

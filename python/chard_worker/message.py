@@ -6,7 +6,7 @@ from celery.exceptions import InvalidTaskError
 from celery.worker.strategy import hybrid_to_proto2, proto1_to_proto2
 from kombu import compression
 
-from . import shortcuts
+from . import redis_transport, shortcuts
 
 
 class Message:
@@ -20,7 +20,6 @@ class Message:
             exchange, routing_key = map(str, route)
         if "x-death" in headers:
             _remove_delay_headers(headers)
-        properties["application_headers"] = headers
         self.headers: dict[str, Any] = headers
         self.properties: dict[str, Any] = properties
         self.body = body
@@ -32,6 +31,10 @@ class Message:
             "priority": properties.get("priority"),
             "redelivered": redelivered,
         }
+        if redis_transport.is_worker_broker:
+            _add_redis_properties(properties, exchange, routing_key, redelivered)
+        else:
+            properties["application_headers"] = headers
 
     def decode(self, accept: set[str]) -> Any:
         """The body, read by the app's serializers. kombu refuses content types that are not in `accept`."""
@@ -75,6 +78,16 @@ class Message:
             "is_eager": False,
             **embed,
         }
+
+
+def _add_redis_properties(properties: dict[str, Any], exchange: str, routing_key: str, redelivered: bool) -> None:
+    """kombu's Redis transport has the route among the properties, and the content type beside them."""
+    properties.pop("content_type", None)
+    properties.pop("content_encoding", None)
+    properties["body_encoding"] = "base64"
+    properties["delivery_info"] = {"exchange": exchange, "routing_key": routing_key}
+    if redelivered:
+        properties["delivery_info"]["redelivered"] = True
 
 
 def _remove_delay_headers(headers: dict[str, Any]) -> None:

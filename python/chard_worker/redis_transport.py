@@ -16,6 +16,8 @@ _NAMES = {
     "kombu.transport.redis.SentinelTransport": "sentinel",
 }
 MISSING_LIBRARY = "the app's broker is Redis, but redis-py is not installed; run pip install 'celery[redis]'"
+#: Whether this process's worker consumes from Redis. Set before the children are forked.
+is_worker_broker = False
 
 
 def name_for(url: str, transport: object) -> str | None:
@@ -33,7 +35,7 @@ def is_broker_of(app: Celery) -> bool:
 
 
 def is_used_by(connection: Any) -> bool:
-    return connection.transport_cls in _NAMES
+    return getattr(connection, "transport_cls", None) in _NAMES
 
 
 def lacks_library() -> bool:

@@ -13,6 +13,8 @@ from typing import Any
 
 from celery import Celery
 
+from . import redis_transport
+
 _VARIABLE = "CHARD_APP_TLS"
 _given: dict[str, Any] = {}
 
@@ -28,7 +30,11 @@ def install() -> None:
 
 def applies_to(app: Celery) -> bool:
     """Whether the app depends on this module to connect to its broker."""
-    return "broker" in _given and not app.conf.broker_use_ssl and str(app.conf.broker_write_url).startswith("amqps")
+    return "broker" in _given and not app.conf.broker_use_ssl and _has_tls_scheme_only(app.conf.broker_write_url)
+
+
+def _has_tls_scheme_only(url: object) -> bool:
+    return str(url).startswith("amqps") or str(url).startswith("rediss") and "ssl_" not in str(url)
 
 
 def login_method(own: object) -> object:
@@ -87,7 +93,12 @@ def _install_for_broker() -> None:
 
     @functools.wraps(connect)
     def connect_with_tls(app: Celery, *args: Any, **kwargs: Any) -> Any:
+        if len(args) == 1 and str(args[0]).startswith("rediss") and applies_to(app):
+            # kombu would otherwise warn that the certificate is not verified.
+            kwargs["ssl"] = kwargs.get("ssl") or redis_broker_options({})
         connection = connect(app, *args, **kwargs)
+        if redis_transport.is_used_by(connection):
+            return _secure_redis(connection)
         own = connection.transport_options.get("ssl", connection.ssl)
         if connection.transport_cls == "amqps" or own and connection.transport_cls in (None, "amqp", "pyamqp"):
             changes = {
@@ -103,6 +114,15 @@ def _install_for_broker() -> None:
         return connection
 
     Celery._connection = connect_with_tls
+
+
+def _secure_redis(connection: Any) -> Any:
+    if connection.ssl and isinstance(connection.ssl, Mapping):
+        # A failover starts again from the initial parameters.
+        connection.ssl = connection._initial_params["ssl"] = redis_broker_options(connection.ssl)
+    if own := connection.transport_options.get("sentinel_kwargs"):
+        connection.transport_options["sentinel_kwargs"] = sentinel_options(own)
+    return connection
 
 
 def _install_for_redis() -> None:

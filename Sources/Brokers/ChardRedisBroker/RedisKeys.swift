@@ -9,7 +9,10 @@ struct RedisKeys: Sendable {
     init(_ settings: RedisBrokerSettings, database: Int) {
         self.settings = settings
         own = settings.keyPrefix + "chard:broker:"
-        fanout = settings.keyPrefix + settings.fanoutPrefix.replacing("{db}", with: String(database))
+        // As in Python's `format`, `{{db}}` is the literal text. kombu before 5.4 has that in its Sentinel channels.
+        let parts = settings.fanoutPrefix.split(separator: "{{db}}", omittingEmptySubsequences: false)
+        let prefix = parts.map { $0.replacing("{db}", with: String(database)) }.joined(separator: "{db}")
+        fanout = settings.keyPrefix + prefix
     }
 
     var unacked: String { settings.keyPrefix + settings.unackedKey }

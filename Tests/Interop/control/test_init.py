@@ -130,7 +130,7 @@ def test_the_file_is_always_accepted(tmp_path: Path) -> None:
 
 
 def test_an_app_with_another_broker_gets_a_file_and_a_note(tmp_path: Path) -> None:
-    (tmp_path / "shop.py").write_text('from celery import Celery\napp = Celery(broker="redis://:s3cret@localhost")\n')
+    (tmp_path / "shop.py").write_text('from celery import Celery\napp = Celery(broker="sqs://key:s3cret@")\n')
     done = run(tmp_path, "init", "--from", "shop:app", "--python", sys.executable)
     assert done.returncode == 0 and "only with RabbitMQ" in done.stderr
     assert "s3cret" not in done.stderr + (tmp_path / "queues.yaml").read_text("utf-8")

@@ -9,13 +9,15 @@ from conftest import CHARD, clean_environment
 from support.services import ROOT
 
 sys.path += [str(ROOT / "python"), str(ROOT / "Tests/Python")]
+import test_redis_settings  # noqa: E402, F401
 from test_settings import check, isolated  # noqa: E402, F401
 
 pytestmark = pytest.mark.chard
 
 globals().update(
     (name, test)
-    for name, test in vars(sys.modules["test_settings"]).items()
+    for module in ("test_settings", "test_redis_settings")
+    for name, test in vars(sys.modules[module]).items()
     if name.startswith("test_") and "check" in inspect.signature(test).parameters
 )
 

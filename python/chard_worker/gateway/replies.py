@@ -7,6 +7,7 @@ from typing import Any
 from celery import states
 from kombu import Exchange, Queue
 
+from .. import redis_transport
 from . import results
 
 _BATCH = 100
@@ -37,7 +38,9 @@ class Replies:
         if self._connection is None:
             self._connect()
         if stored == self._batch and self._arrived:
-            self._arrived[-1].ack(multiple=True)
+            # kombu's Redis transport ignores `multiple`.
+            for message in self._arrived if redis_transport.is_used_by(self._connection) else self._arrived[-1:]:
+                message.ack(multiple=True)
             self._arrived = []
         with contextlib.suppress(TimeoutError):
             while len(self._arrived) < _BATCH:

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 
 from celery.exceptions import ImproperlyConfigured
 
-from .declared import DURABLE_PROCESSES, ENCRYPTION, GATEWAY, OUTBOX, REDIS, SIGNING, TESTED, WORKER
+from .declared import DURABLE_PROCESSES, ENCRYPTION, GATEWAY, OUTBOX, REDIS, REDIS_BROKER, SIGNING, TESTED, WORKER
 from .entry import Entry
 
 __all__ = [
@@ -47,6 +47,8 @@ def verify_loaded_app() -> list[str]:
     """Verifies what only some apps import, and returns a warning for each library of an untested version."""
     if "celery.backends.redis" in sys.modules:
         verify(REDIS)
+    if "kombu.transport.redis" in sys.modules:
+        verify(REDIS_BROKER)
     return [
         f"{name} {_version(name)} is not tested with this version of Chard, although the internals that Chard uses "
         f"look unchanged; upgrade Chard, or run: pip install {_requirement(name)}"

@@ -271,6 +271,24 @@ REDIS = (
     ),
 )
 
+_PROTECT = "protect retries and workflows on Redis"
+
+#: For apps with a Redis broker.
+REDIS_BROKER = (
+    Entry("kombu:Producer.publish", _PROTECT, "self body", keywords="headers"),
+    Entry("kombu.transport.redis:Channel.typeof", _PROTECT, "self exchange", uses="state exchanges exchange_types"),
+    Entry("kombu.transport.redis:Channel._lookup", _PROTECT, "self exchange routing_key", uses="typeof get_table"),
+    Entry(
+        "kombu.transport.redis:Channel._put",
+        _PROTECT,
+        "self queue message",
+        uses="_get_message_priority _q_for_pri conn_or_acquire",
+    ),
+    Entry("kombu.transport.redis:Channel._queue_bind", _PROTECT, "self exchange routing_key pattern queue"),
+    Entry("kombu.transport.redis:Transport.register_with_event_loop", _STEPS, "self connection loop", uses="on_tick"),
+    Entry("kombu.transport.redis:MultiChannelPoller.fds", _STEPS),
+)
+
 #: For `encryption.setup`.
 ENCRYPTION = (
     Entry("celery.app.amqp:AMQP._create_task_sender", "encrypt tasks", "self", exact=True),

@@ -4,11 +4,14 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
+import kombu
 from celery import Celery
 from kombu import Queue
 from kombu.common import Broadcast
 from kombu.transport.base import to_rabbitmq_queue_arguments
 
+from .. import redis_transport
+from . import redis_options
 from .bindings import Binding, bindings_of
 from .report import Report
 from .values import is_key, number, present, reads_as_none
@@ -19,12 +22,12 @@ _GENERATED_NAME = re.compile(r".*\.[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 def consumed_queues(app: Celery) -> list[str]:
     """The queues that a Celery worker of this app consumes, under their names in the translation."""
     queues = app.amqp.queues
-    return list(dict.fromkeys(name_of(queue, queues) for queue in queues.consume_from.values()))
+    return list(dict.fromkeys(name_of(app, queue, queues) for queue in queues.consume_from.values()))
 
 
-def name_of(queue: Queue, queues: Mapping[str, Queue]) -> str:
+def name_of(app: Celery, queue: Queue, queues: Mapping[str, Queue]) -> str:
     """Chard knows a broadcast by its exchange, and makes each worker's queue itself."""
-    return str(queue.exchange.name if _is_broadcast(queue, queues) else queue.name)
+    return str(queue.exchange.name if _is_broadcast(app, queue, queues) else queue.name)
 
 
 def is_valid_name(name: str) -> bool:
@@ -37,21 +40,30 @@ def translate(
     """The name of the default queue, and all queues."""
     entries: dict[str, dict[str, Any]] = {}
     exchanges = {binding.exchange.name for queue in queues.values() for binding in bindings_of(queue)}
+    is_redis = redis_transport.is_broker_of(app)
     for queue in queues.values():
-        name = name_of(queue, queues)
+        name = name_of(app, queue, queues)
         if not is_valid_name(name):
             report.note(f"queue {name!r} is left out: Chard cannot use that name")
-        elif _is_broadcast(queue, queues):
+        elif is_redis and _is_broadcast(app, queue, queues):
+            entries[name] = _redis_broadcast(app, queue, entries.get(name), report)
+        elif _is_broadcast(app, queue, queues):
             entries[name] = {"exchange_type": "fanout"}
             if _arguments(name, queue, report):
                 report.note(f"broadcast {name}: its queue arguments are ignored; Chard declares each worker's queue")
         elif report.for_file and _is_of_one_worker(queue):
             report.note(f"broadcast {queue.alias} is left out: it needs a fanout exchange that no queue is named after")
         else:
-            entries[name] = _arguments(name, queue, report) | _lifetime(queue, report)
+            if is_redis:
+                entries[name] = {}
+                _note_redis_differences(queue, report)
+            else:
+                entries[name] = _arguments(name, queue, report) | _lifetime(queue, report)
             if not (report.for_file and _is_bound_by_default(app, queue) and name not in exchanges):
                 entries[name] |= _bindings(queue, report)
 
+    if is_redis:
+        _rank(app, entries, report)
     for name, entry in entries.items():
         if f"{name}.dead" in entries:
             entry["dead_letter"] = False
@@ -64,7 +76,7 @@ def translate(
 
     default = app.conf.task_default_queue
     known = next((queue for queue in queues.values() if default in (queue.name, queue.alias)), None)
-    default = name_of(known, queues) if known else default
+    default = name_of(app, known, queues) if known else default
     if report.for_file:
         consumed = [name for name in consumed_queues(app) if name in entries]
         if others := [name for name in entries if name not in consumed]:
@@ -79,8 +91,54 @@ def _is_of_one_worker(queue: Queue) -> bool:
     return isinstance(queue, Broadcast) and bool(_GENERATED_NAME.fullmatch(queue.name))
 
 
-def _is_broadcast(queue: Queue, queues: Mapping[str, Queue]) -> bool:
+def _is_broadcast(app: Celery, queue: Queue, queues: Mapping[str, Queue]) -> bool:
+    if _is_on_fanout(queue) and redis_transport.is_broker_of(app):
+        # Each worker subscribes to the exchange, whatever its queue is called.
+        namesake = queues.get(queue.exchange.name, queue)
+        return _is_on_fanout(namesake) and namesake.exchange.name == queue.exchange.name
     return _is_of_one_worker(queue) and queue.exchange.type == "fanout" and queue.exchange.name not in queues
+
+
+def _is_on_fanout(queue: Queue) -> bool:
+    return bool(queue.exchange and queue.exchange.name and queue.exchange.type == "fanout")
+
+
+def _redis_broadcast(app: Celery, queue: Queue, earlier: dict[str, Any] | None, report: Report) -> dict[str, Any]:
+    """The routing key is a part of the channel on which Celery's workers listen."""
+    key = queue.routing_key or ""
+    entry = present(exchange_type="fanout", routing_key=None if reads_as_none(key) else key)
+    if earlier not in (None, entry) and app.conf.broker_transport_options.get("fanout_patterns", True):
+        report.note(
+            f"broadcast {queue.exchange.name}: a Chard worker receives all of its tasks, whatever their routing key"
+        )
+    return earlier or entry
+
+
+def _note_redis_differences(queue: Queue, report: Report) -> None:
+    """Celery ignores a queue's other arguments and options on Redis too."""
+    if any(one.exchange.type == "fanout" for one in bindings_of(queue)):
+        report.note(
+            f"queue {queue.name}: a task from its fanout exchange runs once for each worker, but not always on each "
+            "of them; give the exchange a queue of its own"
+        )
+    if (queue.expires or "x-expires" in (queue.queue_arguments or {})) and tuple(kombu.VERSION[:2]) >= (5, 7):
+        report.note(f"queue {queue.name}: only Python's senders renew its expiry; Chard's workers do not")
+    if queue.no_ack:
+        report.note(f"queue {queue.name}: no_ack is ignored; Chard acknowledges every message")
+
+
+def _rank(app: Celery, entries: dict[str, dict[str, Any]], report: Report) -> None:
+    """Translates `queue_order_strategy`. A queue that is added later has the default priority, 5, and comes last."""
+    strategy = redis_options.queue_order(app)
+    if strategy is None:
+        report.note("broker_transport_options: this queue_order_strategy is ignored; set each queue's priority instead")
+    if strategy not in ("priority", "sorted"):
+        return
+    names = sorted(entries) if strategy == "sorted" else [name for name in consumed_queues(app) if name in entries]
+    for index, name in enumerate(names):
+        # Broadcasts take no part in Celery's order, and so never wait for another queue.
+        is_broadcast = entries[name].get("exchange_type") == "fanout"
+        entries[name]["priority"] = 255 if is_broadcast else max(6, min(len(names) + 5, 254) - index)
 
 
 def _is_bound_by_default(app: Celery, queue: Queue) -> bool:

@@ -15,6 +15,8 @@ from .values import present
 _PARTS = {"transport", "hostname", "port", "userid", "password", "virtual_host", "ssl"}
 #: kombu accepts these in a URL, and its Redis transport does not use them.
 _WITHOUT_EFFECT = {"connect_timeout", "heartbeat", "insist", "login_method"}
+#: kombu's options for a `rediss://` URL that has none.
+_UNVERIFIED = {"ssl_cert_reqs": ssl.CERT_NONE}
 _NO_PROVIDER = "Chard cannot call a credential provider for the broker's password; put the password in broker_url"
 
 
@@ -42,7 +44,8 @@ def _addresses(app: Celery, urls: list[str], report: Report) -> list[redis_url.A
     conf = app.conf
     transports = [redis_transport.name_for(url, conf.broker_transport) for url in urls]
     is_sentinel = transports[0] == "sentinel"
-    if any("://" in url and (not one or (one == "sentinel") != is_sentinel) for url, one in zip(urls, transports)):
+    named = [one for url, one in zip(urls, transports, strict=True) if "://" in url]
+    if any(not one or (one == "sentinel") != is_sentinel for one in named):
         raise Unsupported("broker_url lists brokers of different kinds; list only Redis servers, or only sentinels")
 
     # The settings fill in the first URL. After a failover, kombu keeps the port, the database and the TLS options.
@@ -54,7 +57,7 @@ def _addresses(app: Celery, urls: list[str], report: Report) -> list[redis_url.A
         ssl=conf.broker_use_ssl,
     )
     servers: list[dict[str, Any]] = []
-    for url, transport in zip(urls, transports):
+    for url, transport in zip(urls, transports, strict=True):
         server = defaults | _parts(url, report)
         servers.append(_parameters(server, transport, report))
         kept = ("port", "virtual_host", "ssl") if "://" in url else tuple(server)
@@ -63,17 +66,19 @@ def _addresses(app: Celery, urls: list[str], report: Report) -> list[redis_url.A
     options = conf.broker_transport_options or {}
     if is_sentinel:
         if not options.get("master_name"):
-            raise Unsupported("a sentinel:// broker needs the master's name; set master_name in broker_transport_options")
+            raise Unsupported("Sentinel needs the master's name; set master_name in broker_transport_options")
         if (options.get("sentinel_kwargs") or {}).get("credential_provider"):
             raise Unsupported("Chard cannot call the credential_provider in sentinel_kwargs; set a password there")
         if len({one["db"] for one in servers}) > 1:
             report.note(f"the sentinels' URLs name different databases; like Celery, Chard uses {servers[0]['db']}")
         if len(urls) > 1:
             # Each sentinel has its own port here.
-            for url, one in zip(urls, servers):
+            for url, one in zip(urls, servers, strict=True):
                 one["port"] = url_to_parts(url).port or 26379
         servers = [servers[0] | {"hosts": servers}]
         options = {**options, "sentinel_kwargs": tls.sentinel_options(options.get("sentinel_kwargs"))}
+    if len({one["db"] for one in servers}) > 1:
+        raise Unsupported("the URLs in broker_url name different databases; use the same number in all of them")
     try:
         return [redis_url.address(one, options, is_secure="ssl" in one) for one in servers]
     except Unsupported as error:
@@ -141,7 +146,7 @@ def _tls(given: object, transport: str | None, report: Report) -> dict[str, Any]
         return {}
     if not given and transport != "rediss":
         return {}
-    options = tls.redis_broker_options(dict(given or {"ssl_cert_reqs": ssl.CERT_NONE}))
+    options = tls.redis_broker_options(given if given and isinstance(given, Mapping) else _UNVERIFIED)
     if others := sorted(name for name in options if not name.startswith("ssl_")):
         raise Unsupported(
             f"Chard cannot honour {', '.join(others)} in broker_use_ssl; on Redis, use ssl_cert_reqs, ssl_ca_certs, "

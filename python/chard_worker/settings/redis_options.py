@@ -114,12 +114,12 @@ def _note_others(options: Mapping[str, Any], only_python: set[str], report: Repo
         verb = "applies" if len(names) == 1 else "apply"
         note(f"{', '.join(names)} {verb} only to Python's connections, not to Chard's")
     if not options.get("ack_emulation", True):
-        note("ack_emulation applies only to Celery's workers; Chard keeps each message in Redis until it is acknowledged")
+        note("ack_emulation applies only to Celery's workers; Chard keeps unacknowledged messages in Redis")
     if options.get("deadletter_queue"):
         note("deadletter_queue applies only to Python's senders; Chard reports a message without a route as an error")
     if options.get("sentinel_fanout_compat"):
         note("sentinel_fanout_compat applies only to Python's connections; Chard does not reach kombu before 5.4")
-    if str(options.get("body_encoding") or "base64").lower() not in ("base64", "utf-8"):
+    if options.get("body_encoding") not in (None, "base64"):
         report.refuse("Chard cannot decode this body_encoding in broker_transport_options; remove it")
     if options.get("credential_provider"):
         report.refuse("Chard cannot call the credential_provider in broker_transport_options; use a password")

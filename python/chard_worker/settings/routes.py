@@ -77,7 +77,7 @@ class Router:
         if queue is not None and queue.name not in self.queues:
             # A route may hold a Queue object, which the sender declares as it is.
             dict.__setitem__(self.queues, queue.name, queue)
-        name = name_of(queue, self.queues) if queue is not None else None
+        name = name_of(self._app, queue, self.queues) if queue is not None else None
         kind = kind or getattr(getattr(queue, "exchange", None), "type", "direct")
         if kind == "direct" and not (exchange and key):
             return Destination(name, name is not None, others)
@@ -87,7 +87,7 @@ class Router:
         if exchange == key == _PROCESSES:
             return Destination(key, True, others)
         answers = [
-            (name_of(one, self.queues), binding.matches(key or ""))
+            (name_of(self._app, one, self.queues), binding.matches(key or ""))
             for one in self.queues.values()
             for binding in bindings_of(one)
             if binding.exchange.name == exchange

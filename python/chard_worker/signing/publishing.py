@@ -4,17 +4,20 @@
 """
 
 import hashlib
+import json
 import time
 import uuid
-from base64 import b64encode
+from base64 import b64decode, b64encode
 from contextvars import ContextVar
+from datetime import datetime
 from typing import Any, Protocol
 
 from amqp.serialization import dumps
 from kombu import Producer, compression
+from kombu.utils import json as kombu_json
 from kombu.utils.encoding import ensure_bytes
 
-from .. import times
+from .. import redis_transport, times
 
 CONTENT_TYPE = "application/data"
 #: False while a worker answers an unsigned command, whose client may be unable to read a signed reply.
@@ -23,6 +26,8 @@ signs_replies: ContextVar[bool] = ContextVar("chard_signs_replies", default=True
 _HEADER = "x-chard-signature"
 _CONTEXT = b"\xffchard-headers-1\0"
 _COMMAND_LIFETIME = 300
+#: `JSONScanner.textHeaders` in Swift.
+_TEXT_HEADERS = ("id", "root_id", "parent_id", "group", "eta", "expires")
 _plain_publish = Producer._publish
 
 
@@ -61,7 +66,10 @@ def install(keys: Signer, max_age: int, event_exchange: str, signs_events: bool)
             content_type, encoding = CONTENT_TYPE, "utf-8"
         if is_request:
             body, lifetime = ensure_bytes(body), _COMMAND_LIFETIME if is_control else max_age
-            table = _table(body, headers, properties, exchange or "", routing_key or "", lifetime)
+            signed = headers, properties
+            if redis_transport.is_used_by(producer.connection):
+                signed = _as_read_from_redis(headers, properties)
+            table = _table(body, *signed, exchange or "", routing_key or "", lifetime)
             signer, signature = keys.sign(_CONTEXT + table)
             headers = {**headers, _HEADER: b".".join(map(b64encode, (signer, table, signature))).decode()}
         message = body, priority, content_type, encoding, headers, properties
@@ -75,6 +83,25 @@ def _wrapped(keys: Signer, body: bytes, content_type: str, encoding: str, method
         return envelope(keys, body, content_type, encoding)
     signed = envelope(keys, compression.decompress(body, method), content_type, encoding)
     return bytes(compression.compress(signed, method)[0])
+
+
+def _as_read_from_redis(headers: dict[str, Any], properties: dict[str, Any]) -> tuple[dict[str, Any], dict[str, Any]]:
+    """The headers and properties as a worker compares them: written as kombu's JSON, and read by `KombuReader`."""
+
+    def integer(digits: str) -> int | str:
+        return int(digits) if -(2**63) <= int(digits) < 2**63 else digits
+
+    def table(fields: dict[str, Any]) -> object:
+        return b64decode(fields["__value__"]) if fields.get("__type__") == "base64" else fields
+
+    def text(value: Any) -> Any:
+        if isinstance(value, datetime):
+            return value.isoformat()
+        return str(value) if isinstance(value, uuid.UUID) else value
+
+    texts = {name: text(headers[name]) for name in _TEXT_HEADERS if name in headers}
+    read = json.loads(kombu_json.dumps(headers | texts), parse_int=integer, object_hook=table)
+    return read, {name: text(properties.get(name)) for name in ("reply_to", "correlation_id")}
 
 
 def _table(

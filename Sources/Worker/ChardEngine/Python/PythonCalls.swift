@@ -38,7 +38,8 @@ final class PythonCalls: Sendable {
             context.services.events.logged(context.run, level, call["text"]?.stringValue ?? "")
         case "alive": break
         case "backend_unavailable": pauseForBackend(call["text"]?.stringValue ?? "")
-        case "backend_available": resumeAfterBackend()
+        case "broker_unavailable": pauseTimeLimits()
+        case "backend_available", "broker_available": resumeAfterBackend()
         case let name:
             let step = name == "once" ? Result { try steps.start(CallFields(call)) } : nil
             state.withLock { state in
@@ -75,10 +76,14 @@ final class PythonCalls: Sendable {
 
     /// The child keeps the task's outcome until the app's backend is back. That time does not count against time limits.
     private func pauseForBackend(_ reason: String) {
+        pauseTimeLimits()
+        context.services.celery.troubles.note(PythonFailureHandler.storing, BackendUnavailable(description: reason))
+    }
+
+    private func pauseTimeLimits() {
         let run = context.run
         state.withLock { $0.elapsed = $0.elapsed ?? run.elapsed(at: .now) }
         run.pause()
-        context.services.celery.troubles.note(PythonFailureHandler.storing, BackendUnavailable(description: reason))
     }
 
     private func resumeAfterBackend() {
