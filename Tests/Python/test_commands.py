@@ -1,6 +1,7 @@
 """Loading an app through Celery's command line: the manifest, the worker's options, and what is rejected."""
 
 import os
+import sys
 
 import pytest
 from support.loading import Loaded
@@ -66,6 +67,15 @@ def test_concurrency(describe, options, expected):
 )
 def test_what_is_rejected(describe, arguments, source, kind, word):
     assert word in describe(arguments, source)[kind]
+
+
+@pytest.mark.parametrize("command", ["worker", "beat", "check"])
+def test_a_redis_broker_without_its_library_is_explained(describe, command):
+    for name in [name for name in sys.modules if "redis" in name and not name.startswith("chard_worker")]:
+        del sys.modules[name]
+    sys.modules["redis"] = None
+    source = "app.conf.broker_url = app.conf.result_backend = 'redis://redis.invalid'"
+    assert "pip install 'celery[redis]'" in describe(command, source)["error"]
 
 
 def test_sys_exit_during_the_import_keeps_its_status(tmp_path):
