@@ -41,7 +41,8 @@ def install() -> None:
     Channel.typeof = _protected(Channel.typeof, _typeof)
     Channel._lookup = _protected(Channel._lookup, _lookup)
     Channel._put = _protected(Channel._put, _put)
-    Channel._queue_bind = _protected(Channel._queue_bind, _queue_bind)
+    Channel._size = _protected(Channel._size, _declare)
+    Channel._queue_bind = _protected(Channel._queue_bind, _declare)
 
 
 def _protected(original: Callable[..., Any], replacement: Callable[..., Any]) -> Callable[..., Any]:
@@ -129,13 +130,14 @@ def _put(original: Callable[..., Any], channel: Any, queue: str, message: Any, *
             client.eval(_PUSH, 1, (channel.global_keyprefix or "") + key, json.dumps(message))
 
 
-def _queue_bind(original: Callable[..., Any], *args: Any, **options: Any) -> None:
-    """A full server rejects even a binding that it has. `_lookup` notices one that is missing."""
+def _declare(original: Callable[..., Any], *args: Any, **options: Any) -> Any:
+    """A full server rejects both steps of a declaration, even of a known queue. `_lookup` notices a missing route."""
     try:
-        original(*args, **options)
+        return original(*args, **options)
     except ResponseError as error:
         if not _is_full(error):
             raise
+        return 0
 
 
 def _is_full(error: Exception) -> bool:

@@ -17,8 +17,11 @@ struct RedisRouter {
     mutating func route(exchange: String, key: String) throws(BrokerError) -> Route {
         guard !exchange.isEmpty else { return .queues([key]) }
         let (keys, configuration) = (link.broker.keys, link.broker.configuration)
-        // A broadcast queue is addressed by its own name, and Celery's workers listen to the channel without a key.
-        var broadcast: Route { .broadcast(keys.channel(of: exchange, key: key == exchange ? "" : key)) }
+        // A broadcast queue is addressed by its own name. Celery's workers listen to the channel of its routing key.
+        var broadcast: Route {
+            let key = key == exchange ? configuration.catalogue[exchange]?.routingKey ?? key : key
+            return .broadcast(keys.channel(of: exchange, key: key == exchange ? "" : key))
+        }
         if exchange == configuration.broker.eventExchange || exchange == configuration.exchanges.requests
             || configuration.catalogue.broadcasts.contains(exchange)
         {
