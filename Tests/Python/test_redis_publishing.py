@@ -55,7 +55,7 @@ def test_a_retry_finds_a_topic_that_its_connection_has_not_declared(app, redis):
 
 
 def test_a_message_without_a_route_is_reported(app, redis, clock, caplog):
-    run_task(chain=[{}])
+    run_task(chain=[])
     for task_id in "own", "next":
         with pytest.raises(OperationalError, match="no queue is bound to the exchange 'events'"):
             app.send_task("job", task_id=task_id, **TO_TOPIC)

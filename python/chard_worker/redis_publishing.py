@@ -57,7 +57,7 @@ def _waiting(original: Callable[..., Any]) -> Callable[..., Any]:
     @functools.wraps(original)
     def publish(producer: Any, *args: Any, **options: Any) -> Any:
         job, headers = current_job.get(), options.get("headers")
-        if not (job and confirms.continues_task(headers) and redis_transport.is_used_by(producer.connection)):
+        if not (job and _continues(job, headers) and redis_transport.is_used_by(producer.connection)):
             return original(producer, *args, **options)
         token = _headers.set(headers)
         try:
@@ -66,6 +66,13 @@ def _waiting(original: Callable[..., Any]) -> Callable[..., Any]:
             _headers.reset(token)
 
     return publish
+
+
+def _continues(job: Job, headers: dict[str, Any] | None) -> bool:
+    if confirms.continues_task(headers):
+        return True
+    # Older versions of Celery remove a step from the chain before they send it, so the last one leaves an empty list.
+    return job.task is not None and "task" in (headers or {}) and job.request.get("chain") == []
 
 
 def _until_sent(job: Job, producer: Any, attempt: Callable[[], Any]) -> Any:
