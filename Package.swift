@@ -171,10 +171,10 @@ let sources: Layers = [
 let tests: Layers = [
     "Apps": [
         "CeleryMonitorTests": """
-        CeleryMonitor CeleryProtocol CeleryWorker ChardAdmin ChardAlerts ChardAMQP ChardClient ChardCompression
-        ChardConsul ChardDeadLetters ChardHistory ChardHTTP ChardIO ChardMemory ChardMonitorModel
-        ChardRabbitMQManagement ChardTestClock ChardTestHistory ChardWeb GRDB HTTPTypes Hummingbird Logging Mustache
-        OrderedCollections
+        CeleryMonitor CeleryProtocol CeleryWorker ChardAdmin ChardAlerts ChardAMQP ChardBroker ChardClient
+        ChardCompression ChardConsul ChardDeadLetters ChardHistory ChardHTTP ChardIO ChardMemory ChardMonitorModel
+        ChardRabbitMQManagement ChardRedisBroker ChardTestClock ChardTestHistory ChardWeb GRDB HTTPTypes Hummingbird
+        Logging Mustache OrderedCollections
         """,
         "ChardGatewayTests": """
         CeleryWorker ChardClient ChardConfig ChardGateway ChardIO ChardRedis ChardServices ChardSettings ChardStores

@@ -77,6 +77,21 @@ import Testing
         #expect(LogHistogram(Data((0..<255).map { UInt8($0) } + Array(repeating: 0xFF, count: 99))).total >= 0)
     }
 
+    @Test func unknownFiguresOfAQueueStayUnknown() async throws {
+        let history = try Fixture.history()
+        let sample = QueueSample(
+            queue: "q",
+            time: Self.now - 60,
+            ready: 2,
+            unacknowledged: nil,
+            consumers: 1,
+            published: nil,
+            delivered: nil
+        )
+        try await history.add([sample])
+        #expect(try await history.depths(from: Self.now - 120, to: Self.now, step: 5, queue: "q") == [sample])
+    }
+
     @Test func depthsAreThinned() async throws {
         let history = try Fixture.history()
         for second in 0..<120 {

@@ -95,10 +95,10 @@ extension FindingRules {
         let shared = queues.filter { !$0.celeryConsumers.isEmpty && $0.consumers > $0.celeryConsumers.count }
         guard let first = shared.first else { return nil }
         let workers = Set(shared.flatMap(\.celeryConsumers)).sorted()
+        let names = (shared.count == 1 ? "queue " : "queues ") + list(shared.map(\.name))
         return Finding(
             severity: .note,
-            text:
-                "Celery workers get the tasks of queue\(shared.count == 1 ? "" : "s") \(list(shared.map(\.name))) first.",
+            text: "Celery workers get the tasks of \(names) first.",
             advice: "Redis gives each new message to a Celery worker that has room for it. Chard's workers get tasks "
                 + "only from a backlog. To move all tasks to Chard, stop \(list(workers)).",
             link: shared.count == 1 ? link(first.name) : Section.queues.path

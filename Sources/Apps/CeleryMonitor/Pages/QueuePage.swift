@@ -174,8 +174,8 @@ struct QueuePage: Page {
         let celery = queue.celeryConsumers.count
         let chard = Format.number(queue.consumers - celery, "Chard worker")
         if celery > 0 {
-            return "Consumed by \(chard) and \(Format.number(celery, "Celery worker")). Redis does not count what Celery "
-                + "workers take from each queue, so its rates are unknown."
+            return "Consumed by \(chard) and \(Format.number(celery, "Celery worker")). Redis does not count what "
+                + "Celery workers take from each queue, so its rates are unknown."
         }
         guard queue.knowsConsumers else {
             return "Consumed by \(chard). Redis does not list Celery workers, and not all have reported their queues."

@@ -5,7 +5,7 @@ import ChardRedis
 struct RedisReading {
     struct Queue: Sendable {
         var name: String
-        /// In its lists or due. Nil if another program uses one of its keys.
+        /// In its lists, due, or held under a lease that has ended. Nil if another program uses one of its keys.
         var ready: Int?
         /// By Chard's connections.
         var held = 0
@@ -43,10 +43,21 @@ struct RedisReading {
         let declared = Set(try link.checked(first[2], Self.attempt).texts).subtracting(named)
         let names = (named.sorted() + declared.sorted() + bound.subtracting(named).subtracting(declared).sorted())
             .filter { !QueueSettings.isOfOneWorker($0) }.prefix(Self.mostQueues)
-        let leases = try link.checked(first[3], Self.attempt).numbersByName
+        var leases = try link.checked(first[3], Self.attempt).numbersByName
+        let ended = leases.filter { $0.value <= Double(time) }.map(\.key)
+        let samples = try link.replies(to: ended.map { RedisCommand("HRANDFIELD", keys.own + "held:" + $0) })
+        for (id, isGone) in zip(ended, try Self.areRestored(samples.map(\.text), on: link)) where isGone {
+            leases[id] = nil
+        }
         let lists = try count(Array(names), leases: leases, time: time, on: link).prefix(Self.mostHeads)
         let heads = try link.replies(to: lists.map { RedisCommand("LINDEX", $0.key, -1) })
         for (list, head) in zip(lists, heads) { queues[list.queue].heads[list.key] = head.bytes?.hashValue }
+    }
+
+    /// After the last Chard worker has gone, Celery's workers restore its messages, and Chard's keys still name them.
+    private static func areRestored(_ receipts: [String?], on link: RedisBrokerLink) throws(BrokerError) -> [Bool] {
+        let commands = receipts.map { RedisCommand("HEXISTS", link.broker.keys.unacked, $0 ?? "") }
+        return try link.replies(to: commands).map { $0.integer == 0 }
     }
 
     /// Returns the lists in which tasks wait for a worker.
@@ -65,6 +76,7 @@ struct RedisReading {
             commands += [
                 RedisCommand("ZCARD", delayed), RedisCommand("ZCOUNT", delayed, "-inf", time),
                 RedisCommand("ZRANGE", delayed, 0, 0, "WITHSCORES"),
+                RedisCommand("ZREVRANGEBYSCORE", delayed, time, "-inf", "LIMIT", 0, 1),
                 RedisCommand("ZRANGE", keys.own + "consumers:" + name, 0, -1),
             ]
         }
@@ -76,16 +88,22 @@ struct RedisReading {
         }
 
         let (finished, unackedBefore) = (try next().numbersByName, try next().integer ?? 0)
-        var held: [String: Int] = [:]
-        for _ in leases { for list in try next().texts { held[list, default: 0] += 1 } }
-        var own = held.values.reduce(0, +)
+        // The next Chard worker returns abandoned messages, so the autoscaler must see them as ready.
+        var (held, abandoned) = ([String: Int](), [String: Int]())
+        for end in leases.values {
+            for list in try next().texts {
+                if end > Double(time) { held[list, default: 0] += 1 } else { abandoned[list, default: 0] += 1 }
+            }
+        }
+        var own = held.values.reduce(0, +) + abandoned.values.reduce(0, +)
+        var unmoved: [(queue: Int, count: Int, newest: String?)] = []
         var filled: [(queue: Int, key: String)] = []
         for name in names {
             var queue = Queue(name: name, ready: 0, finished: Int(exactly: finished[name] ?? 0) ?? 0)
             let awaitsWorker = !name.hasSuffix(".dead") && !name.hasPrefix("chard.waiting.")
             for list in keys.lists(of: name) {
                 let length = try next().integer
-                queue.ready = length.flatMap { length in queue.ready.map { $0 + length } }
+                queue.ready = length.flatMap { length in queue.ready.map { $0 + length + (abandoned[list] ?? 0) } }
                 queue.held += held[list] ?? 0
                 if awaitsWorker, length ?? 0 > 0 { filled.append((queues.count, list)) }
             }
@@ -93,9 +111,17 @@ struct RedisReading {
             queue.ready? += due
             queue.delayed = max(0, delayed - due)
             queue.overdue = try next().numbersByName.values.first.map { max(0, Double(time) - $0) / 1000 } ?? 0
+            let newestDue = try next().texts.first
             queue.consumers = try next().texts.count { leases[$0] ?? 0 > Double(time) }
+            if due > 0, queue.consumers == 0 { unmoved.append((queues.count, due, newestDue)) }
             own += delayed
             queues.append(queue)
+        }
+        // Celery's workers restore the earliest first.
+        for (due, isGone) in zip(unmoved, try Self.areRestored(unmoved.map(\.newest), on: link)) where isGone {
+            queues[due.queue].ready? -= due.count
+            queues[due.queue].overdue = 0
+            own -= due.count
         }
         // Workers go on between the commands, so only what exceeds Chard's share at both ends counts.
         server.heldByOthers = max(0, min(unackedBefore, try next().integer ?? 0) - own)

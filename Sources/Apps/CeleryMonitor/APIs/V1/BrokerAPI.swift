@@ -56,7 +56,8 @@ enum BrokerAPI: API {
             "evicted_keys": CeleryValue(server.evictedKeys),
             "append_only": server.hasAppendOnlyFile.map(CeleryValue.bool) ?? .null,
             "replicas": CeleryValue(server.replicas), "connections": CeleryValue(server.clients),
-            "uptime": CeleryValue(server.uptime), "held_by_celery": picture.time > 0 ? .int(server.heldByOthers) : .null,
+            "uptime": CeleryValue(server.uptime),
+            "held_by_celery": picture.time > 0 ? .int(server.heldByOthers) : .null,
         ]
     }
 

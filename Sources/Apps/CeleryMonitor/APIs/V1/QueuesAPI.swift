@@ -12,7 +12,7 @@ enum QueuesAPI: API {
     static let description = APIDescription(
         tag: "Queues",
         summary: "List the queues and their broker metrics",
-        details: "On a Redis broker, queues also have `delayed`, and a figure is null if Celery workers make it unknown.",
+        details: "On a Redis broker, queues also have `delayed`, and unknown figures are null.",
         schema: .list(
             "queues",
             of: .schema([

@@ -121,7 +121,8 @@ struct Verdict: Sendable {
             advice:
                 "Check that the broker is running, and that its user can "
                 + (isRedis
-                    ? "subscribe to the celeryev channels." : "read the celeryev exchange and declare celeryev.* queues."),
+                    ? "subscribe to the celeryev channels."
+                    : "read the celeryev exchange and declare celeryev.* queues."),
             link: "/workers",
             alert: AlertKey(rule: Finding.noWorkers, subject: "")
         )
