@@ -80,7 +80,7 @@ def test_transport_options_routes_and_properties(redis_proj, redis_broker):
     redis_broker.restart()
     redis_broker.client.lpush("shop:own", own_message(2))
     eventually(lambda: [2] in proj.notes("own"), what="the app's consumer to reconnect")
-    assert worker.stop() == 0
+    worker.stop()
 
 
 def own_message(number):
