@@ -162,6 +162,12 @@ def test_redis_needs_its_library(monkeypatch):
         translate(on_redis())
 
 
+def test_redis_needs_a_library_that_kombu_accepts(monkeypatch):
+    monkeypatch.setattr(redis, "VERSION", (2, 10, 6))
+    with pytest.raises(Unsupported, match="requires redis-py versions .* upgrade redis-py"):
+        translate(on_redis())
+
+
 def test_redis_passwords_stay_out_of_a_file(check):
     found = check(on_redis({"sep": ":"}, broker_url="redis://:s3cret@r"), for_file=True)
     assert mentions(found.notes, "CELERY_BROKER_URL", "redis://:PASSWORD@r:6379/0")

@@ -284,6 +284,7 @@ REDIS_BROKER = (
         "self queue message",
         uses="_get_message_priority _q_for_pri conn_or_acquire",
     ),
+    Entry("kombu.transport.redis:Channel._get_client", "check the version of redis-py", "self"),
     Entry("kombu.transport.redis:Channel._size", _PROTECT, "self queue"),
     Entry("kombu.transport.redis:Channel._queue_bind", _PROTECT, "self exchange routing_key pattern queue"),
     Entry("kombu.transport.redis:Transport.register_with_event_loop", _STEPS, "self connection loop", uses="on_tick"),

@@ -2,9 +2,11 @@
 
 import ssl
 from collections.abc import Mapping
+from types import SimpleNamespace
 from typing import Any
 
 from celery import Celery
+from kombu.exceptions import VersionMismatch
 from kombu.utils.url import parse_url, url_to_parts
 
 from .. import redis_transport, tls
@@ -38,9 +40,23 @@ def translate(app: Celery, urls: list[str], report: Report) -> dict[str, Any]:
     return {"urls": [one.url for one in addresses]} | section
 
 
-def _addresses(app: Celery, urls: list[str], report: Report) -> list[redis_url.Address]:
+def _check_library() -> None:
+    """kombu checks redis-py's version only when it connects, which would first happen when a task sends or retries."""
     if redis_transport.lacks_library():
         raise Unsupported(redis_transport.MISSING_LIBRARY)
+    from kombu.transport.redis import Channel
+
+    try:
+        Channel._get_client(SimpleNamespace(global_keyprefix=""))
+    except VersionMismatch as error:
+        raise Unsupported(
+            f"the app cannot send or retry tasks, because kombu rejects its redis-py ({error}); "
+            "upgrade redis-py, or install an older Celery"
+        ) from None
+
+
+def _addresses(app: Celery, urls: list[str], report: Report) -> list[redis_url.Address]:
+    _check_library()
     conf = app.conf
     transports = [redis_transport.name_for(url, conf.broker_transport) for url in urls]
     is_sentinel = transports[0] == "sentinel"
