@@ -136,6 +136,21 @@ def test_chard_accepts_the_rendered_settings(name, tmp_path):
 
 
 @needs_helm
+def test_the_trial_can_use_redis_as_its_broker(tmp_path):
+    values = EVERYTHING.replace("trial: {enabled: true}", "trial: {enabled: true, broker: redis}")
+    assert not [name for _, name in render(values) if "rabbitmq" in name]
+    secrets = render(values)["Secret", "chard-trial"]["data"]
+    assert secrets["broker-url"] == secrets["redis-url"]
+    assert "CHARD_MANAGEMENT_URL_FILE" not in variables(container("autoscaler", values))
+    (tmp_path / "queues.yaml").write_text(settings("worker-video", values))
+    environment = {"CELERY_BROKER_URL": base64.b64decode(secrets["broker-url"]).decode(),
+                   "CHARD_SHARDS_SERVERS_TRIAL_URL": base64.b64decode(secrets["postgres-url"]).decode()}
+    done = subprocess.run([CHARD, "topology", "show"], env={**clean_environment(), **environment}, cwd=tmp_path,
+                          capture_output=True, text=True)
+    assert (done.returncode, done.stderr) == (0, "") and "a Redis broker" in done.stdout
+
+
+@needs_helm
 def test_grace_periods_follow_the_worker():
     for name, seconds in {"worker-mail": 90, "canary-mail": 90, "worker-video": 2592000}.items():
         assert variables(container(name))["CHARD_WORKER_GRACE_PERIOD"] == str(seconds)

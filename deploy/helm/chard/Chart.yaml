@@ -5,4 +5,4 @@ type: application
 version: 0.2.0
 appVersion: 0.2.0
 kubeVersion: ">=1.27.0-0"
-keywords: [celery, rabbitmq, tasks]
+keywords: [celery, rabbitmq, redis, tasks]

@@ -142,6 +142,7 @@ prometheusRule: {enabled: false, labels: {}}
 # Single-node servers without TLS. They lose their data when their pods are deleted, so do not use them in production.
 trial:
   enabled: false
+  broker: rabbitmq              # or redis, which then is both the broker and the result backend
   images:
     rabbitmq: rabbitmq:4.2-management
     redis: redis:7

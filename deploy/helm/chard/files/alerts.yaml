@@ -32,7 +32,7 @@ groups:
         expr: chard_broker_alarms{RELEASE} > 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "A memory or disk alarm in RabbitMQ blocks all publishers."}
+        annotations: {summary: "A memory or disk alarm in the broker blocks all publishers."}
       - alert: ChardBeatHasNoLeader
         expr: max by (namespace) (chard_beat_leading{RELEASE}) == 0
         for: 2m

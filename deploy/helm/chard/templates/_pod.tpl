@@ -30,6 +30,7 @@
 {{- $secrets := dict -}}
 {{- if $root.Values.trial.enabled -}}
 {{- $keys := dict "CELERY_BROKER_URL" "broker" "CELERY_RESULT_BACKEND" "redis" "CHARD_MANAGEMENT_URL" "management" "CHARD_PROCESSES_URL" "postgres" "CHARD_RELAY_URL" "postgres" -}}
+{{- if eq (toString $root.Values.trial.broker) "redis" }}{{ $_ := unset $keys "CHARD_MANAGEMENT_URL" }}{{ end -}}
 {{- if not (or (include "chard.given" $root | fromYaml).shards $root.Values.existingConfigMap) }}{{ $_ := set $keys "CHARD_SHARDS_SERVERS_TRIAL_URL" "postgres" }}{{ end -}}
 {{- range $variable, $key := $keys }}{{ $_ := set $secrets $variable (dict "name" (printf "%s-trial" $name) "key" (printf "%s-url" $key)) }}{{ end -}}
 {{- end -}}

@@ -1,21 +1,28 @@
 {{- if .Values.trial.enabled }}
 {{- $name := include "chard.name" . }}
 {{- $password := include "chard.password" (list . "trial" "password") }}
+{{- $redis := printf "redis://:%s@%s-redis:6379/0" $password $name }}
+{{- $servers := .Files.Get "files/trial-servers.yaml" | fromYaml }}
 apiVersion: v1
 kind: Secret
 metadata:
   {{- include "chard.metadata" (list . "trial") | nindent 2 }}
 data:
   password: {{ b64enc $password }}
+  {{- if eq (toString .Values.trial.broker) "redis" }}
+  {{- $servers = omit $servers "rabbitmq" }}
+  broker-url: {{ b64enc $redis }}
+  {{- else }}
   broker-url: {{ printf "amqp://chard:%s@%s-rabbitmq:5672//" $password $name | b64enc }}
   management-url: {{ printf "http://chard:%s@%s-rabbitmq:15672" $password $name | b64enc }}
-  redis-url: {{ printf "redis://:%s@%s-redis:6379/0" $password $name | b64enc }}
-  postgres-url: {{ printf "postgres://chard:%s@%s-postgres:5432/chard?sslmode=disable" $password $name | b64enc }}
   rabbitmq.conf: {{ printf "default_user = chard\ndefault_pass = %s\n" $password | b64enc }}
   enabled_plugins: {{ b64enc "[rabbitmq_management].\n" }}
+  {{- end }}
+  redis-url: {{ b64enc $redis }}
+  postgres-url: {{ printf "postgres://chard:%s@%s-postgres:5432/chard?sslmode=disable" $password $name | b64enc }}
   redis.conf: {{ printf "requirepass %s\ndir /data\nappendonly yes\n" $password | b64enc }}
 
-{{- range $server, $spec := .Files.Get "files/trial-servers.yaml" | fromYaml }}
+{{- range $server, $spec := $servers }}
 ---
 apiVersion: v1
 kind: Service
