@@ -200,7 +200,7 @@ let tests: Layers = [
     "Features": [
         "ChardAdminTests": """
         CeleryProtocol ChardAdmin ChardAMQP ChardClient ChardConfig ChardEngine ChardHTTP ChardIO ChardRabbitMQ
-        ChardRabbitMQManagement ChardSettings ChardTestSettings
+        ChardRabbitMQManagement ChardRedis ChardSettings ChardTestSettings
         """,
         "ChardAlertsTests": """
         CeleryProtocol ChardAlerts ChardMonitorModel ChardRedis ChardTestHistory OrderedCollections
@@ -277,7 +277,7 @@ let tests: Layers = [
         "ChardSettingsTests": """
         CeleryProtocol CeleryWorker ChardAdmin ChardAMQP ChardBeat ChardClient ChardConfig ChardHTTP ChardIO ChardPython
         ChardRabbitMQ ChardRabbitMQManagement ChardRedis ChardServices ChardSettings ChardSettingsSchema
-        ChardTestSettings
+        ChardTestSettings OrderedCollections
         """,
     ],
     "IO": [

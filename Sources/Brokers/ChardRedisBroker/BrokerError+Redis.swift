@@ -1,7 +1,7 @@
 import ChardRedis
 
 extension BrokerError {
-    init(_ error: RedisError, attempt: String) {
+    package init(_ error: RedisError, attempt: String) {
         switch error {
         case .notConnected(_, let reason): self.init(.unreachable, attempt: attempt, reason: reason)
         case .lost(_, let reason), .protocolError(_, let reason):

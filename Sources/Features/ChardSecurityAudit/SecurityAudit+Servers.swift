@@ -65,7 +65,7 @@ extension SecurityAudit {
             let excess = try await RedisPrivileges.excess(client, timeout: Self.timeout)
             findings.append(.redisUser(setting, user: url.user, excess: excess))
         } catch {
-            return [.unchecked(setting, error)]
+            return [setting == "broker" ? .unchecked(setting, error.ofBroker(at: url)) : .unchecked(setting, error)]
         }
         if await RedisPrivileges.acceptsAnonymous(url, timeout: Self.timeout) {
             let hasOtherGuard = url.servers.isEmpty || url.tls?.certificatePath != nil

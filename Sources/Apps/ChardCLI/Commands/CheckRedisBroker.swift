@@ -23,7 +23,8 @@ enum CheckRedisBroker {
                 findings += SettingsCheck.redisBroker(facts, url: server)
                 if url == configuration.broker.urls.first { findings += try await queues(single, broker, facts) }
             } catch {
-                findings.append(Finding(.problem, "broker", error is RedisError ? "\(url): \(error)" : "\(error)"))
+                let failure: any Error = (error as? RedisError)?.ofBroker(at: server) ?? error
+                findings.append(Finding(.problem, "broker", "\(failure)"))
             }
         }
         return findings

@@ -102,3 +102,8 @@ package struct RedisBrokerFacts: Sendable {
         }.joined()
     }
 }
+
+extension RedisError {
+    /// The same failure with advice about the broker. Its own description refers to the result backend.
+    package func ofBroker(at url: RedisURL) -> BrokerError { BrokerError(self, attempt: "connecting to \(url)") }
+}

@@ -67,9 +67,10 @@ extension SettingsCheck {
     /// A queue in a Redis broker, where the status counts only Chard's consumers.
     package static func redisQueue(_ settings: QueueSettings, status: QueueStatus?, dead: QueueStatus?) -> [Finding] {
         // A broadcast has no list.
-        let status = settings.isForEveryWorker ? nil : status
+        guard !settings.isForEveryWorker else { return queue(settings, status: nil, dead: dead) }
+        // An empty queue that only Celery uses may have no key.
+        let status = status ?? QueueStatus(messages: 0, consumers: 0)
         var findings = queue(settings, status: status, dead: dead)
-        guard let status else { return findings }
         if status.consumers > 0 {
             let unit = status.consumers == 1 ? "Chard worker" : "Chard workers"
             findings[0].text = "\(status.messages) waiting, \(status.consumers) \(unit)"
