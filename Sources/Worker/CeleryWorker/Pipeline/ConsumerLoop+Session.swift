@@ -96,6 +96,8 @@ extension ConsumerLoop: BrokerSessionDelegate {
 
     /// Running tasks keep their messages. Others must not start, because the broker may give them to another worker.
     func sessionWasInterrupted(_ error: BrokerError) {
+        // The worker cannot know whether its lease is about to end, and then a second copy would start.
+        if parts.site.configuration.worker.cancelOnConnectionLoss { return session.lose(error) }
         interruption = (.now, error)
         parts.broker.disconnected(error)
         _ = giveBackWaiting(lane: nil)
