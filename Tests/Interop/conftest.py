@@ -25,7 +25,6 @@ import redis as redis_client
 from celery import Celery
 
 from support import catalogue, zstd
-from support.broker import Bare
 from support.browser import Browser
 from support.isolation import Isolation
 from support.management import Management
@@ -33,8 +32,8 @@ from support.monitor import Monitor
 from support.private_redis import PrivateRedis
 from support.process import WorkerProcess
 from support.proxy import FaultProxy
-from support.python_apps import PythonApp
-from support.redis_bare import RedisBare
+from support.python_apps import PythonApp, forget_results
+from support.redis_bare import RedisBare, bare_client
 from support.services import ROOT, Services
 
 zstd.register()
@@ -47,6 +46,7 @@ BUILD = ROOT / ".build" / os.environ.get("CHARD_BUILD", "debug")
 EXAMPLE_WORKER = os.environ.get("CHARD_WORKER", str(BUILD / "example-worker"))
 CHARD = os.environ.get("CHARD", str(BUILD / "chard"))
 SECONDS = float(os.environ.get("CHARD_TEST_SECONDS", "300"))
+ANY_BROKER = os.environ.get("CHARD_TEST_BROKER", "redis")
 SERVICES = pytest.StashKey[Services]()
 ISOLATION = Isolation()
 
@@ -69,7 +69,20 @@ def phase(item: pytest.Item) -> str:
     for mark in ("versions", "combinations", "heavy", "load"):
         if item.get_closest_marker(mark):
             return mark
-    return "alone" if "alone" in item.fixturenames else "lanes"
+    return "alone" if "alone" in item.fixturenames and broker_of(item) == "rabbitmq" else "lanes"
+
+
+def broker_of(item: pytest.Item) -> str:
+    """"rabbitmq" or "redis". See the markers `any_broker` and `both_brokers` in pytest.ini."""
+    if hasattr(item, "callspec") and "broker_kind" in item.callspec.params:
+        return item.callspec.params["broker_kind"]
+    is_free = item.get_closest_marker("any_broker") and not item.get_closest_marker("on_rabbitmq")
+    return ANY_BROKER if is_free else "rabbitmq"
+
+
+def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    if metafunc.definition.get_closest_marker("both_brokers"):
+        metafunc.parametrize("broker_kind", ["rabbitmq", "redis"])
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -172,21 +185,34 @@ def servers_are_back(request):
 
 
 @pytest.fixture
-def alone(services):
+def broker_kind(request: pytest.FixtureRequest) -> str:
+    return broker_of(request.node)
+
+
+@pytest.fixture
+def alone(request, broker_kind):
     """For tests that stop, block or reconfigure the broker. They run one at a time, on a broker without other tests."""
+    if broker_kind == "redis":
+        yield
+        return
+    services = request.getfixturevalue("services")
     services.may_disturb_broker = True
     yield
     services.may_disturb_broker = False
 
 
 @pytest.fixture
-def broker_url(services):
-    return services.broker
+def broker_url(request, broker_kind):
+    if broker_kind == "redis":
+        return request.getfixturevalue("redis_broker").url
+    return request.getfixturevalue("services").broker
 
 
 @pytest.fixture
-def backend_url(services):
-    return services.backend
+def backend_url(request, broker_kind):
+    if broker_kind == "redis":
+        return request.getfixturevalue("redis_broker").url
+    return request.getfixturevalue("services").backend
 
 
 @pytest.fixture(scope="session")
@@ -196,7 +222,7 @@ def management(services):
 
 @pytest.fixture
 def bare(broker_url):
-    client = Bare(broker_url)
+    client = bare_client(broker_url)
     yield client
     client.close()
 
@@ -209,12 +235,12 @@ def redis(backend_url):
 
 
 @pytest.fixture
-def vhost(services):
-    """A vhost of the test's own, for fixed queue names: its AMQP URL."""
-    if not ISOLATION.is_shared:
-        yield services.broker
+def vhost(request, broker_kind):
+    """A vhost of the test's own, for fixed queue names: its AMQP URL. On Redis, the URL of the test's server."""
+    if broker_kind == "redis" or not ISOLATION.is_shared:
+        yield request.getfixturevalue("broker_url")
         return
-    with services.virtual_host("test") as url:
+    with request.getfixturevalue("services").virtual_host("test") as url:
         yield url
 
 
@@ -240,7 +266,7 @@ def new_queue(broker_url, request):
 
 
 def remove(url, names):
-    client = Bare(url)
+    client = bare_client(url)
     client.delete(*names, *(f"{name}.dead" for name in names))
     for name in names:
         client.delete_exchange(name)
@@ -383,6 +409,7 @@ def close(app):
         consumer = getattr(app._local.backend, "result_consumer", None)
         if consumer is not None:
             consumer.stop()
+        forget_results(app)
         client = vars(app._local.backend).get("client")
         if client is not None:
             client.close()
@@ -428,7 +455,10 @@ class Command:
 
 
 @pytest.fixture
-def chard(services, tmp_path):
+def chard(request, broker_kind, tmp_path):
+    if broker_kind == "redis":
+        return request.getfixturevalue("redis_chard")
+    services = request.getfixturevalue("services")
     return Command(services.broker, services.backend, tmp_path, services.management)
 
 

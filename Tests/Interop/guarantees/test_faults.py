@@ -217,6 +217,7 @@ def test_results_that_wait_for_redis_do_not_fill_the_memory(services, worker, qu
     eventually(lambda: bare.consumers(queue) == 1, WAIT, what="a worker that consumes again")
 
 
+@pytest.mark.both_brokers
 def test_broker_down_when_the_worker_starts(worker, queue, bare, proxy, broker_url, make_app):
     front = proxy(broker_url)
     front.refuse()
@@ -242,6 +243,7 @@ def test_redis_down_when_the_worker_starts(worker, queue, bare, proxy, backend_u
     emptied(bare, process, queue)
 
 
+@pytest.mark.both_brokers
 def test_failover_to_the_second_url(worker, queue, bare, proxy, broker_url, make_app):
     """`broker_url` as a list: the first is dead at the start, the second dies later, the first is back by then."""
     one, two = proxy(broker_url), proxy(broker_url)
@@ -280,6 +282,7 @@ def test_the_queue_is_deleted_under_the_worker(worker, queue, bare, make_app):
     emptied(bare, process, queue)
 
 
+@pytest.mark.both_brokers
 def test_the_dead_letter_queue_is_deleted_under_the_worker(worker, queue, bare):
     """G3: the reason to keep the message does not go away with the queue."""
     process = worker(queue)
@@ -329,6 +332,7 @@ def alarmed(management):
 # --- shutdown ---------------------------------------------------------------------------------------------------------
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT], ids=["TERM", "INT"])
+@pytest.mark.both_brokers
 def test_term_finishes_what_runs_and_returns_the_rest(worker, queue, bare, make_app, number):
     process = worker(queue, concurrency=2, prefetch=20)
     sent = [bare.send_task(queue, "examples.sleep", (2,)) for _ in range(12)]
@@ -445,6 +449,7 @@ def test_hup_after_an_upgrade_starts_the_new_program(worker, queue, tmp_path):
     assert os.readlink(f"/proc/{process.pid}/exe") == str(program)
 
 
+@pytest.mark.both_brokers
 def test_tasks_end_with_the_connection_when_told_so(worker, queue, proxy, broker_url, make_app):
     """`cancel_on_connection_loss`: no two copies of a long task run at once after a loss."""
     front = proxy(broker_url)
@@ -457,6 +462,7 @@ def test_tasks_end_with_the_connection_when_told_so(worker, queue, proxy, broker
     assert process.log().count(f"examples.sleep[{result.id}] succeeded") == 1
 
 
+@pytest.mark.both_brokers
 def test_grace_period_ends(worker, queue, bare):
     """What still runs when the grace period is over goes back to the broker."""
     process = worker(queue, concurrency=1, top={"worker": {"grace_period": 1}})
@@ -475,6 +481,7 @@ def test_term_of_an_idle_worker_is_quick(worker, queue):
     assert process.wait(5) == 0
 
 
+@pytest.mark.both_brokers
 def test_term_while_the_broker_is_away(worker, queue, proxy, broker_url):
     """Nobody to return anything to; it ends all the same."""
     front = proxy(broker_url)

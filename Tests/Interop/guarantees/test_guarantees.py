@@ -16,6 +16,7 @@ from support import loglines, messages
 from support.broker import Bare
 from support.management import quoted
 from support.processes import processes, task  # noqa: F401
+from support.redis_bare import RedisBare
 from support.waiting import eventually, stays
 
 pytestmark = [pytest.mark.chard, pytest.mark.faults]
@@ -58,6 +59,9 @@ def kill_and_expect_back(process, bare, queue, count):
     """An acknowledgement that is sent too early gets time to reach the broker first."""
     stays(lambda: process.running and bare.ready(queue) < count, 0.3, what="a message in the worker")
     process.kill()
+    if isinstance(bare, RedisBare):
+        assert bare.unacked() + bare.ready(queue) == count, "the message was acknowledged"
+        return  # The next worker requeues it when the lease has ended.
     eventually(lambda: bare.ready(queue) == count, WAIT, what="the unacknowledged message back in its queue")
 
 
@@ -75,6 +79,7 @@ def test_a_send_that_the_broker_nacks_is_an_error(chard, queue, bare, full):
 
 # --- the acknowledgement comes last -----------------------------------------------------------------------------------
 
+@pytest.mark.both_brokers
 def test_a_task_whose_result_is_not_stored_runs_again(worker, queue, bare, proxy, backend_url, make_app, tmp_path):
     """Its side effect happens twice, which is the price of never losing it."""
     front, file = proxy(backend_url), tmp_path / "lines"
@@ -195,6 +200,7 @@ def test_a_committed_step_is_sent_by_another_worker(processes, worker, queue, ba
 
 # --- redeliveries count once ------------------------------------------------------------------------------------------
 
+@pytest.mark.both_brokers
 def test_the_next_task_of_a_chain_runs_once_although_it_is_sent_twice(
         worker, new_queue, bare, proxy, backend_url, make_app, tmp_path):
     queue, target, front, file = new_queue(), new_queue(), proxy(backend_url), tmp_path / "lines"
@@ -211,6 +217,7 @@ def test_the_next_task_of_a_chain_runs_once_although_it_is_sent_twice(
     assert lines(file) == ["ran"]
 
 
+@pytest.mark.both_brokers
 def test_a_chord_counts_each_part_once_and_sends_its_body_once(worker, new_queue, bare, make_app):
     queue, aside, target = new_queue(), new_queue(), new_queue()
     process, app = worker(queue, concurrency=1), make_app(aside)
@@ -225,6 +232,7 @@ def test_a_chord_counts_each_part_once_and_sends_its_body_once(worker, new_queue
     assert [json.loads(bare.take(target)[1])[0] for _ in range(bare.ready(target))] == [[[1, 2, 3]]]
 
 
+@pytest.mark.both_brokers
 def test_no_once_step_starts_while_redis_is_unavailable(worker, queue, bare, proxy, backend_url, make_app, tmp_path):
     front, file = proxy(backend_url), tmp_path / "charged"
     process = worker(queue, backend=front.url)
@@ -276,6 +284,7 @@ def test_a_worker_that_gets_nothing_from_a_backlog_reconnects(worker, queue, bar
 
 # --- holds ------------------------------------------------------------------------------------------------------------
 
+@pytest.mark.both_brokers
 def test_a_slot_is_released_without_waiting_for_its_lease(worker, queue, make_app):
     """A slot that is left behind expires after 10 s, so six tasks with a limit of one would not end in time."""
     endings = {"add": ((1, 2), "SUCCESS"), "fail": (("no",), "FAILURE"), "retry": ((1,), "SUCCESS"),
@@ -324,6 +333,7 @@ def busy(worker, queue, bare, tmp_path):
     busy.finish()
 
 
+@pytest.mark.both_brokers
 def test_hup_neither_loses_nor_repeats_a_task(busy):
     busy.process.signal(signal.SIGHUP)
     busy.requeues_the_prefetched()
@@ -332,6 +342,7 @@ def test_hup_neither_loses_nor_repeats_a_task(busy):
     busy.runs_each_task_once()
 
 
+@pytest.mark.both_brokers
 def test_a_drain_neither_loses_nor_repeats_a_task(busy, make_app):
     control = make_app().control
 

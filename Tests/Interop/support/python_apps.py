@@ -128,7 +128,14 @@ class PythonApp:
                 worker.kill()
             self.bare.close()
             if self.client:
+                forget_results(self.client)
                 self.client.close()
+
+
+def forget_results(app):
+    """A result that is garbage collected later would unsubscribe, and so wait for a Redis that is gone."""
+    consumer = getattr(vars(app._local).get("backend"), "result_consumer", None)
+    getattr(consumer, "subscribed_to", set()).clear()
 
 
 def descendants(pid):

@@ -51,13 +51,10 @@ class RedisBare:
         self.client.sadd(f"{self.prefix}_kombu.binding.{name}", SEPARATOR.join([name, "", name]))
 
     def publish(self, queue: str, body: bytes | str, headers: dict[str, Any] | None = None,
-                content_type: str | None = None, content_encoding: str | None = None, **properties: Any) -> None:
-        body = body if isinstance(body, bytes) else body.encode()
-        properties = {"delivery_mode": 2, "priority": 0, "body_encoding": "base64", "delivery_tag": str(uuid.uuid4()),
-                      "delivery_info": {"exchange": "", "routing_key": queue}, **properties}
-        message = {"body": base64.b64encode(body).decode(), "content-type": content_type,
-                   "content-encoding": content_encoding, "headers": headers or {}, "properties": properties}
-        self.client.lpush(self.lists(queue)[min(properties["priority"], 9) // 3], json.dumps(message))
+                properties: SimpleNamespace | None = None, **basic: Any) -> None:
+        """`properties` are those of a message that was taken. `basic` are single ones, with pika's names."""
+        basic = {"headers": headers, **vars(properties or SimpleNamespace()), **basic}
+        self.client.lpush(self.lists(queue)[min(basic.get("priority") or 0, 9) // 3], encoded(queue, body, **basic))
 
     def push(self, queue: str, *entries: bytes | str) -> None:
         """Adds entries as they are, whether or not they are messages."""
@@ -73,6 +70,10 @@ class RedisBare:
     def consumers(self, queue: str) -> int:
         """Only Chard's. Celery's workers leave no trace."""
         return self.client.zcard(f"{self.prefix}chard:broker:consumers:{queue}")
+
+    def queues(self) -> list[str]:
+        """Those that Chard has declared."""
+        return [name.decode() for name in self.client.hkeys(f"{self.prefix}chard:broker:queues")]
 
     def delayed(self, queue: str) -> int:
         return self.client.zcard(f"{self.prefix}chard:broker:delayed:{queue}")
@@ -97,6 +98,16 @@ class RedisBare:
 
     def delete_exchange(self, name: str) -> None:
         self.client.delete(f"{self.prefix}_kombu.binding.{name}", f"{self.prefix}_kombu.binding_permanent.{name}")
+
+
+def encoded(queue: str, body: bytes | str, headers: dict[str, Any] | None = None, content_type: str | None = None,
+            content_encoding: str | None = None, **basic: Any) -> str:
+    properties = {"delivery_mode": 2, "priority": 0, **{key: one for key, one in basic.items() if one is not None},
+                  "body_encoding": "base64", "delivery_tag": str(uuid.uuid4()),
+                  "delivery_info": {"exchange": "", "routing_key": queue}}
+    text = base64.b64encode(body if isinstance(body, bytes) else body.encode()).decode()
+    return json.dumps({"body": text, "content-type": content_type, "content-encoding": content_encoding,
+                       "headers": headers or {}, "properties": properties})
 
 
 def decoded(entry: bytes) -> tuple[SimpleNamespace, bytes]:
