@@ -44,6 +44,14 @@ def test_the_fixed_part_has_every_value():
     assert used == {name for names in LISTS for name in names}
 
 
+def test_each_broker_has_every_run_and_in_the_fixed_part_every_feature_sender_and_ending():
+    for broker in table.BROKERS:
+        assert [run.cases for run in plan.all_runs() if run.broker == broker] == [run.cases for run in plan.runs()]
+        fixed = [run for run in plan.fixed_runs() if run.broker == broker]
+        used = {value for run in fixed for case in run.cases for value in case.values}
+        assert used == {*plan.TASK_FEATURES, *table.SENDERS, *table.ENDINGS}
+
+
 def runs(tag, parts=(0, 1, 2), name=None, worker="first", attempt=0):
     """The lines of an execution that reaches its end."""
     common = {"tag": tag, "run": name or tag}

@@ -14,7 +14,7 @@ from conftest import CHARD, clean_environment
 from support.differential import allowed
 from support.differential.comparison import differences
 from support.differential.run import Run
-from support.differential.scenarios import SCENARIOS
+from support.differential.scenarios import ON_REDIS, SCENARIOS
 from support.services import ROOT
 
 pytestmark = pytest.mark.chard
@@ -23,28 +23,35 @@ pytestmark = pytest.mark.chard
 PYTHONS = {"5.3": str(ROOT / ".run" / "celery-5.3-venv" / "bin" / "python"), "5.7": sys.executable}
 if "CHARD_TEST_PYTHON" in os.environ:
     PYTHONS = {"5.7": os.environ["CHARD_TEST_PYTHON"]}
-CASES = [(name, *case) for name, (_, pools, versions) in SCENARIOS.items() for case in product(pools, versions)]
+CASES = [case for name, (_, *axes) in SCENARIOS.items() for case in product([name], *axes, ["rabbitmq"])]
+CASES += [(name, pool, "5.7", "redis") for name, pool in ON_REDIS]
 
 
 @pytest.fixture(scope="module")
-def broker(services):
+def rabbitmq(services):
     with services.virtual_host("differential") as url:
         yield url
 
 
 @pytest.fixture
-def runs(tmp_path, broker, backend_url, pool, celery):
+def runs(request, tmp_path, new_redis, pool, celery, broker):
+    def servers():
+        """The URLs of the broker and the backend. All workers of one Redis would share its `unacked`."""
+        if broker == "redis":
+            return [new_redis().url] * 2
+        return request.getfixturevalue("rabbitmq"), request.getfixturevalue("backend_url")
+
     python = PYTHONS[celery]
     environment = {**clean_environment(), "CHARD_PYTHON": python, "C_FORCE_ROOT": "1"}
     commands = {"celery": [python, "-m", "celery"], "chard": [CHARD]}
-    both = [Run(kind, commands[kind], pool, tmp_path / kind, broker, backend_url, environment) for kind in commands]
+    both = [Run(kind, commands[kind], pool, tmp_path / kind, *servers(), environment) for kind in commands]
     yield both
     for run in both:
         run.close()
 
 
-@pytest.mark.parametrize(("scenario", "pool", "celery"), [case for case in CASES if case[2] in PYTHONS])
-def test_the_app_sees_what_it_sees_under_celery(runs, scenario, pool, celery, tmp_path):
+@pytest.mark.parametrize(("scenario", "pool", "celery", "broker"), [case for case in CASES if case[2] in PYTHONS])
+def test_the_app_sees_what_it_sees_under_celery(runs, scenario, pool, celery, broker, tmp_path):
     with ThreadPoolExecutor() as threads:
         plays = [threads.submit(SCENARIOS[scenario][0], run) for run in runs]
     for run, play in zip(runs, plays, strict=True):
@@ -52,7 +59,7 @@ def test_the_app_sees_what_it_sees_under_celery(runs, scenario, pool, celery, tm
             log = run.worker.tail(20) if run.worker else ""
             raise AssertionError(f"the scenario failed under {run.kind}; see {run.folder}\n{log}") from error
     assert [run.celery_version() for run in runs] == [celery, celery]
-    if problems := allowed.check(differences(*runs), scenario, pool, celery):
+    if problems := allowed.check(differences(*runs), scenario, pool, celery, broker):
         legend = f"From Celery {celery} to Chard; - is only in Celery, + only in Chard. Records and logs: {tmp_path}"
         pytest.fail("\n".join([legend, *problems]), pytrace=False)
 
@@ -69,4 +76,4 @@ def test_every_allowed_difference_is_looked_for():
         assert entries, row
         for entry in entries:
             assert entry.subjects and entry.patterns and set(entry.scenarios) <= set(SCENARIOS), row
-            assert set(CASES) & set(product(entry.scenarios, entry.pools, entry.celery)), row
+            assert set(CASES) & entry.cases(), row

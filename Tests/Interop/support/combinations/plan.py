@@ -8,15 +8,17 @@ import functools
 import itertools
 import os
 import random
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from .record import POSITIONS
-from .table import ACCIDENTS, ENDINGS, FEATURES, NEEDS_CHARD, NEIGHBOURS, POOLS, REJECTED, SENDERS
+from .table import ACCIDENTS, BROKERS, ENDINGS, FEATURES, NEEDS_CHARD, NEIGHBOURS, POOLS, REJECTED, SENDERS
 
 APP_FEATURES = [name for name, feature in FEATURES.items() if feature.setup]
 TASK_FEATURES = [name for name in FEATURES if name not in APP_FEATURES]
 #: A run has at least this many cases.
 CASES = 6
+#: The accidents whose run in the fixed part is on Redis. The others run on RabbitMQ.
+FIXED_ON_REDIS = ("none", "child-killed", "hup")
 
 
 @dataclass(frozen=True)
@@ -63,6 +65,7 @@ class Run:
     neighbour: str
     features: tuple[str, ...] = ()
     cases: list[Case] = field(default_factory=list)
+    broker: str = BROKERS[0]
 
     @property
     def values(self):
@@ -70,7 +73,7 @@ class Run:
 
     @property
     def name(self):
-        return "_".join(self.values)
+        return "_".join([*self.values, self.broker])
 
     @property
     def held(self):
@@ -129,6 +132,10 @@ def runs():
     return planned
 
 
+def all_runs():
+    return [replace(run, broker=broker) for broker in BROKERS for run in runs()]
+
+
 def fixed_runs():
     """The part for `make test`: one run for each accident, chosen to cover the most pairs."""
     chosen, missing = [], required()
@@ -137,7 +144,7 @@ def fixed_runs():
         candidates = [run for run in runs() if run.accident == accident]
         chosen.append(max(candidates, key=lambda run: (len({*run.values} - seen), len(run.covered() & missing))))
         missing -= chosen[-1].covered()
-    return chosen
+    return [replace(run, broker=BROKERS[run.accident in FIXED_ON_REDIS]) for run in chosen]
 
 
 def run_with(values):

@@ -47,11 +47,12 @@ class Site:
     #: Longer than the 60 s for which a slot can stay reserved for a worker that has died.
     WAIT = 90
 
-    def __init__(self, run, proj, services, management, restarts_broker=False):
+    def __init__(self, run, proj, services, management, restarts_broker=False, redis_broker=None):
         """Without `restarts_broker`, a proxy cuts the Chard workers off from a broker that other tests share."""
         self.run, self.accident = run, ACCIDENTS[run.accident]
         self.folder, self.chard, self._proj = proj.folder, proj.chard, proj
         self._services, self._management, self._restarts_broker = services, management, restarts_broker
+        self._redis_broker = redis_broker
         self._cleanup, self._workers, self._seen, self._terminated = contextlib.ExitStack(), [], {}, {}
         self._proxy, self._database, self._can_terminate = None, None, True
         self._ledger = Ledger()
@@ -144,6 +145,11 @@ class Site:
             self._proxy.refuse()
             yield
             self._proxy.up()
+        elif server == "broker" and self._redis_broker:
+            self._redis_broker.kill()
+            yield
+            self._redis_broker.start()
+            self._proj.bare.forget()
         else:
             name, verb = ("rabbit", "stop") if server == "broker" else ("redis", "kill")
             self._services(verb, name)
@@ -371,10 +377,14 @@ class Site:
             worker.stop()
 
     def _queues(self):
+        if self._redis_broker:
+            return self._proj.bare.queues()
         return [queue["name"] for queue in self._management.call("GET", f"/queues/{self._services.vhost}?columns=name")]
 
     def _messages(self):
         counts = {queue: self._proj.bare.ready(queue) for queue in filter(QUEUES.fullmatch, self._queues())}
+        if self._redis_broker:
+            counts["unacked"] = self._proj.bare.unacked()
         return [f"{count} messages in {queue}" for queue, count in counts.items() if count]
 
     def _holds(self):
@@ -387,9 +397,10 @@ class Site:
         tags = {line.id: line.tag for line in self.ledger().find("start")}
         stored = {f"the key {key.decode()}": self._value(key) for key in self._redis.keys()}
         for queue in self._queues():
-            while queue.endswith(".dead") and (letter := self._proj.bare.channel.basic_get(queue, True))[0]:
-                headers = letter[1].headers
-                stored[f"the dead letter {headers['id']}"] = headers, letter[2]
+            while queue.endswith(".dead") and self._proj.bare.ready(queue):
+                properties, body = self._proj.bare.take(queue)
+                headers = properties.headers
+                stored[f"the dead letter {headers['id']}"] = headers, body
                 if headers["id"] in tags:
                     self.note("dead", tag=tags[headers["id"]], reason=headers.get("x-chard-reason"))
                 else:

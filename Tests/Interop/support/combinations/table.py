@@ -109,6 +109,9 @@ POOLS = {"prefork": Pool(), "threads": Pool(), "gevent": Pool(), "solo": Pool(is
 #: Not "celery", which is a sender. All names in this file are distinct.
 NEIGHBOURS = ("alone", "beside-chard", "beside-celery")
 
+#: The whole plan runs on each.
+BROKERS = ("on-rabbitmq", "on-redis")
+
 #: Pairs that cannot work, and the error with which the worker refuses to start.
 REJECTED = {("async", "gevent"): "is `async def`, which does not work with gevent; use another pool"}
 

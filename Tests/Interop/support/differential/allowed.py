@@ -1,6 +1,7 @@
 """What each row of the table in docs/differences.md allows. Every pattern must occur wherever it applies."""
 
 from fnmatch import fnmatchcase
+from itertools import product
 from typing import NamedTuple
 
 from .scenarios import POOLS, SCENARIOS, VERSIONS
@@ -15,6 +16,10 @@ class Allowed(NamedTuple):
     pools: tuple[str, ...] = POOLS
     #: The versions of Celery.
     celery: tuple[str, ...] = VERSIONS
+    brokers: tuple[str, ...] = ("rabbitmq", "redis")
+
+    def cases(self):
+        return set(product(self.scenarios, self.pools, self.celery, self.brokers))
 
 
 def only_in_chard(*lines):
@@ -49,6 +54,11 @@ SECOND_RUN = [
     "- final queued",
     'final result.status: "PENDING" -> "SUCCESS"',
     "final result.children: null -> []",
+]
+NO_SECOND_RUN = [
+    "- main task_received",
+    *(f"- child {event}" for event in ("task_prerun", "before_start", "run", "on_success", "task_success")),
+    *(f"- child {event}" for event in ("after_return", "task_postrun")),
 ]
 #: Celery lets the task run to its end.
 NO_SUCCESS = ["- main on_success", "- main task_success"]
@@ -178,6 +188,9 @@ ROWS = {
         Allowed(ENDINGS, ["own request failure"], moved_to_child("Request.on_failure"), PREFORK),
         Allowed(ENDINGS, ["reject", "late reject"], moved_to_child("errback", "task_failure"), PREFORK, NEWEST),
     ],
+    "The connection to a Redis broker is lost": [
+        Allowed(["lost_connection"], ["running at connection loss"], NO_SECOND_RUN, PREFORK, brokers=("redis",)),
+    ],
     "`task_received`": [
         Allowed(ENDINGS, ["prefetched at shutdown"], ["- main task_received"], PREFORK),
     ],
@@ -187,12 +200,12 @@ ROWS = {
 }
 
 
-def check(differences, scenario, pool, celery):
+def check(differences, scenario, pool, celery, broker):
     """Returns a line for each difference that no row allows, and for each allowed one that did not occur."""
     unexplained, missing = list(differences), []
     for row, entries in ROWS.items():
         for entry in entries:
-            if scenario in entry.scenarios and pool in entry.pools and celery in entry.celery:
+            if (scenario, pool, celery, broker) in entry.cases():
                 for subject in entry.subjects:
                     for pattern in entry.patterns:
                         found = next((one for one in unexplained if matches(one, subject, pattern)), None)

@@ -9,9 +9,9 @@ from pathlib import Path
 
 from celery import Celery
 
-from ..broker import Bare
 from ..process import WorkerProcess
 from ..proxy import FaultProxy
+from ..redis_bare import bare_client, is_redis
 from ..waiting import eventually
 
 PROBE = Path(__file__).resolve().parents[2] / "apps" / "probe"
@@ -30,7 +30,7 @@ class Run:
         self.conf = {"broker_url": broker, "result_backend": backend, "task_default_queue": self.queue}
         self.client = Celery(set_as_current=False)
         self.client.conf.update(self.conf, broker_transport_options={"confirm_publish": True})
-        self.bare = Bare(broker)
+        self.bare, self.is_on_redis = bare_client(broker), is_redis(broker)
         for queue in self.queue, f"{self.queue}.dead":
             self.bare.declare(queue)
         self.worker = self.proxy = None
@@ -143,6 +143,12 @@ class Run:
 
     def wait_for_state(self, name, *states):
         self.until(lambda: self.stored(name)["status"] in states, f"{name} to be {' or '.join(states)}")
+
+    def is_consuming(self):
+        """On Redis, Celery's worker shows only as a client that waits in BRPOP."""
+        if self.is_on_redis and self.kind == "celery":
+            return any(client["cmd"] == "brpop" and "b" in client["flags"] for client in self.bare.client.client_list())
+        return self.bare.consumers(self.queue) == 1
 
     def wait_until_running(self, name):
         """Also until the main process knows it: Celery's learns it from the child, at some later time."""

@@ -14,6 +14,8 @@ VERSIONS = ("5.3", "5.7")
 TIME_LIMIT = 2
 #: Maps a scenario's name to its function, its pools and its versions of Celery.
 SCENARIOS = {}
+#: The scenarios and pools that also run with Redis as the broker, with the newest Celery.
+ON_REDIS = [("endings", "prefork"), ("lost_connection", "prefork"), ("cold_shutdown", "prefork")]
 
 
 def scenario(*pools, celery=VERSIONS):
@@ -54,7 +56,7 @@ def wait_for_warm_shutdown(run):
     """Until the worker waits only for its running tasks. In the solo pool, they block the rest of the shutdown."""
     run.wait_for("worker_shutting_down")
     if run.pool != "solo":
-        run.until(lambda: run.bare.consumers(run.queue) == 0, "the consumer to be cancelled")
+        run.until(lambda: not run.is_consuming(), "the consumer to be cancelled")
 
 
 # How tasks end
@@ -222,12 +224,12 @@ def recycling(run):
 
 @scenario("prefork", "gevent")
 def lost_connection(run):
-    """The broker delivers the running task again. Ends with the remote shutdown command."""
+    """The running task is delivered again, except to Chard on Redis. Ends with the remote shutdown command."""
     start(run, behind_proxy=True)
     hold(run, "running at connection loss", "late")
     run.proxy.cut()
     run.until(lambda: run.control("ping", timeout=1), "the worker to reconnect")
-    run.until(lambda: run.bare.consumers(run.queue) == 1 and not run.bare.ready(run.queue), "the worker to consume")
+    run.until(lambda: run.is_consuming() and not run.bare.ready(run.queue), "the worker to consume")
     run.open("running at connection loss")
     run_to_end(run, "after connection loss")
     run.control("shutdown", reply=False)
