@@ -71,6 +71,7 @@ def test_every_function_that_a_worker_has_replaced_is_in_the_list(proj, chard):
     [CHANGES[0], CHANGES[2], (("backends/redis.py", r"\b_set\b(?=[,(])", "_store"), "RedisBackend._set is missing")],
     ids=["tracer", "imported name", "backend"],
 )
+@pytest.mark.any_broker
 def test_a_worker_runs_nothing_with_a_changed_celery(proj, tmp_path, edit, text):
     proj.write().send("held")
     done = proj.run("worker", PYTHONPATH=str(release(tmp_path / "newer", "celery", edit)), CHARD_PYTHON=sys.executable)
@@ -80,6 +81,7 @@ def test_a_worker_runs_nothing_with_a_changed_celery(proj, tmp_path, edit, text)
 
 
 @pytest.mark.chard
+@pytest.mark.any_broker
 def test_a_worker_warns_of_an_untested_celery_and_runs(proj, tmp_path):
     newer = release(tmp_path / "newer", "celery")
     worker = proj.write().start("-c", "1", PYTHONPATH=str(newer), CHARD_PYTHON=sys.executable)

@@ -13,7 +13,7 @@ from support.python_apps import WAIT
 from support.services import ROOT
 from support.waiting import eventually
 
-pytestmark = pytest.mark.chard
+pytestmark = [pytest.mark.chard, pytest.mark.any_broker]
 
 TASK = """
 @app.task(name="suspect")

@@ -11,7 +11,7 @@ from support.python_apps import WAIT, descendants, ended
 from support.services import ROOT
 from support.waiting import eventually
 
-pytestmark = pytest.mark.chard
+pytestmark = [pytest.mark.chard, pytest.mark.any_broker]
 
 POOLS = ["prefork", "solo", "threads", "gevent"]
 STEPS = """
@@ -27,6 +27,7 @@ def step(blueprint, *needs):
 
 
 @pytest.mark.parametrize("pool", POOLS)
+@pytest.mark.on_rabbitmq
 def test_one_process_runs_startup_before_the_backlog_and_cleanup_after_it(proj, pool):
     proj.write(
         STEPS
@@ -100,6 +101,7 @@ def test_a_failed_startup_ends_the_worker_and_runs_no_task(proj, source, status,
     assert proj.bare.ready("celery") == 1
 
 
+@pytest.mark.on_rabbitmq
 def test_the_worker_knows_its_neighbours_revoked_tasks_before_it_consumes(proj):
     first = proj.write(backend="rpc://").start("-c", "1", "-Q", "other")
     proj.client.control.revoke("unwanted", reply=True, limit=1, timeout=WAIT)
@@ -110,6 +112,7 @@ def test_the_worker_knows_its_neighbours_revoked_tasks_before_it_consumes(proj):
     assert proj.call("add", 1, 2) == 3 and proj.notes("held") == [] and first.running
 
 
+@pytest.mark.on_rabbitmq
 def test_consumer_steps_get_a_connection_and_start_again_after_a_reconnection(proj, proxy):
     broker = proxy(proj.broker)
     proj.write(
@@ -320,6 +323,7 @@ def test_a_handler_that_hangs_is_interrupted_or_its_process_replaced(proj, is_de
     eventually(lambda: is_alive(main) != is_deaf)
 
 
+@pytest.mark.on_rabbitmq
 def test_a_reload_runs_the_old_shutdown_before_the_new_startup(proj):
     source = """
         signals.worker_shutdown.connect(lambda **_: note("life", "shutdown", {0!r}), weak=False)
@@ -353,6 +357,7 @@ def test_a_new_child_does_not_use_the_main_processs_backend_client(proj):
     assert [proj.call("shares") for _ in range(2)] == [False, False]
 
 
+@pytest.mark.on_rabbitmq
 def test_a_datetime_in_a_header_is_naive(proj):
     proj.write("""
         @app.task(name="look", bind=True)

@@ -6,7 +6,7 @@ from support.proc import is_alive
 from support.python_apps import WAIT, ended
 from support.waiting import eventually, stays
 
-pytestmark = pytest.mark.chard
+pytestmark = [pytest.mark.chard, pytest.mark.any_broker]
 
 SYNC = """
 IMPORTED_IN = os.getpid()
@@ -75,6 +75,7 @@ def test_pools_without_children_run_in_the_process_that_imported_the_app(proj, p
 
 
 @pytest.mark.parametrize("pool, late", [("prefork", False), ("prefork", True), ("threads", False)])
+@pytest.mark.on_rabbitmq
 def test_async_tasks_run_together_each_with_its_own_request(proj, pool, late):
     proj.write(ASYNC, task_acks_late=late).start("-P", pool, "-c", "1", "--async-concurrency", "30")
     results = [proj.send("together", number) for number in range(30)]
@@ -166,6 +167,7 @@ def test_children_are_recycled_by_count_and_by_memory(proj):
     assert sorted(proj.noted("bye", 3)) == sorted([pid] for pid in set(pids))
 
 
+@pytest.mark.on_rabbitmq
 def test_the_pool_grows_and_shrinks_by_remote_control(proj):
     worker = proj.write().start("-c", "1")
     proj.client.control.pool_grow(2, reply=True, limit=1, timeout=WAIT)

@@ -12,7 +12,7 @@ from support.python_apps import WAIT, ended
 from support.reader import Reader
 from support.waiting import eventually, stays
 
-pytestmark = pytest.mark.chard
+pytestmark = [pytest.mark.chard, pytest.mark.any_broker]
 
 CHARGE = """
 from chard_worker import once, once_async
@@ -43,6 +43,7 @@ def failure(result):
 
 
 @pytest.mark.parametrize("protocol", [1, 2])
+@pytest.mark.on_rabbitmq
 def test_a_step_belongs_to_its_name_and_its_tenant(proj, protocol):
     proj.write(CHARGE, task_protocol=protocol).open()
     proj.start("-c", "1")
@@ -151,6 +152,7 @@ def test_a_command_lists_and_resolves_steps_in_doubt(proj):
     assert len(proj.notes("charged")) == 3 and "No step" in proj.run("once").stdout
 
 
+@pytest.mark.on_rabbitmq
 def test_the_monitor_resolves_a_step_and_its_retry_keeps_the_tenant(proj, services):
     proj.write(CHARGE, result_backend_transport_options={})
     monitor = Monitor(CHARD, proj.folder / "monitor", clean_environment(), proj.broker, proj.backend,

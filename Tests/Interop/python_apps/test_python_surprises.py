@@ -11,9 +11,10 @@ from support.python_apps import WAIT, descendants, ended
 from support.services import ROOT
 from support.waiting import eventually
 
-pytestmark = pytest.mark.chard
+pytestmark = [pytest.mark.chard, pytest.mark.any_broker]
 
 
+@pytest.mark.on_rabbitmq
 def test_a_delayed_task_keeps_its_route_and_gains_no_headers(proj):
     proj.write("""
         from kombu import Exchange, Queue
@@ -27,6 +28,7 @@ def test_a_delayed_task_keeps_its_route_and_gains_no_headers(proj):
     assert proj.call("look", exchange="tx", routing_key="a.b", countdown=3) == ["tx", "a.b", None]
 
 
+@pytest.mark.on_rabbitmq
 def test_worker_ready_may_add_a_queue_on_a_topic_exchange(proj):
     proj.write("""
         app.conf.task_routes = {"other": {"queue": "routed"}}
@@ -41,6 +43,7 @@ def test_worker_ready_may_add_a_queue_on_a_topic_exchange(proj):
     assert proj.call("add", 1, 2, exchange="dx", routing_key="x.y") == 3
 
 
+@pytest.mark.on_rabbitmq
 def test_inspect_shows_the_apps_settings_and_only_its_children(proj):
     worker = proj.write(timezone="Asia/Tokyo").start("-c", "1")
     inspect = proj.client.control.inspect(limit=1, timeout=WAIT)

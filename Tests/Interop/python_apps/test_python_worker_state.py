@@ -6,7 +6,7 @@ import pytest
 from support.python_apps import WAIT, ended
 from support.waiting import eventually, stays
 
-pytestmark = pytest.mark.chard
+pytestmark = [pytest.mark.chard, pytest.mark.any_broker]
 
 EVALUATE = """
 from celery.worker import state
@@ -42,6 +42,7 @@ def test_the_main_process_sees_requests_and_totals(proj):
     eventually(lambda: evaluate(proj, "bool(active_requests)") is False)
 
 
+@pytest.mark.on_rabbitmq
 def test_the_app_changes_the_revoked_ids_and_statedb_keeps_them(proj):
     source = EVALUATE + "signals.worker_init.connect(lambda **_: is_open() or revoked.add('early'), weak=False)"
     worker = proj.write(source, backend="rpc://").start("-c", "1", "--statedb", "state")
@@ -81,6 +82,7 @@ def test_a_running_task_sees_its_revocation_and_the_shutdown(proj, pool):
 
 
 @pytest.mark.parametrize("pool", ["solo", "threads"])
+@pytest.mark.on_rabbitmq
 def test_should_stop_ends_the_worker_before_the_next_task(proj, pool):
     proj.write("""
         from celery.worker import state
@@ -118,6 +120,7 @@ def test_a_signal_handler_may_read_the_state_while_it_is_being_read(proj):
     assert proj.call("read") == [True, [1200]]
 
 
+@pytest.mark.on_rabbitmq
 def test_active_queues_has_the_exchange_of_add_consumer(proj):
     worker = proj.write(EVALUATE).start("-c", "1")
     evaluate(proj, "consumer.add_task_queue('late', 'dx', 'topic', 'x.*'), consumer.cancel_task_queue('celery')")
