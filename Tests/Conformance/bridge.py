@@ -4,9 +4,16 @@ Some tests connect to the signal `task_received`, or look at `celery.worker.stat
 which is another one here. So the broker's tracer (rabbitmqctl trace_on) shows every message that it delivers to the
 worker, and the signal is sent for it, with Celery's own Request made from the very same headers and body: these tests
 then check the messages that the worker under test has published. Task events say which tasks have succeeded.
+On Redis, MONITOR shows every message that is pushed to the worker's queue instead.
 """
+import ast
+import base64
+import json
+import re
+import socket
 import threading
 import time
+from urllib.parse import urlsplit
 
 import kombu
 from celery.canvas import Signature
@@ -63,16 +70,18 @@ class Bridge(threading.Thread):
         self.join(5)
 
     def on_delivery(self, _body, traced):
-        properties = dict(traced.headers["properties"])
+        self.announce(traced.body, dict(traced.headers["properties"]), traced.headers["exchange_name"],
+                      bool(traced.headers.get("redelivered")))
+
+    def announce(self, body, properties, exchange, is_redelivered):
         headers = properties.pop("headers", None) or {}
         task = self.app.tasks.get(headers.get("task"))
         if task is None:
             return
         message = kombu.Message(
-            body=traced.body, content_type=properties.get("content_type"), headers=headers, properties=properties,
+            body=body, content_type=properties.get("content_type"), headers=headers, properties=properties,
             content_encoding=properties.get("content_encoding"), accept=set(CONTENT),
-            delivery_info={"exchange": traced.headers["exchange_name"], "routing_key": "celery",
-                           "redelivered": bool(traced.headers.get("redelivered"))})
+            delivery_info={"exchange": exchange, "routing_key": "celery", "redelivered": is_redelivered})
         with self.sending:
             request = Request(message, app=self.app, task=task, hostname=self.nodename)
             task_received.send(sender=None, request=request)
@@ -109,6 +118,40 @@ class Bridge(threading.Thread):
                 if threading.current_thread() is threading.main_thread():
                     self.wait_for([r.id for r in getattr(result, "results", [result]) if isinstance(r, AsyncResult)])
         return waiting_get
+
+
+class RedisBridge(Bridge):
+    PUSH = re.compile(rb'\] "[LR]PUSH" "celery(?:\\x06\\x16\d)?" (.*)', re.I)
+    EVENTS = re.compile(rb'\] "PUBLISH" "/0\.celeryev/task\.[^"]*" (.*)', re.I)
+
+    def run(self):
+        # Not through redis-py, which does not restore the escapes in the arguments.
+        broker = urlsplit(self.app.conf.broker_url)
+        self.monitor = socket.create_connection((broker.hostname, broker.port))
+        with self.monitor, self.monitor.makefile("rb") as lines:
+            self.monitor.sendall(b"MONITOR\r\n")
+            lines.readline()
+            self.ready.set()
+            for line in lines:
+                for message, body in self.messages(self.PUSH, line):
+                    route = message["properties"]["delivery_info"]
+                    properties = {**message["properties"], "headers": message["headers"],
+                                  "content_type": message["content-type"],
+                                  "content_encoding": message["content-encoding"]}
+                    self.announce(body, properties, route["exchange"], bool(route.get("redelivered")))
+                for _, body in self.messages(self.EVENTS, line):
+                    self.on_events(json.loads(body), None)
+
+    @staticmethod
+    def messages(command, line):
+        found = command.search(line)
+        for quoted in re.findall(rb'"(?:[^"\\]|\\.)*"', found[1]) if found else ():
+            message = json.loads(ast.literal_eval("b" + quoted.decode()))
+            yield message, base64.b64decode(message["body"])
+
+    def close(self):
+        self.monitor.shutdown(socket.SHUT_RDWR)
+        super().close()
 
 
 class RevokedStamps(dict):

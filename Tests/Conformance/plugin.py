@@ -16,7 +16,7 @@ from celery.utils.nodenames import anon_nodename
 from celery.worker import state
 
 import expectations
-from bridge import Bridge, RevokedStamps
+from bridge import Bridge, RedisBridge, RevokedStamps
 from external import ExternalWorker
 
 KIND = os.environ.get("CONFORMANCE_KIND", "chard")
@@ -54,7 +54,7 @@ def celery_session_worker(celery_session_app, celery_includes, celery_class_task
     app.set_current()
     app.set_default()
     _set_task_join_will_block(False)
-    bridge = Bridge(app, WORKER.nodename)
+    bridge = (RedisBridge if app.conf.broker_url.startswith("redis") else Bridge)(app, WORKER.nodename)
     state.revoked_stamps = RevokedStamps(lambda: fresh_worker(app))
     fresh_worker(app)
     yield WORKER

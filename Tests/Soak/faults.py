@@ -5,18 +5,17 @@ import threading
 import time
 from collections import Counter
 from collections.abc import Callable
-from urllib.error import URLError
 
+from brokers import Broker
 from fleet import PythonWorker, Worker, kill
-from support.management import Management, quoted
-from support.services import Services
+from redis.exceptions import RedisError
 
 
 class Faults(threading.Thread):
-    def __init__(self, workers: list[Worker], services: Services, seed: int, pause: float) -> None:
+    def __init__(self, workers: list[Worker], broker: Broker, seed: int, pause: float) -> None:
         super().__init__(daemon=True)
-        self.workers, self.services, self.pause = workers, services, pause
-        self.management = Management(services.management)
+        self.workers, self.services, self.pause = workers, broker.services, pause
+        self.broker = broker
         self.rng = random.Random(f"{seed}.troubles")
         self.kinds: dict[Callable[[], None], int] = {
             self.kill_worker: 5, self.restart_worker: 4, self.freeze_worker: 3, self.hang_up: 2, self.end_log_reader: 2,
@@ -40,7 +39,7 @@ class Faults(threading.Thread):
                 self.done[name] += 1
                 try:
                     fault()
-                except (AssertionError, OSError) as error:       # a server that did not come back
+                except (AssertionError, OSError, RedisError) as error:       # a server that did not come back
                     self.error = error
                     return
 
@@ -91,18 +90,14 @@ class Faults(threading.Thread):
         self.worker().end_reader()
 
     def cut_connections(self) -> None:
-        try:
-            for connection in self.management.connections():
-                self.management.call("DELETE", f"/connections/{quoted(connection['name'])}", missing=None)
-        except (URLError, OSError):                              # the API may be late after a restart
-            pass
+        self.broker.cut_connections()
 
     def restart_broker(self) -> None:
-        self.services("restart", "rabbit")
+        self.services("restart", self.broker.server)
 
     def kill_broker(self) -> None:
-        self.services("kill", "rabbit")
-        self.services("start", "rabbit")
+        self.services("kill", self.broker.server)
+        self.services("start", self.broker.server)
 
     def restart_redis(self) -> None:
         self.services("restart", "redis")
@@ -113,7 +108,7 @@ class Faults(threading.Thread):
         self.services("thaw", "redis")
 
     def raise_alarm(self) -> None:
-        with self.services.alarm("memory"):
+        with self.broker.alarm():
             time.sleep(self.rng.choice([2, 6]))
 
     def end(self) -> None:

@@ -4,70 +4,16 @@ import re
 import threading
 import time
 from collections import Counter
-from collections.abc import Iterable
 from dataclasses import dataclass
-from urllib.parse import urlsplit
 
-import amqp
-import pika
-from jobs import EARLY, MAIN, ONCE, PYTHON, PYTHON_EARLY, REJECTED, Job, Jobs, Message
+from brokers import Broker
+from jobs import EARLY, MAIN, ONCE, PYTHON, PYTHON_EARLY, REJECTED, Job, Jobs
 from redis import Redis
 from redis.exceptions import RedisError
-from support.broker import Bare
 from support.ledger import key
 
 ENDS = {b"SUCCESS", b"FAILURE", b"REVOKED"}
 REDIS_ERRORS = re.compile("BusyLoadingError|ConnectionError|TimeoutError")
-
-
-class Channel:
-    """Publishes in batches, and records which messages the broker has confirmed."""
-
-    def __init__(self, url: str) -> None:
-        self.broker = urlsplit(url)
-        self.connection: amqp.Connection | None = None
-        self.waiting: dict[int, Message] = {}
-        self.confirmed: list[str] = []
-        self.count = 0
-
-    def connect(self) -> None:
-        connection = amqp.Connection(f"{self.broker.hostname}:{self.broker.port}", self.broker.username,
-                                     self.broker.password, connect_timeout=5, read_timeout=30, write_timeout=30)
-        connection.connect()
-        self.channel = connection.channel()
-        self.channel.confirm_select()
-        self.channel.events["basic_ack"].add(self.take)
-        self.connection, self.waiting, self.count = connection, {}, 0
-
-    def take(self, tag: int, multiple: bool) -> None:
-        for one in [one for one in self.waiting if one <= tag] if multiple else [tag]:
-            self.confirmed.append(self.waiting.pop(one).id)
-
-    def publish(self, messages: Iterable[Message]) -> set[str]:
-        """Returns the IDs of the confirmed messages. The outcome of the others is unknown."""
-        self.confirmed = []
-        try:
-            if self.connection is None:
-                self.connect()
-            for message in messages:
-                self.count += 1
-                self.waiting[self.count] = message
-                self.channel.basic_publish(
-                    amqp.Message(message.body, application_headers=message.headers, content_type="application/json",
-                                 content_encoding="utf-8", correlation_id=message.id, delivery_mode=2),
-                    "", message.queue)
-            while self.waiting:
-                self.connection.drain_events(timeout=30)
-        except (amqp.AMQPError, OSError):
-            self.close()
-            time.sleep(0.2)
-        return set(self.confirmed)
-
-    def close(self) -> None:
-        # Without the closing handshake, which would block on a frozen broker.
-        if self.connection is not None:
-            self.connection.collect()
-        self.connection = None
 
 
 @dataclass
@@ -82,11 +28,11 @@ class Ledger(threading.Thread):
     #: The most unfinished tasks. Above that, sending pauses.
     MOST_OPEN = 20_000
 
-    def __init__(self, broker: str, backend: str, seed: int, rate: float, has_python: bool) -> None:
+    def __init__(self, broker: Broker, seed: int, rate: float, has_python: bool) -> None:
         super().__init__(daemon=True)
-        self.redis = Redis.from_url(backend, socket_timeout=20)
+        self.redis = Redis.from_url(broker.services.backend, socket_timeout=20)
         self.jobs = Jobs(f"{seed}.tasks", self.prepare_chord, has_python)
-        self.channel, self.bare, self.rate = Channel(broker), Bare(broker), rate
+        self.broker, self.channel, self.bare, self.rate = broker, broker.channel, broker.bare, rate
         self.open: dict[str, Open] = {}
         # By kind.
         self.accepted, self.finished, self.failed, self.dead = Counter(), Counter(), Counter(), Counter()
@@ -158,21 +104,13 @@ class Ledger(threading.Thread):
         return self.failed
 
     def take_dead(self, queue: str) -> None:
-        while True:
-            try:
-                method, properties, _ = self.bare.channel.basic_get(queue)
-            except pika.exceptions.ChannelClosedByBroker:       # the queue does not exist yet
-                return
-            if method is None:
-                return
-            task_id = (properties.headers or {}).get("id")
+        for task_id in self.broker.dead_letters(queue):
             with self.entering:
                 task = self.open.pop(task_id, None)
                 if task is not None:
                     self.dead[task.kind] += 1
                 elif task_id:                                     # or it is a duplicate, or a part of a workflow
                     self.early.add(task_id)
-            self.bare.channel.basic_ack(method.delivery_tag)
 
     def write_off(self, age: float) -> None:
         """Writes off at-most-once tasks without an outcome, because their worker was killed."""

@@ -16,6 +16,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "Tests" / "Interop"))
 
 import pika  # noqa: E402
+from brokers import Broker, RabbitMQ, RedisBroker  # noqa: E402
 from faults import Faults  # noqa: E402
 from fleet import PythonWorker, Worker  # noqa: E402
 from jobs import EARLY, MAIN, ONCE, PYTHON, PYTHON_EARLY  # noqa: E402
@@ -39,26 +40,18 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--python-workers", type=int, default=2,
                         help="that run a Python app, with the prefork and the threads pool in turn")
     parser.add_argument("--pause", type=float, default=8, help="seconds between two troubles, on average")
+    parser.add_argument("--redis", action="store_true", help="the result backend's Redis is also the broker")
     parser.add_argument("--type", choices=["classic", "quorum"],
                         help="of the queues; default: quorum from RabbitMQ 4 on")
     return parser.parse_args()
 
 
-def settings(folder: Path, kind: str) -> Path:
+def settings(folder: Path, broker: Broker) -> Path:
     """`max_deliveries` is high, because workers die here through no fault of their tasks."""
-    queue = {"type": kind, "concurrency": 8, "prefetch": 100, "max_deliveries": 50}
+    queue = {**broker.queue_settings, "concurrency": 8, "prefetch": 100, "max_deliveries": 50}
     queues = {MAIN: catalogue.queue(["examples.*"], **queue), ONCE: catalogue.queue(delivery="at_most_once", **queue)}
     tasks = {"examples.echo": {"leased": True}, "examples.nothing": {"rate_limit": "50/s"}}
     return catalogue.write(folder / "queues.yaml", queues, tasks=tasks)
-
-
-def broker_holds(services: Services) -> int:
-    """Messages of all queues but the dead letters and those of control and events."""
-    # Not rabbitmqctl, which takes minutes on a busy machine, during which no fault is injected.
-    return int(services.output("eval", """lists:sum([Count ||
-        Info <- rabbit_amqqueue:info_all(<<"/">>, [name, messages]),
-        {name, {resource, _, _, Name}} <- Info, {messages, Count} <- Info, is_integer(Count),
-        re:run(Name, "^celeryev|[.](dead|pidbox)$") =:= nomatch])."""))
 
 
 def look(ledger: Ledger) -> bool:
@@ -70,7 +63,7 @@ def look(ledger: Ledger) -> bool:
         return False
 
 
-def balance(ledger: Ledger, faults: Faults, services: Services) -> str:
+def balance(ledger: Ledger, faults: Faults, broker: Broker) -> str:
     """One line of the ledger. Every accepted task that has not finished must be in the broker or leased."""
     missing = 0
     with faults.between_faults:
@@ -78,7 +71,7 @@ def balance(ledger: Ledger, faults: Faults, services: Services) -> str:
         for _ in range(20):
             look(ledger)
             earlier = {one for one, task in list(ledger.open.items()) if task.kind not in EARLY}
-            held = broker_holds(services)
+            held = broker.holds()
             leased = sum(ledger.redis.zcard(name) for name in ledger.redis.scan_iter("chard-leases-*", count=10_000))
             missing = len(earlier & ledger.open.keys()) - held - leased if look(ledger) else 0
             if missing <= 0:
@@ -87,17 +80,18 @@ def balance(ledger: Ledger, faults: Faults, services: Services) -> str:
     return f"{ledger.line()}; {missing} OF THESE ARE NOWHERE"
 
 
-def start_workers(folder: Path, services: Services, kind: str, count: int) -> list[Worker]:
-    command = [os.environ["CHARD_WORKER"], "--config", str(settings(folder, kind)), "-b", services.broker,
-               "--result-backend", services.backend, "-l", "warning"]
+def start_workers(folder: Path, broker: Broker, count: int) -> list[Worker]:
+    command = [os.environ["CHARD_WORKER"], "--config", str(settings(folder, broker)), "-b", broker.url,
+               "--result-backend", broker.services.backend, "-l", "warning"]
     return [Worker([*command, "-n", f"soak{number}@%h"], folder / f"worker-{number}.log")
             for number in range(1, count + 1)]
 
 
-def start_python_workers(folder: Path, services: Services, kind: str, count: int) -> list[PythonWorker]:
-    config = catalogue.write(folder / "python.yaml", {PYTHON: catalogue.queue(type=kind, max_deliveries=50)})
+def start_python_workers(folder: Path, broker: Broker, count: int) -> list[PythonWorker]:
+    queue = catalogue.queue(**broker.queue_settings, max_deliveries=50)
+    config = catalogue.write(folder / "python.yaml", {PYTHON: queue})
     command = [os.environ["CHARD_WORKER"], "-A", "soak_app", "--python", sys.executable, "--config", str(config),
-               "-b", services.broker, "--result-backend", services.backend, "-Q", PYTHON,
+               "-b", broker.url, "--result-backend", broker.services.backend, "-Q", PYTHON,
                "-c", str(PythonWorker.CONCURRENCY), "--async-concurrency", str(PythonWorker.ASYNC_CONCURRENCY)]
     return [PythonWorker([*command, "-P", pool, "-n", f"python{number}@%h"], folder / f"python-{number}.log")
             for number, pool in zip(range(1, count + 1), itertools.cycle(["prefork", "threads"]))]
@@ -111,37 +105,37 @@ def wait_for_consumers(ledger: Ledger, workers: list[Worker], queues: list[str])
     eventually(are_consumed, 120, 0.1, what=f"a consumer for each of {queues}")
 
 
-def wait_for_the_last(ledger: Ledger, services: Services) -> None:
+def wait_for_the_last(ledger: Ledger, broker: Broker) -> None:
     end = time.monotonic() + LAST
     while time.monotonic() < end:
         # A task that is acknowledged early must not be written off while it is still in the broker.
-        if look(ledger) and all(task.kind in EARLY for task in ledger.open.values()) and not broker_holds(services):
+        if look(ledger) and all(task.kind in EARLY for task in ledger.open.values()) and not broker.holds():
             return
         time.sleep(1)
 
 
 def main() -> int:
     options = arguments()
-    services = Services()
-    version = services.output("ctl", "version").strip()
-    kind = options.type or ("quorum" if int(version.split(".")[0]) >= 4 else "classic")
+    if options.redis and options.type:
+        sys.exit("--type is for RabbitMQ's queues; leave it out with --redis")
+    broker = RedisBroker(Services()) if options.redis else RabbitMQ(Services(), options.type)
     rate = options.tasks / options.minutes / 60 if options.tasks else 100
-    print(f"RabbitMQ {version}, {kind} queues, {options.workers} Swift and {options.python_workers} Python workers, "
+    print(f"{broker}, {options.workers} Swift and {options.python_workers} Python workers, "
           f"{rate:.0f} tasks a second for {options.minutes:g} minutes; --seed {options.seed} repeats it", flush=True)
     folder = Path(tempfile.mkdtemp(prefix="chard-soak-"))
-    workers = start_workers(folder, services, kind, options.workers)
-    workers += start_python_workers(folder, services, kind, options.python_workers)
+    workers = start_workers(folder, broker, options.workers)
+    workers += start_python_workers(folder, broker, options.python_workers)
     try:
-        return soak(options, rate, workers, services, folder)
+        return soak(options, rate, workers, broker, folder)
     finally:
         for worker in workers:
             worker.kill()
 
 
-def soak(options: argparse.Namespace, rate: float, workers: list[Worker], services: Services, folder: Path) -> int:
+def soak(options: argparse.Namespace, rate: float, workers: list[Worker], broker: Broker, folder: Path) -> int:
     has_python = options.python_workers > 0
-    ledger = Ledger(services.broker, services.backend, options.seed, rate, has_python)
-    faults = Faults(workers, services, options.seed, options.pause)
+    ledger = Ledger(broker, options.seed, rate, has_python)
+    faults = Faults(workers, broker, options.seed, options.pause)
     wait_for_consumers(ledger, workers, [MAIN, ONCE, PYTHON] if has_python else [MAIN, ONCE])
     ledger.start()
     faults.start()
@@ -153,12 +147,12 @@ def soak(options: argparse.Namespace, rate: float, workers: list[Worker], servic
         time.sleep(min(60, left if left > 0 else 10))
         minute += 1
         memory = max(worker.memory() for worker in workers)
-        print(f"minute {minute}: {balance(ledger, faults, services)}; largest worker {memory} MB", flush=True)
+        print(f"minute {minute}: {balance(ledger, faults, broker)}; largest worker {memory} MB", flush=True)
         ledger.write_off(LAST)
     faults.end()
     ledger.ending.set()
     ledger.join()
-    wait_for_the_last(ledger, services)
+    wait_for_the_last(ledger, broker)
     disorderly = [str(worker.log) for worker in workers if worker.stop() != 0]
     look(ledger)
     ledger.write_off(0)
