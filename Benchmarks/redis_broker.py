@@ -61,7 +61,7 @@ def take_turns(title: str, cases: dict[str, Callable[[], Run]]) -> None:
 def backlog(rig: Rig, command: Command, tasks: int, size: int | None = None, **variables: str) -> Run:
     """Works off `tasks` of a backlog of `size`."""
     rig.broker.flushall()
-    rig.fill(size or tasks)
+    rig.fill(size or tasks, "python.add" if "celery_tasks" in command else "examples.add")
     with rig.running([command], **variables) as pids:
         return rig.measure(pids, lambda: (size or tasks) - rig.broker.llen(QUEUE), tasks)
 
@@ -78,7 +78,7 @@ def python(rig: Rig) -> None:
     peers.install(print, APPS.parent / "requirements-arq.txt", ARQ)
 
     def app(name: str, multiplier: int, **variables: str) -> Callable[[], Run]:
-        tasks = 60_000 if name == "Chard" else 8_000
+        tasks = 30_000 if name == "Chard" else 5_000
         return lambda: backlog(rig, python_worker(name, multiplier), tasks, **variables)
 
     def acknowledged(_: int) -> int:

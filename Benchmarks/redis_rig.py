@@ -79,8 +79,8 @@ class Rig:
         self.sent += 1
         return _ID.replace("X" * 12, f"{self.sent:012x}")
 
-    def fill(self, count: int, eta: str | None = None) -> None:
-        template = message(_ID, body(1, 2), eta=eta)
+    def fill(self, count: int, name: str = "examples.add", eta: str | None = None) -> None:
+        template = message(_ID, body(1, 2), name, eta)
         for start in range(0, count, 1000):
             self.broker.lpush(QUEUE, *(template.replace(_ID, self.next_id()) for _ in range(min(1000, count - start))))
 

@@ -10,7 +10,7 @@ app = Celery("bench", broker=f"{URL}/0", backend=f"{URL}/1" if os.environ.get("B
 app.conf.update(task_default_queue="bench", task_acks_late=True)
 
 
-@app.task(name="examples.add")
+@app.task(name="python.add")
 def add(x: int, y: int) -> int:
     return x + y
 
