@@ -15,6 +15,8 @@ final class RedisConsumer {
     private let prefetch: Int
     /// Only the oldest consumer of a partition gets messages.
     var isExclusive = false
+    /// How many of its messages can run at once; nil if that is unknown.
+    var concurrency: Int?
     var needsAcknowledgement = true
     var isCancelled = false
     var heldCount = 0
@@ -38,6 +40,9 @@ final class RedisConsumer {
 
     /// How many messages to ask for now.
     var wanted: Int { wantsFetch ? max(0, min(prefetch - heldCount, batchLimit)) : 0 }
+
+    /// Whether it holds so many messages that no slot runs out of work while a fetch waits a little.
+    var isStocked: Bool { heldCount > max(2 * (concurrency ?? prefetch), prefetch / 2) }
 
     func noteBatch(count: Int, bytes: Int) {
         guard count > 0 else { return }

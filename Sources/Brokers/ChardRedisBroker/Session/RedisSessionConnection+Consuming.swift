@@ -28,7 +28,7 @@ extension RedisSessionConnection {
                 throw .missingQueue(queue, attempt: attempt)
             }
             let (consumer, settings) = (makeConsumer(queue, consumerTag, channel), prepared[queue])
-            consumer.isExclusive = settings?.partition != nil
+            (consumer.isExclusive, consumer.concurrency) = (settings?.partition != nil, settings?.concurrency)
             if settings?.broadcast != nil { try acquire(.queue(queue)) }
             try start(consumer)
             keepsDeliveries = true

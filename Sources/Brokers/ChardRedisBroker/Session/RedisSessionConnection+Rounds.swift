@@ -38,6 +38,8 @@ extension RedisSessionConnection {
 
     /// For servers that do not report changes of keys.
     private static let pollInterval = Duration.milliseconds(100)
+    /// A call costs Redis as much as ten messages, so under a backlog the rounds are this far apart.
+    private static let spacing = Duration.milliseconds(2)
 
     // MARK: Sending
 
@@ -45,6 +47,7 @@ extension RedisSessionConnection {
     func flush(fetching: Bool = true) {
         guard round.isEmpty, let link else { return }
         let now = MonotonicTime.now
+        if fetching, mayWait(at: now) { return }
         if !fetching || upkeep.quietTime(at: now) == nil {
             // A consumer must be registered before it fetches, and its messages must be back before it leaves.
             appendSettlement(fetching: fetching && operations.isEmpty, to: link)
@@ -56,6 +59,11 @@ extension RedisSessionConnection {
         guard !round.isEmpty else { return }
         roundStart = now
         do { try link.flush() } catch { fail(error) }
+    }
+
+    private func mayWait(at now: MonotonicTime) -> Bool {
+        now < roundStart.advanced(by: Self.spacing) && answers.front.isEmpty && operations.isEmpty
+            && consumers.contains(where: \.isStocked) && consumers.allSatisfy { $0.isStocked || $0.wanted == 0 }
     }
 
     func append(_ call: ScriptCall, _ step: Step, to link: RedisBrokerLink) {
@@ -151,6 +159,8 @@ extension RedisSessionConnection {
     func deadline(after now: MonotonicTime) -> MonotonicTime {
         // Only a silent server leaves a round unfinished.
         guard round.isEmpty else { return now.advanced(by: .milliseconds(250)) }
+        let spaced = roundStart.advanced(by: Self.spacing)
+        if now < spaced, consumers.contains(where: \.isStocked) { return spaced }
         if upkeep.givesWay { return upkeep.quietTime(at: now) ?? now.advanced(by: .milliseconds(25)) }
         return consumers.reduce(upkeep.next) { min($0, $1.nextLook) }
     }
