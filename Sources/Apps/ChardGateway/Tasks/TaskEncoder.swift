@@ -28,8 +28,8 @@ struct TaskEncoder {
         backend.app?.description.map { $0.hasRoutes || $0.tasks.contains(task) } == true
     }
 
-    /// The queue by Chard's settings. A router function of the app may choose another.
-    func queue(of call: TaskCall) throws(Problem) -> String {
+    /// On Redis, rejects a queue whose name is a key of Celery or Chard, unless the settings have that queue.
+    func checkQueue(of call: TaskCall) throws(Problem) {
         let configuration = backend.celery.configuration
         if let name = call.options.queue, configuration.broker.isRedis,
             ReservedNames.isKey(name, in: configuration.broker.redis), backend.appRoutes?[name] == nil,
@@ -37,6 +37,10 @@ struct TaskEncoder {
         {
             throw Problem(.invalid, "the queue's name is a key that Celery or Chard uses in Redis; choose another")
         }
+    }
+
+    /// The queue by Chard's settings. A router function of the app may choose another.
+    func queue(of call: TaskCall) throws(Problem) -> String {
         do {
             return try backend.celery.configuration.catalogue.destination(
                 ofTask: call.name,
@@ -52,6 +56,8 @@ struct TaskEncoder {
     }
 
     func encode(_ submission: TaskSubmission, _ entry: TaskLedger.Entry, attempt: Int) async throws -> TaskMessages {
+        // After a failover, the broker is another one.
+        try checkQueue(of: submission.call)
         var headers = request.taskHeaders
         if entry.hasAttempts {
             headers.append((SendAttempt.header, SendAttempt(number: attempt, lifetime: entry.lifetime).text))

@@ -113,6 +113,7 @@ struct TaskSender {
             hasAttempts: request.idempotencyKey != nil || gateway.environments.hasFailover
         )
         let encoder = TaskEncoder(request: request, backend: backend, now: now)
+        try encoder.checkQueue(of: submission.call)
         let messages = encoder.needsApp(entry.task) ? nil : try await encode(submission, entry, attempt: 1)
         entry.queue = try messages?.queue ?? encoder.queue(of: submission.call)
         return Prepared(submission: submission, entry: entry, messages: messages)

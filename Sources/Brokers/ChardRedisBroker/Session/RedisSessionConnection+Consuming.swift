@@ -29,7 +29,7 @@ extension RedisSessionConnection {
             }
             let (consumer, settings) = (makeConsumer(queue, consumerTag, channel), prepared[queue])
             (consumer.isExclusive, consumer.concurrency) = (settings?.partition != nil, settings?.concurrency)
-            if settings?.broadcast != nil { try acquire(.queue(queue)) }
+            if let settings, settings.broadcast != nil { try own(broadcastQueue: settings) }
             try start(consumer)
             keepsDeliveries = true
             // Redis keeps no broadcasts, so they are collected in the queue's list from now on.
@@ -38,6 +38,18 @@ extension RedisSessionConnection {
                 subscribers.append(RedisSubscriber(binding.exchange, keys: ["", "#"], channel: channel, queue: queue))
                 try updateListener()
             }
+        }
+    }
+
+    /// Celery's senders do not declare a broadcast's exchange. kombu then takes it for a direct one, and writes to the
+    /// lists that are bound to it instead of its channel.
+    private func own(broadcastQueue queue: QueueSettings) throws(BrokerError) {
+        try acquire(.queue(queue.name))
+        guard !queue.isForStartup else { return }
+        for key in Set(["", queue.routingKey, broker.configuration.catalogue.defaultQueue.routingKey]) {
+            let binding = KombuBinding(key: key, isTopic: false, queue: queue.name)
+            let member = binding.member(separator: broker.keys.settings.separator)
+            try acquire(.binding(exchange: queue.exchange, member: member))
         }
     }
 

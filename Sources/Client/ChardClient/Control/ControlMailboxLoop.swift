@@ -10,6 +10,7 @@ final class ControlMailboxLoop: ReactorSource {
         var answers: ControlMailbox.Inquiry.Answers
         var deadline: MonotonicTime
         var count = 0
+        var confirm: UInt64?
     }
 
     private let session: any BrokerSession
@@ -104,8 +105,14 @@ final class ControlMailboxLoop: ReactorSource {
             if let ticket = request.ticket { open[ticket] = nil }
             return inquiry.done(error)
         }
-        let id = try connection.sendConfirmed(message)
-        if inquiry.answers == nil { unconfirmed[id] = inquiry }
+        do throws(BrokerError) {
+            let id = try connection.sendConfirmed(message)
+            if let ticket = request.ticket { open[ticket]?.confirm = id } else { unconfirmed[id] = inquiry }
+        } catch {
+            // It stays in `waiting`, and must end only once.
+            if let ticket = request.ticket { open[ticket] = nil }
+            throw error
+        }
     }
 
     /// Returns when the next one is overdue.
@@ -173,6 +180,10 @@ extension ControlMailboxLoop: BrokerSessionDelegate {
     func session(_ connection: any BrokerConnection, received event: BrokerEvent) throws(BrokerError) {
         switch event {
         case .confirmed(let id, let error):
+            // RabbitMQ closes the channel instead.
+            if let error, error.kind == .denied, let ticket = open.first(where: { $0.value.confirm == id })?.key {
+                open.removeValue(forKey: ticket)?.inquiry.done(error)
+            }
             unconfirmed.removeValue(forKey: id)?
                 .done(error.map { BrokerError(kind: $0.kind, attempt: "sending a control command", reason: $0.reason) })
         case .channelClosed(_, let error): throw error
