@@ -64,7 +64,7 @@ final class RedisQueues: QueueAccess {
     }
 
     func declare(_ name: String, like queue: QueueSettings?) throws(BrokerError) {
-        try write(ScriptCall(broker.scripts.queue, "declare", name, ""), "declaring queue \(name)")
+        try write(ScriptCall(broker.scripts.queue, "declare", name, "same"), "declaring queue \(name)")
     }
 
     func declare(_ name: String, expiringAfter expiry: Duration) throws(BrokerError) -> QueueStatus {

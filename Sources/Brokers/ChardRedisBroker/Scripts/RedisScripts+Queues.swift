@@ -60,13 +60,14 @@ extension RedisScripts {
 
         allowFullServer()
 
-        -- Arguments: the length at which it rejects messages, then pairs of a set and a member to add.
+        -- Arguments: the length at which it rejects messages (`same` to keep it), then pairs of a set and a member to add.
         if action == 'declare' then
           -- Fails if one of the keys has the wrong type.
           length(lists)
           call('HLEN', unacked)
           call('ZCARD', index)
-          call('HSETNX', own .. 'queues', queue, ARGV[3])
+          local keeps = ARGV[3] == 'same'
+          call(keeps and 'HSETNX' or 'HSET', own .. 'queues', queue, keeps and '' or ARGV[3])
           for i = 4, #ARGV, 2 do call('SADD', ARGV[i], ARGV[i + 1]) end
           return 1
         end
