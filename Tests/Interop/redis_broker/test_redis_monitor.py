@@ -2,6 +2,7 @@
 import json
 import re
 import sys
+from functools import partial
 
 import pytest
 import yaml
@@ -57,15 +58,16 @@ def is_found(monitor, text):
 
 
 def test_queues_and_actions_with_a_chard_worker(redis_proj, redis_bare, watch):
-    proj = redis_proj.write()
-    proj.send("add", 1, 1, queue="unserved", priority=6)
-    proj.start("-c", "1")
-    delayed = proj.send("add", 2, 2, countdown=3600)
+    proj = redis_proj.write(task_acks_late=True)
+    send = partial(proj.send, ignore_result=True)
+    send("add", 1, 1, queue="unserved", priority=6)
+    proj.start("-c", "1", "-E")
+    delayed = send("add", 2, 2, countdown=3600)
     eventually(lambda: redis_bare.delayed("celery") == 1, what="the delay")
     monitor = watch()
-    failed = proj.send("add", 1, "a")
+    failed = send("add", 1, "a")
     monitor.eventually(f"/api/task/info/{failed.id}", lambda answer: "FAILURE" in answer.text, 60)
-    proj.send("held")
+    send("held")
     proj.noted("held")
     queue_is(monitor, "celery", ready=0, unacknowledged=1, delayed=1, consumers=1)
     assert "waiting in the broker for its ETA" in monitor.json(f"/api/v1/whereabouts/{delayed.id}")["verdict"]
@@ -85,7 +87,7 @@ def test_queues_and_actions_with_a_chard_worker(redis_proj, redis_bare, watch):
 
     revived = dead_letter(redis_bare, "celery", task="held", number="gate")
     queue_is(monitor, "celery.dead", ready=1)
-    assert revived in monitor.get("/dead-letters/celery.dead").text
+    monitor.eventually("/dead-letters/celery.dead", lambda answer: revived in answer.text, 60)
     monitor.act("dead-requeue", queue="celery.dead")
     proj.noted("held", 2)
     dead_letter(redis_bare, "celery")
@@ -99,7 +101,7 @@ def test_celery_workers_count_as_consumers(redis_proj, watch):
     proj.start("-P", "threads", "-c", "1", "-Q", "celery,old", command=CELERY)
     queue_is(monitor, "old", consumers=1, unacknowledged=0)
     for _ in range(3):
-        proj.send("held", queue="old")
+        proj.send("held", queue="old", ignore_result=True)
     proj.noted("held")
     queue_is(monitor, "old", ready=2, consumers=1, unacknowledged=None, published=None, delivered=None)
     assert monitor.json("/api/v1/broker")["redis"]["held_by_celery"] == 1

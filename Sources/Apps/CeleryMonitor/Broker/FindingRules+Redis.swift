@@ -100,7 +100,7 @@ extension FindingRules {
             severity: .note,
             text: "Celery workers get the tasks of \(names) first.",
             advice: "Redis gives each new message to a Celery worker that has room for it. Chard's workers get tasks "
-                + "only from a backlog. To move all tasks to Chard, stop \(list(workers)).",
+                + "only from a backlog. To move a queue to Chard, remove it from \(list(workers)).",
             link: shared.count == 1 ? link(first.name) : Section.queues.path
         )
     }

@@ -174,7 +174,8 @@ struct QueuePage: Page {
         let celery = queue.celeryConsumers.count
         let chard = Format.number(queue.consumers - celery, "Chard worker")
         if celery > 0 {
-            return "Consumed by \(chard) and \(Format.number(celery, "Celery worker")). Redis does not count what "
+            let others = queue.consumers > celery ? " and \(chard)" : ""
+            return "Consumed by \(Format.number(celery, "Celery worker"))\(others). Redis does not count what "
                 + "Celery workers take from each queue, so its rates are unknown."
         }
         guard queue.knowsConsumers else {
