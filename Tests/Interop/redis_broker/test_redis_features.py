@@ -189,10 +189,13 @@ def test_chard_and_celery_workers_share_broadcasts_and_control(
     assert len(proj.bare.client.smembers("_kombu.binding.all")) == 1
 
 
-def test_gossip_without_patterns_ignores_the_senders_of_tasks(redis_proj: PythonApp) -> None:
-    proj = redis_proj.write(broker_transport_options={"fanout_patterns": False}, task_send_sent_event=True)
+def test_gossip_without_patterns_ignores_the_events_of_celery_beat(redis_proj: PythonApp) -> None:
+    proj = redis_proj.write(broker_transport_options={"fanout_patterns": False}, task_send_sent_event=True,
+                            beat_schedule={"tick": {"task": "pid", "schedule": 0.5}})
     worker = proj.start("-c", "1", "-l", "DEBUG")
-    assert proj.call("add", 1, 2) == 3
+    beat = start_celery(proj, "beat")
+    worker.wait_for_log("] succeeded", count=2)
+    beat.kill()
     with proj.client.events.default_dispatcher(hostname="other@host") as dispatcher:
         dispatcher.send("worker-heartbeat", freq=2)
     worker.wait_for_log("other@host joined the party")
@@ -249,21 +252,24 @@ def outbox(services: Services, redis_broker: PrivateRedis, tmp_path: Path) -> It
 
 
 def test_the_outbox_starts_a_durable_process(
-        outbox: Outbox, redis_proj: PythonApp, redis_chard: Command, redis_broker: PrivateRedis) -> None:
-    proj = redis_proj.write().configure(processes={"url": outbox.url})
+        outbox: Outbox, redis_proj: PythonApp, redis_worker: Workers, redis_chard: Command,
+        redis_broker: PrivateRedis) -> None:
+    proj = redis_proj.write()
     steps = {"a": {"task": "add", "args": [1, 2]}, "b": {"task": "add", "args": ["{{a.result}}", 4]}}
     definition = proj.folder / "sum.yaml"
     definition.write_text(yaml.safe_dump({"process": "sum", "version": "1.0.0", "steps": steps,
                                           "output": "{{b.result}}"}))
-    redis_chard("process", "publish", definition)
+    redis_chard("process", "publish", definition, env={"CHARD_PROCESSES_URL": outbox.url})
     outbox.install()
     # A key of the wrong type is an error of one row.
     redis_broker.client.set("taken", "text")
     outbox.enqueue(queue="taken")
-    query = """SELECT chard.enqueue('chard.process.start', '["sum"]', options => '{"queue": "chard.process"}')::text"""
+    query = """SELECT chard.enqueue('chard.process.start', args => '["sum"]',
+                                    options => '{"queue": "chard.process"}')::text"""
     [task] = outbox.column(query)
     outbox.relay()
     proj.start("-c", "1")
+    redis_worker({"unused": {}}, program=[CHARD, "worker"], env={"CHARD_PROCESSES_URL": outbox.url})
     assert proj.client.AsyncResult(task).get(WAIT) == 7
     outbox.drain()
     assert "WRONGTYPE" in outbox.column("SELECT reason FROM chard.outbox_refused")[0]
