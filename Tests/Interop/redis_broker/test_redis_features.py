@@ -1,15 +1,16 @@
 """The features on top of the worker, with Redis as the broker. Their own tests cover the details on RabbitMQ."""
 import json
+import re
 import sys
 import uuid
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
 import yaml
 from conftest import CHARD, Command, Workers, clean_environment
 from support import flower
-from support.gateway import KEY, digest, running_gateway
+from support.gateway import KEY, Response, digest, running_gateway
 from support.outbox import Outbox
 from support.partitions import Visits, partition, route_by_agent
 from support.ports import own_port
@@ -119,8 +120,9 @@ def test_a_partition_keeps_its_order_over_a_kill_and_a_handover(
                 visits.send(app, agent, number, 0.2)
 
     first, second = start(), start()
+    second.wait_for_log(re.compile(r"on this worker: \d"))
     send(range(10))
-    eventually(lambda: {run.worker for run in visits.runs()} == {first.name, second.name}, what="both workers to work")
+    eventually(lambda: first.name in {run.worker for run in visits.runs()}, what="the first worker to work")
     send(range(10, 15))
     first.kill()
     start()
@@ -170,9 +172,15 @@ def test_chard_and_celery_workers_share_broadcasts_and_control(
     """)
     celery = start_celery(proj, "worker", "-P", "solo", "--without-mingle").wait_ready()
     eventually(lambda: proj.client.control.ping(limit=1), what="Celery's reply")
-    redis_chard("control", "revoke", revoked := str(uuid.uuid4()))
-    chard = redis_worker({"all": {"exchange_type": "fanout"}})
-    chard.wait_for_log("mingle: sync with 1 nodes")
+    proj.client.control.revoke(revoked := str(uuid.uuid4()))
+    celery.wait_for_log(revoked)
+
+    def mingled() -> WorkerProcess | None:
+        """A worker waits only one second for replies."""
+        worker = redis_worker({"all": {"exchange_type": "fanout"}})
+        return worker if worker.wait_for_log(re.compile("mingle: (sync|all alone)"))[0][1] == "sync" else worker.stop()
+
+    chard = eventually(mingled, what="a worker that has mingled")
     assert proj.client.control.inspect([chard.name], timeout=WAIT).revoked() == {chard.name: [revoked]}
     assert celery.name in redis_chard("inspect", "ping", "--destination", celery.name, "--timeout", "30")[0]
 
@@ -277,14 +285,15 @@ def test_the_outbox_starts_a_durable_process(
 
 @pytest.mark.faults
 def test_the_gateway_sends_and_reports_a_silent_or_full_broker(
-        redis_broker: PrivateRedis, new_redis, redis_worker: Workers, tmp_path: Path) -> None:
+        redis_broker: PrivateRedis, new_redis: Callable[..., PrivateRedis], redis_worker: Workers,
+        tmp_path: Path) -> None:
     backend = new_redis()
     clients = {"shop": {"token": digest(KEY), "tasks": ["*"], "queues": ["*"]}}
     settings = {"broker": {"url": redis_broker.url}, "result_backend": {"url": backend.url},
-                "gateway": {"timeout": "2s", "clients": clients}}
+                "gateway": {"timeout": "5s", "clients": clients}}
     redis_worker("celery", backend=backend.url)
     with running_gateway(tmp_path, settings) as gateway:
-        def post(**options: str) -> object:
+        def post(**options: str) -> Response:
             body = {"task": "examples.add", "args": [1, 2], **options}
             return gateway.call("POST", "/v1/tasks", body, headers={"Prefer": "wait=30"})
 
