@@ -56,6 +56,7 @@ ISOLATION = Isolation()
 #: The files that take longest begin, so that the lanes end at about the same time.
 LONGEST = ("test_combinations", "test_monitor_outages", "test_browser_pages", "test_python_lifecycle", "test_differential",
            "test_browser_incidents", "test_python_real_apps", "test_sessions", "test_monitor_broker", "test_processes",
+           "test_redis_outages", "test_redis_beside_celery", "test_redis_leases",
            "test_delays", "test_python_tasks", "test_monitor_access", "test_python_operations", "test_monitor_alerts",
            "test_stack_files", "test_bad_input", "test_flow", "test_partitions", "test_troubles", "test_guarantees",
            "test_server_tls", "test_beat", "test_flow_release", "test_events", "test_redis_servers", "test_training",
