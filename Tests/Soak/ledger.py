@@ -13,7 +13,7 @@ from redis.exceptions import RedisError
 from support.ledger import key
 
 ENDS = {b"SUCCESS", b"FAILURE", b"REVOKED"}
-REDIS_ERRORS = re.compile("BusyLoadingError|ConnectionError|TimeoutError")
+REDIS_ERRORS = re.compile("BusyLoadingError|ConnectionError|OutOfMemoryError|TimeoutError")
 
 
 @dataclass
