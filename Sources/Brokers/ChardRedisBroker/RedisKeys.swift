@@ -43,6 +43,14 @@ struct RedisKeys: Sendable {
     func suffix(ofStep step: Int) -> String { step == 0 ? "" : settings.separator + String(step) }
     func list(_ queue: String, step: Int) -> String { settings.keyPrefix + queue + suffix(ofStep: step) }
 
+    /// A list under the name of one of the shared keys would stop every worker of the database.
+    func checkName(of queue: String) throws(BrokerError) {
+        guard queue == settings.unackedKey || queue == settings.unackedIndexKey || queue.hasPrefix("chard:broker:")
+        else { return }
+        let reason = "the broker itself uses a key of this name; choose another name for the queue"
+        throw BrokerError(kind: .invalid, attempt: "using queue \(queue)", reason: reason)
+    }
+
     /// In the order in which they are served.
     func lists(of queue: String) -> [String] { settings.prioritySteps.map { list(queue, step: $0) } }
 

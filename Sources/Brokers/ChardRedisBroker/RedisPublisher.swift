@@ -79,8 +79,10 @@ final class RedisPublisher {
         case .missingExchange:
             throw BrokerError(kind: .notFound, attempt: attempt, reason: "no exchange '\(message.exchange)'")
         case .queues([]) where message.mandatory: throw .unroutable(to: message.routingKey)
-        default: return route
+        case .queues(let queues): for queue in queues { try link.broker.keys.checkName(of: queue) }
+        case .broadcast: break
         }
+        return route
     }
 
     private func makeTag() -> String {

@@ -41,6 +41,7 @@ final class RedisQueues: QueueAccess {
     // MARK: Declaring
 
     func declare(_ queue: QueueSettings) throws(BrokerError) {
+        try broker.keys.checkName(of: queue.name)
         var limit = ""
         if queue.arguments["x-overflow"] == .string("reject-publish") {
             switch queue.arguments["x-max-length"] {

@@ -160,6 +160,15 @@ struct RedisBrokerTests {
         }
     }
 
+    @Test func noQueueTakesTheNameOfASharedKey() async throws {
+        try await use { broker, redis in
+            let messages = ["unacked", "chard:broker:leases"].map { broker.message("a", to: $0, mandatory: false) }
+            let failures = await broker.client.failures(of: messages, timeout: .seconds(30))
+            #expect(failures.map(\.error.kind) == [.invalid, .invalid])
+            #expect(try await redis("EXISTS", redis.keys.unacked, redis.keys.leases) == .integer(0))
+        }
+    }
+
     @Test func largeMessagesArriveInSeveralBatches() async throws {
         try await use { broker, _ in
             try await broker.fill()
