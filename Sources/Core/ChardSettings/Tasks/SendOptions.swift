@@ -19,7 +19,7 @@ public struct SendOptions: Sendable {
     public var eta: Timestamp?
     /// The task is revoked instead of run when it has waited longer.
     public var expires: Duration?
-    /// 0 to 255, higher first; needs a queue with `max_priority`.
+    /// 0 to 255. On RabbitMQ, higher first, in a queue with `max_priority`. On Redis, lower first.
     public var priority: UInt8 = 0
     public var softTimeLimit: Duration?
     public var hardTimeLimit: Duration?

@@ -1,4 +1,5 @@
 import ChardIO
+import ChardRedis
 import Logging
 import Synchronization
 
@@ -99,6 +100,10 @@ extension ConsumerLoop: BrokerSessionDelegate {
         // The worker cannot know whether its lease is about to end, and then a second copy would start.
         if parts.site.configuration.worker.cancelOnConnectionLoss { return session.lose(error) }
         interruption = (.now, error)
+        // A former master accepts results for some seconds, and then discards them.
+        if case .sentinel? = parts.site.configuration.resultBackend.url?.endpoint {
+            (redis as? RedisConnection)?.drop(reason: "the sentinels may have chosen a new master")
+        }
         parts.broker.disconnected(error)
         _ = giveBackWaiting(lane: nil)
     }
