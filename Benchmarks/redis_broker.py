@@ -2,13 +2,15 @@
 
     CHARD_WORKER=.build/release/example-worker .run/venv/bin/python Benchmarks/redis_broker.py [PART...]
 
-The parts are python, swift, latency and growth; the default is all. `swift` compares with the RabbitMQ that
+The parts are python, swift, latency, growth and shutdown; the default is all. `swift` compares with the RabbitMQ that
 CHARD_TEST_BROKER_URL names. Python workers have two processes, acknowledge late, and store no results unless a row
 says so. Runs take turns, and medians of three are reported. Keep the machine otherwise idle.
 """
 
+import contextlib
 import datetime
 import os
+import signal
 import subprocess
 import sys
 import tempfile
@@ -198,8 +200,30 @@ def beside_idle_workers(rig: Rig, workers: int, tasks: int = 1000) -> Run:
     return Run(100, worker, server)
 
 
+def shutdown(rig: Rig, held: int = 200) -> None:
+    """Celery's worker requeues its delayed tasks under WATCH, while Chard works off another queue's backlog."""
+    tomorrow = (datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=1)).isoformat()
+    entry, rows = message("ID", body(1, 2), "python.add", tomorrow).replace(QUEUE, "held"), []
+    for case, workers, permission in (("alone", 0, "+"), ("beside Chard", 1, "+"), ("without INFO", 1, "-")):
+        rig.broker.flushall()
+        rig.broker.execute_command("ACL", "SETUSER", "default", f"{permission}info")
+        rig.broker.lpush("held", *(entry.replace("ID", rig.next_id()) for _ in range(held)))
+        rig.fill(400_000 * workers, "python.add")
+        with rig.running([[*python_worker("Celery", 4), "-Q", "held"]]) as (celery,):
+            until(lambda: not rig.broker.llen("held"), 60)
+            with rig.running([python_worker("Chard", 4)] * workers):
+                until(lambda workers=workers: rig.broker.llen(QUEUE) <= 380_000 * workers, 60)
+                os.kill(celery, signal.SIGTERM)
+                start = time.monotonic()
+                with contextlib.suppress(TimeoutError):
+                    until(lambda: rig.broker.llen("held") == held, 30)
+                rows.append([case, f"{time.monotonic() - start:.1f}", str(rig.broker.llen("held"))])
+    rig.broker.execute_command("ACL", "SETUSER", "default", "+info")
+    print(report.drawn(["Celery's shutdown", "seconds", f"requeued of {held}"], rows), "\n", flush=True)
+
+
 def main() -> None:
-    parts = {part.__name__: part for part in (python, swift, latency, growth)}
+    parts = {part.__name__: part for part in (python, swift, latency, growth, shutdown)}
     if unknown := set(sys.argv[1:]) - set(parts):
         sys.exit(f"unknown parts: {', '.join(sorted(unknown))}\n\n{__doc__}")
     peers.install(print, APPS.parent / "requirements-python.txt", python_apps.FOLDER)
