@@ -165,7 +165,8 @@ struct RedisBrokerTests {
             let messages = ["unacked", "chard:broker:leases"].map { broker.message("a", to: $0, mandatory: false) }
             let failures = await broker.client.failures(of: messages, timeout: .seconds(30))
             #expect(failures.map(\.error.kind) == [.invalid, .invalid])
-            #expect(try await redis("EXISTS", redis.keys.unacked, redis.keys.leases) == .integer(0))
+            let existing = try await redis("EXISTS", redis.keys.unacked, redis.keys.leases)
+            #expect(existing == .integer(0))
         }
     }
 
