@@ -58,8 +58,8 @@ def installed():
     confirms.install()
 
 
-def run_task(**request):
-    current_job.set(SimpleNamespace(task=object(), request={"id": "running", **request}))
+def run_task(has_next_step=False, **request):
+    current_job.set(SimpleNamespace(task=object(), has_next_step=has_next_step, request={"id": "running", **request}))
 
 
 def publish(channel, headers=None, **options):
@@ -79,6 +79,8 @@ def test_which_messages_are_confirmed():
     run_task(chain=[], chord=None)
     assert is_confirmed(), "a retry or a replacement"
     assert not is_confirmed(other), "a task of a fan-out, on a channel that is still plain"
+    run_task(has_next_step=True, chain=[])
+    assert is_confirmed(other), "the last step of a chain, which Celery 5.3 has removed from the request"
     for link in "chain", "chord", "callbacks", "errbacks":
         run_task(**{link: [{"task": "next"}]})
         assert is_confirmed(other), link

@@ -11,6 +11,7 @@ from chard_worker.job import current_job
 from kombu import Exchange, Queue
 from kombu.exceptions import OperationalError
 from kombu.transport.redis import Channel
+from redis.exceptions import ReadOnlyError
 from support.tasks import ScriptedPool
 
 #: How Celery addresses the retry of a task that came through an exchange.
@@ -28,15 +29,16 @@ def app(redis_server, clock):
     return app
 
 
-def run_task(**request):
-    job = SimpleNamespace(task=SimpleNamespace(name="job"), request={"id": "own", **request}, pool=ScriptedPool())
+def run_task(app, has_next_step=False):
+    task = SimpleNamespace(name="job", app=app)
+    job = SimpleNamespace(task=task, request={"id": "own"}, has_next_step=has_next_step, pool=ScriptedPool())
     current_job.set(job)
     return job
 
 
 def test_a_retry_waits_for_the_broker_and_other_messages_fail(app, redis, redis_server, clock):
     app.send_task("job")
-    job, redis_server.connected = run_task(), False
+    job, redis_server.connected = run_task(app), False
     with pytest.raises(OperationalError):
         app.send_task("other")
     clock.on_sleep = lambda: setattr(redis_server, "connected", len(clock.sleeps) == 7)
@@ -49,13 +51,13 @@ def test_a_retry_waits_for_the_broker_and_other_messages_fail(app, redis, redis_
 def test_a_retry_finds_a_topic_that_its_connection_has_not_declared(app, redis):
     with app.connection_for_write() as other:
         Queue("orders", Exchange("events", "topic"), "order.*")(other.default_channel).declare()
-    run_task()
+    run_task(app)
     app.send_task("job", task_id="own", **TO_TOPIC)
     assert redis.llen("orders") == 1
 
 
 def test_a_message_without_a_route_is_reported(app, redis, clock, caplog):
-    run_task(chain=[])
+    run_task(app, has_next_step=True)
     for task_id in "own", "next":
         with pytest.raises(OperationalError, match="no queue is bound to the exchange 'events'"):
             app.send_task("job", task_id=task_id, **TO_TOPIC)
@@ -69,6 +71,56 @@ def test_a_lost_binding_is_declared_again(app, redis):
     app.conf.task_queues = [Queue("orders", Exchange("events"), "order.paid")]
     app.send_task("job", queue="orders", **TO_TOPIC)
     redis.flushall()
-    run_task()
+    run_task(app)
     app.send_task("job", task_id="own", queue="orders", **TO_TOPIC)
     assert redis.llen("orders") == 1
+
+
+@pytest.mark.parametrize(
+    ("task_id", "route"), [("next", {"queue": "orders"}), ("next", TO_TOPIC), ("own", TO_TOPIC)], ids=str
+)
+def test_a_lost_topic_binding_is_declared_again(app, redis, task_id, route):
+    app.conf.task_queues = [Queue("celery"), Queue("orders", Exchange("events", "topic"), "order.paid")]
+    app.send_task("job", queue="orders")
+    redis.delete("_kombu.binding.events")
+    run_task(app, has_next_step=True)
+    app.send_task("job", task_id=task_id, **route)
+    assert redis.llen("orders") == 2
+
+
+def test_a_step_that_misses_its_own_queue_on_a_topic_fails(app):
+    app.conf.task_queues = [Queue("orders", Exchange("events", "topic"), "order.*")]
+    run_task(app, has_next_step=True)
+    with pytest.raises(OperationalError, match="cannot send job: no queue is bound"):
+        app.send_task("job", queue="orders", routing_key="other")
+
+
+def test_an_ordinary_send_outlasts_a_failed_declaration(app, redis):
+    bind, errors = Channel._queue_bind, [ReadOnlyError()]
+
+    def fail_once(*args):
+        if errors:
+            raise errors.pop()
+        bind(*args)
+
+    Channel._queue_bind = fail_once
+    app.send_task("job")
+    assert redis.llen("celery") == 1
+
+
+@pytest.mark.parametrize(
+    ("options", "expected"),
+    [
+        ({}, (5, 5)),
+        ({"polling_interval": 10}, (15, 5)),
+        ({"socket_timeout": None, "socket_connect_timeout": 30}, (None, 30)),
+    ],
+)
+def test_timeouts_have_defaults_also_for_sentinels(app, options, expected):
+    options = {**options, "master_name": "main", "sentinel_kwargs": {"password": "own"}}
+    with app.connection_for_write("sentinel://redis.invalid", transport_options=options) as connection:
+        pool = connection.default_channel.pool
+        sentinel = pool.sentinel_manager.sentinel_kwargs
+    assert sentinel["password"] == "own"
+    for one in pool.connection_kwargs, sentinel:
+        assert (one["socket_timeout"], one["socket_connect_timeout"]) == expected

@@ -32,7 +32,7 @@ def continues_task(headers: dict[str, Any] | None) -> bool:
     request, headers = job.request, headers or {}
     if "task" not in headers:
         return False
-    in_workflow = any(request.get(link) for link in ("chain", "chord", "callbacks", "errbacks"))
+    in_workflow = job.has_next_step or any(request.get(link) for link in ("chain", "chord", "callbacks", "errbacks"))
     return in_workflow or headers.get("id") == request["id"]
 
 

@@ -85,6 +85,7 @@ class Executor:
         if flags & channel.IGNORE_RESULT:
             message.headers["ignore_result"] = True
         job.request = request = message.request(self._hostname)
+        job.has_next_step = bool(request.get("chain"))
         job.may_hand_over = bool(flags & channel.MAY_HAND_OVER) and self._handover.allows(task)
         info = message.delivery_info
         if not info["exchange"] and info["routing_key"] not in self._queues:

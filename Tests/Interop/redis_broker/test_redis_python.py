@@ -127,6 +127,76 @@ def test_a_retry_and_a_chain_outlast_an_outage_and_a_full_server(redis_proj, red
     assert len(proj.notes("first")) == 6
 
 
+SENDERS = """
+@app.task(name="first", bind=True)
+def first(self, name):
+    note("first", name)
+    gate()
+    if name == "retry" and not self.request.retries:
+        raise self.retry(countdown=0)
+    if name == "send":
+        last.delay(name)
+    return name
+
+@app.task(name="last")
+def last(name):
+    note("last", name)
+"""
+
+
+def start_senders(proj, names):
+    """Each is in a child of its own, and sends a message when the gate opens."""
+    for name in names:
+        step = proj.s("first", name)
+        (step if name == "send" else step | proj.s("last")).delay()
+    proj.noted("first", len(names))
+
+
+@pytest.mark.faults
+@pytest.mark.parametrize("is_connected", [False, True])
+def test_tasks_send_to_the_next_url_when_their_server_becomes_a_replica(
+    redis_proj, redis_broker, new_redis, is_connected
+):
+    replica = new_redis(f"replicaof 127.0.0.1 {redis_broker.port}")
+    # Nothing listens at the second URL.
+    redis_proj.broker = f"{redis_broker.url};redis://127.0.0.1:{own_port()}/0;{replica.url}"
+    connect = f"""
+from celery.signals import task_prerun
+
+@task_prerun.connect
+def connect(**_):
+    if {is_connected}:
+        with app.producer_or_acquire() as producer:
+            producer.connection.connect()
+"""
+    proj = redis_proj.write(SENDERS + connect, backend=None)
+    proj.start("-c", "3")
+    names = ["chain", "retry", "send"]
+    start_senders(proj, names)
+    eventually(lambda: redis_broker.client.info().get("slave0", {}).get("state") == "online", what="the replica")
+    redis_broker.client.execute_command("FAILOVER")
+    eventually(lambda: redis_broker.client.info()["master_failover_state"] == "no-failover", what="the failover")
+    assert replica.client.info()["role"] == "master"
+    proj.open()
+    eventually(lambda: {name for (name,) in proj.notes("last")} == set(names), WAIT, what="each task's message")
+
+
+@pytest.mark.faults
+def test_tasks_leave_a_frozen_primary(redis_proj, redis_broker, new_redis):
+    replica = new_redis(f"replicaof 127.0.0.1 {redis_broker.port}")
+    redis_proj.broker = f"{redis_broker.url};{replica.url}"
+    proj = redis_proj.write(SENDERS, backend=None)
+    worker = proj.start("-c", "3")
+    names = ["chain", "retry", "send"]
+    start_senders(proj, names)
+    eventually(lambda: replica.client.info()["master_link_status"] == "up", what="the replica")
+    redis_broker.freeze()
+    replica.client.replicaof("no", "one")
+    proj.open()
+    worker.wait_for_log("waits for the broker", count=2)
+    eventually(lambda: {name for (name,) in proj.notes("last")} == set(names), 2 * WAIT, what="each task's message")
+
+
 def test_an_environment_on_a_unix_socket_with_rpc_results(redis_proj, new_redis, tmp_path_factory):
     path = tmp_path_factory.mktemp("s") / "r.sock"
     server = new_redis(f"unixsocket {path}")

@@ -272,10 +272,17 @@ REDIS = (
 )
 
 _PROTECT = "protect retries and workflows on Redis"
+_FAIL_OVER = "find the new primary after a failover of Redis"
 
 #: For apps with a Redis broker.
 REDIS_BROKER = (
-    Entry("kombu:Producer.publish", _PROTECT, "self body", keywords="headers"),
+    Entry("kombu:Producer.publish", _PROTECT, "self body", keywords="headers retry declare"),
+    Entry("kombu:Producer.maybe_declare", _FAIL_OVER, "self entity retry"),
+    Entry("kombu:Connection.maybe_switch_next", _FAIL_OVER, "self"),
+    Entry("kombu.transport.redis:Channel.__init__", _FAIL_OVER, uses="client ping"),
+    Entry("kombu.transport.redis:Channel.keyprefix_queue", _FAIL_OVER),
+    Entry("kombu.transport.redis:Channel._connparams", _FAIL_OVER, uses="socket_timeout socket_connect_timeout"),
+    Entry("kombu.transport.redis:SentinelChannel._sentinel_managed_pool", _FAIL_OVER, "self", uses="sentinel_kwargs"),
     Entry("kombu.transport.redis:Channel.typeof", _PROTECT, "self exchange", uses="state exchanges exchange_types"),
     Entry("kombu.transport.redis:Channel._lookup", _PROTECT, "self exchange routing_key", uses="typeof get_table"),
     Entry(
