@@ -17,6 +17,11 @@ struct RedisKeys: Sendable {
 
     var unacked: String { settings.keyPrefix + settings.unackedKey }
     var unackedIndex: String { settings.keyPrefix + settings.unackedIndexKey }
+    /// Names those two keys unless they are Celery's defaults. Apps with different ones share the leases of a database.
+    var store: String {
+        let (hash, index, usual) = (settings.unackedKey, settings.unackedIndexKey, RedisBrokerSettings())
+        return hash == usual.unackedKey && index == usual.unackedIndexKey ? "" : "\0\(hash)\0\(index)"
+    }
     /// A sorted set of the times at which leases end, in milliseconds by Redis's clock.
     var leases: String { own + "leases" }
     /// A hash of declared queues, with the length at which each rejects messages, if any.

@@ -125,7 +125,8 @@ final class RedisPublisher {
         let timeout = Int(link.broker.keys.settings.visibilityTimeout.components.seconds)
         let (seconds, attoseconds) = item.delay.components
         let milliseconds = Int(min(seconds, 1 << 38)) * 1000 + Int(attoseconds / 1_000_000_000_000_000) + 1
-        var call = ScriptCall(link.broker.scripts.queue, "delay", queue, list, "chard:delayed:\(makeTag()):\(step)")
+        let receipt = "chard:delayed:\(makeTag())\(link.broker.keys.store):\(step)"
+        var call = ScriptCall(link.broker.scripts.queue, "delay", queue, list, receipt)
         call.add(encode(item.message))
         call.add(RedisLease.recordEnd(for: queue))
         call.add(milliseconds)

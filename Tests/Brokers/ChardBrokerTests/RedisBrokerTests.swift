@@ -160,6 +160,27 @@ struct RedisBrokerTests {
         }
     }
 
+    /// Celery's senders need not know `unacked_key`, and apps use it to share a database.
+    @Test func messagesInAnotherAppsHashAreNotLost() async throws {
+        try await use { broker, redis in
+            var configuration = try #require(broker.broker as? RedisBroker).configuration
+            (configuration.broker.redis.unackedKey, configuration.broker.redis.unackedIndexKey) = ("a:1", "b:2")
+            let other = BrokerFixture(RedisBroker(configuration))
+            try await broker.fill("held")
+            let (reader, name) = (other.client.reader(), broker.queue.name)
+            _ = try await reader.perform { (queues) throws(BrokerError) in try queues.take(from: name) }
+            let lease = try #require(try await redis("ZRANGE", redis.keys.leases, 0, 0).array?.first?.text)
+            let script = try #require(broker.broker as? RedisBroker).scripts.lease
+            try await redis("EVAL", script.source, 1, redis.keys.leases, "release", lease)
+            let session = TestSession(broker.broker)
+            try await session.consume(broker.queue)
+            try await other.client.publish(broker.message("later"), delay: .milliseconds(50), isFine: true)
+            #expect(await session.next(2) == ["1:held!", "2:later"])
+            let left = try await redis("EXISTS", redis.keys.settings.keyPrefix + "a:1", redis.keys.own + "stores")
+            #expect(left == .integer(0))
+        }
+    }
+
     @Test func noQueueTakesTheNameOfASharedKey() async throws {
         try await use { broker, redis in
             let messages = ["unacked", "chard:broker:leases"].map { broker.message("a", to: $0, mandatory: false) }

@@ -35,16 +35,21 @@ extension RedisScripts {
           local receipts = call('HKEYS', held)
           -- The newest first, so that the oldest ends up at the front.
           table.sort(receipts, function(a, b) return #a > #b or (#a == #b and a > b) end)
+          unacked, index = keysOf(call('HGET', own .. 'stores', id))
           for _, receipt in ipairs(receipts) do count = count + giveBack(held, receipt, 'RPUSH') end
+          unacked, index = keysOf(store)
           for _, entry in ipairs(call('SMEMBERS', owned)) do drop(id, entry) end
           call('DEL', owned)
-          if call('EXISTS', held) == 0 then call('ZREM', leases, id) end
+          if call('EXISTS', held) == 0 then
+            call('ZREM', leases, id)
+            call('HDEL', own .. 'stores', id)
+          end
           return count
         end
 
         if action == 'release' then return release(me) end
         local seconds, time = now()
-        if action == 'begin' then return call('ZADD', leases, text(time + leaseTime), me) end
+        if action == 'begin' then return beginLease(me, time) end
         local deadline = call('ZSCORE', leases, me)
         if not deadline then return false end
 

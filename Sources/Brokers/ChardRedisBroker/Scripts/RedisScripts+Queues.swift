@@ -107,7 +107,7 @@ extension RedisScripts {
         if action == 'take' then
           local _, time = now()
           local out = {}
-          call('ZADD', leases, text(time + leaseTime), ARGV[3])
+          beginLease(ARGV[3], time)
           for _, list in ipairs(lists) do
             if take(list, 1, batchBytes, ARGV[3], tonumber(ARGV[4]), ARGV[5], out) > 0 then return out end
           end

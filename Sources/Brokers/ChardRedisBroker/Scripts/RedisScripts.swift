@@ -17,6 +17,7 @@ struct RedisScripts: Sendable {
             local prefix, separator = \(Self.literal(keys.settings.keyPrefix)), \(Self.literal(keys.settings.separator))
             local unacked, index = \(Self.literal(keys.unacked)), \(Self.literal(keys.unackedIndex))
             local wakeChannel, suffixes = \(Self.literal(keys.wake)), {\(suffixes.joined(separator: ", "))}
+            local store = \(Self.literal(keys.store))
             local leaseTime, batchBytes = \(RedisLease.milliseconds), 8388608
 
             """
@@ -68,6 +69,15 @@ struct RedisScripts: Sendable {
         """
 
     private static let returning = #"""
+        -- The hash and the index that a text from `RedisKeys.store` names.
+        local function keysOf(text)
+          local hash, scores = string.match(text or '', '%z(.*)%z(.*)$')
+          return prefix .. (hash or 'unacked'), prefix .. (scores or 'unacked_index')
+        end
+        local function beginLease(id, time)
+          if store ~= '' then call('HSET', own .. 'stores', id, store) end
+          return call('ZADD', leases, text(time + leaseTime), id)
+        end
         local function messageOf(record) return string.match(record, '^%[(.*),"",".*"%]$') or record end
         -- Adds `redelivered` to the last `delivery_info`, or else to the message itself.
         local function marked(message)
@@ -138,7 +148,7 @@ struct RedisScripts: Sendable {
           return count, bytes
         end
         -- Moves some due messages to their lists. Returns the milliseconds until the next is due, or -1.
-        -- The last number of a delayed receipt is its priority step.
+        -- A delayed receipt ends with its store, a colon and its priority step.
         local function promote(queue)
           local delayed = own .. 'delayed:' .. queue
           local first = call('ZRANGE', delayed, '0', '0', 'WITHSCORES')[2]
@@ -147,13 +157,15 @@ struct RedisScripts: Sendable {
           if tonumber(first) > time then return first - time end
           local bytes = 0
           for _, receipt in ipairs(call('ZRANGEBYSCORE', delayed, '-inf', text(time), 'LIMIT', '0', '200')) do
-            local record, step = call('HGET', unacked, receipt), string.match(receipt, '%d+$')
+            local start, step = string.match(receipt, '^(.*):(%d+)$')
+            local hash, scores = keysOf(start)
+            local record = step and call('HGET', hash, receipt)
             if record then
               call('LPUSH', prefix .. queue .. (step == '0' and '' or separator .. step), messageOf(record))
               bytes = bytes + #record
             end
-            call('HDEL', unacked, receipt)
-            call('ZREM', index, receipt)
+            call('HDEL', hash, receipt)
+            call('ZREM', scores, receipt)
             call('ZREM', delayed, receipt)
             if bytes >= batchBytes then break end
           end
