@@ -69,7 +69,7 @@ def test_hup_restarts_the_worker_for_a_new_task_but_not_for_a_wrong_option(proj)
     "source, options, expected",
     [
         ("import not_installed", [], ["Traceback", "proj.py", "No module named 'not_installed'"]),
-        ("app.conf.broker_url = 'sqs://key:secret@localhost'", [], ["error: ", "RabbitMQ"]),
+        ("app.conf.broker_url = 'memory://key:secret@localhost'", [], ["error: ", "RabbitMQ"]),
         ("@app.task(name='b', Strategy='os:getcwd')\ndef b(): pass", [], ["error: the task b has a custom Strategy"]),
         ("", ["--python", "/no/such/python"], ["error: starting /no/such/python", "--python"]),
         (
