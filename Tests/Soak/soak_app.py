@@ -78,7 +78,7 @@ def leased(steps):
 
 
 def saves_checkpoint(value):
-    """`checkpoint` waits for a Redis that is unavailable, but fails on one that is full."""
+    """`checkpoint` fails on a Redis that is full."""
     try:
         checkpoint(value)
     except ChardError as error:
