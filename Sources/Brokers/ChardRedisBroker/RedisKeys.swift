@@ -65,11 +65,13 @@ struct RedisKeys: Sendable {
 
     /// The pattern of the channels for a binding key. Only `*` and `#` in the key are wildcards.
     func pattern(of exchange: String, key: String) -> String {
-        func escaped(_ text: String, _ special: String) -> String {
-            text.unicodeScalars.map { special.unicodeScalars.contains($0) ? "\\\($0)" : String($0) }.joined()
-        }
-        let start = escaped(fanout + exchange, #"\*?[]"#)
+        let start = Self.escaped(fanout + exchange)
         guard !key.isEmpty, settings.fanoutPatterns else { return start }
-        return "\(start)/\(escaped(key, #"\?[]"#).replacing("#", with: "*"))"
+        return "\(start)/\(Self.escaped(key, #"\?[]"#).replacing("#", with: "*"))"
+    }
+
+    /// The text as a part of a pattern for `SCAN` or `PSUBSCRIBE`.
+    static func escaped(_ text: String, _ special: String = #"\*?[]"#) -> String {
+        text.unicodeScalars.map { special.unicodeScalars.contains($0) ? "\\\($0)" : String($0) }.joined()
     }
 }

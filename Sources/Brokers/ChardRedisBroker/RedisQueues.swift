@@ -31,11 +31,7 @@ final class RedisQueues: QueueAccess {
     /// Such as `Redis 7.0.15` or `Valkey 8.1.1`. The version is missing if the user may not ask for it.
     var brokerVersion: String {
         let info = try? publisher().link.call(RedisCommand("INFO", "server"), "asking for the version")
-        func field(_ name: String) -> Substring? {
-            info?.text?.split(whereSeparator: \.isNewline).first { $0.hasPrefix(name) }?.dropFirst(name.count)
-        }
-        return field("valkey_version:").map { "Valkey \($0)" } ?? field("redis_version:").map { "Redis \($0)" }
-            ?? "Redis"
+        return info.flatMap { RedisServerState(info: $0).version } ?? "Redis"
     }
 
     // MARK: Declaring

@@ -12,7 +12,7 @@ struct RedisQueueDiscovery: Sendable {
     mutating func advance(on link: RedisBrokerLink) throws(BrokerError) -> Set<String> {
         let (keys, configuration) = (link.broker.keys, link.broker.configuration)
         let start = keys.bindings(of: "")
-        let pattern = start.unicodeScalars.map { #"\*?[]"#.unicodeScalars.contains($0) ? "\\\($0)" : "\($0)" }.joined()
+        let pattern = RedisKeys.escaped(start)
         // Without the permission to scan, the other sources of names remain.
         let step = try link.replies(to: [
             RedisCommand("SCAN", cursor, "MATCH", pattern + "*", "COUNT", Self.keysPerStep)
