@@ -10,11 +10,16 @@ permissions:
 
 jobs:
   suite:
-    name: ${{ matrix.suite }}
+    name: ${{ matrix.suite }} ${{ matrix.part }}
     strategy:
       fail-fast: false
       matrix:
-        suite: [test-cluster, test-versions, test-combinations, soak, fuzz]
+        suite: [test-versions, test-combinations, soak, fuzz]
+        # The part `kubernetes` needs cgroup v1, which GitHub's runners lack.
+        include:
+          - {suite: test-cluster, part: servers}
+          - {suite: test-cluster, part: swarm}
+          - {suite: test-cluster, part: packages}
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     container:
@@ -27,15 +32,17 @@ jobs:
           fetch-depth: 0 # the upgrade tests build earlier releases
           persist-credentials: false
       - uses: ./.github/actions/prepare
-      - run: make ${{ matrix.suite }}
+      - run: make ${{ matrix.suite }} ${{ matrix.part && format('PART={0}', matrix.part) }}
+        timeout-minutes: 280 # less than the job's, so that a suite that hangs still uploads its logs
       - if: failure()
         uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with:
-          name: ${{ matrix.suite }}
+          name: ${{ matrix.suite }}${{ matrix.part && format('-{0}', matrix.part) }}
           path: |
-            .run/test-results
+            .run/*-results
             .run/*.log
+            .run/*/*.log
             .run/fuzz/findings
-            .run/fuzz/*.log
+            /tmp/chard-soak-*
           include-hidden-files: true
           retention-days: 14

@@ -16,6 +16,8 @@ env:
 jobs:
   check:
     runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    container: swift:6.3-bookworm
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
@@ -23,15 +25,25 @@ jobs:
       - run: scripts/release check "$TAG"
         env:
           TAG: ${{ github.ref_type == 'tag' && github.ref_name || '' }}
+      # Package.resolved is not in git. The tests and every build use this one.
+      - run: scripts/release resolve
+      - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        with:
+          name: swift-packages
+          path: Package.resolved
+          if-no-files-found: error
 
   test:
     needs: check
     uses: ./.github/workflows/ci.yml
+    with:
+      resolved: swift-packages
 
   build:
     name: build (Debian ${{ matrix.debian }}, ${{ matrix.arch }})
     needs: check
     strategy:
+      fail-fast: false
       matrix:
         arch: [amd64, arm64]
         debian: [12, 13]
@@ -48,9 +60,15 @@ jobs:
       - uses: ./.github/actions/prepare
         with:
           conda: "false"
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: swift-packages
+          path: .run/pins
+      - run: cp .run/pins/Package.resolved .
       - run: scripts/release deb ${{ matrix.debian }}
       - if: matrix.debian == 12
         run: scripts/release wheel
+      - run: scripts/release pinned .run/pins/Package.resolved
       - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with:
           name: release-deb${{ matrix.debian }}-${{ matrix.arch }}
@@ -75,6 +93,21 @@ jobs:
           path: dist/
           if-no-files-found: error
           compression-level: 0
+
+  # Checks the files that the job `pypi` uploads, also in a manual run and before anything is published.
+  wheels:
+    needs: [build, portable]
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          pattern: release-{portable,deb12-*}
+          merge-multiple: true
+          path: dist
+      - run: scripts/release twine
 
   install:
     needs: build
@@ -129,7 +162,7 @@ jobs:
 
   github:
     if: github.event_name == 'push'
-    needs: [test, install-chart]
+    needs: [test, wheels, install-chart]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
@@ -161,7 +194,8 @@ jobs:
           merge-multiple: true
           path: dist
       - run: mkdir wheels && mv dist/*.whl wheels
-      - uses: pypa/gh-action-pypi-publish@ed0c53931b1dc9bd32cbe73a98c7f6766f8a527e # v1.13.0
+      # When you update this action, copy its version of twine to scripts/requirements-wheel.txt.
+      - uses: pypa/gh-action-pypi-publish@dc37677b2e1c63e2034f94d8a5b11f265b73ba33 # v1.14.2
         with:
           packages-dir: wheels
 
