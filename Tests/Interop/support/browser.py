@@ -1,5 +1,6 @@
 """Chromium, driven from the tests' own Python: `Browser` here, Playwright in Flower's virtualenv (support/chromium.py)."""
 import json
+import select
 import subprocess
 from pathlib import Path
 
@@ -8,6 +9,9 @@ from .waiting import eventually
 
 # Half the work of the whole Chromium: without its profile, its settings and its services.
 CHROMIUM = Path("/usr/bin/chromium-headless-shell")
+#: Seconds for any call. Playwright's own limit of 30 s gives a better reason, but does not cover `evaluate`, `rows` or
+#: `pairs`. A failed `wait_text` can reach that limit twice.
+LIMIT = 90
 
 
 def missing():
@@ -22,19 +26,28 @@ class Browser:
     """One page. Every method waits for what it names and fails after thirty seconds with Playwright's reason."""
 
     def __init__(self, folder, environment):
-        self.log_path, self.unanswered = folder / "browser.log", 0
+        self.folder, self.environment, self.log_path = folder, environment, folder / "browser.log"
+        self._start()
+
+    def _start(self):
+        self.is_busy = False
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(
                 [VENV / "bin" / "python", HERE / "chromium.py", CHROMIUM], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                stderr=log, text=True, env={**environment, "HOME": str(folder)}, cwd=folder)
+                stderr=log, text=True, env={**self.environment, "HOME": str(self.folder)}, cwd=self.folder)
 
     def _do(self, name, *arguments):
+        if self.is_busy:                                  # the previous call ran out of time, and may never return
+            with self.process:
+                self.process.kill()                       # Playwright's driver then closes Chromium
+            self._start()
+        self.is_busy = True
         self.process.stdin.write(json.dumps([name, *arguments]) + "\n")
         self.process.stdin.flush()
-        self.unanswered += 1
-        while self.unanswered:                            # a test that ran out of time has left its answer behind
-            line = self.process.stdout.readline()
-            self.unanswered -= 1
+        is_answered = select.select([self.process.stdout], [], [], LIMIT)[0]
+        assert is_answered, f"{name} {' '.join(map(str, arguments))}: no response from the browser within {LIMIT} s"
+        line = self.process.stdout.readline()
+        self.is_busy = False
         assert line, f"the browser is gone:\n{self.log_path.read_text()[-2000:]}"
         answer = json.loads(line)
         assert "error" not in answer, f"{name} {' '.join(map(str, arguments))}: {answer['error']}"
