@@ -98,8 +98,16 @@ def test_ignore(caller):
     assert err.startswith("error: ") or "\nerror: " in err
 
 
-def test_progress(caller):
-    assert caller.value("examples.progress", 3) == 3
+def test_progress(caller, redis):
+    """Each step is published in order, and `--wait` takes none of them for the result."""
+    task_id = messages.new_id()
+    with redis.pubsub() as channel:
+        channel.subscribe(f"celery-task-meta-{task_id}")
+        assert channel.get_message(timeout=40)["type"] == "subscribe"
+        assert caller.value("examples.progress", 3, options=["--task-id", task_id]) == 3
+        states = [json.loads(channel.get_message(timeout=40)["data"]) for _ in range(4)]
+    assert [(state["status"], state["result"]) for state in states] == [
+        *(("PROGRESS", {"current": step, "total": 3}) for step in (1, 2, 3)), ("SUCCESS", 3)]
 
 
 def test_reject(caller):
@@ -184,15 +192,17 @@ def test_the_worker_sees_an_ordinary_message(worker, new_queue, chard, bare):
 
 def test_progress_is_seen_while_it_runs(caller):
     """`chard result` without waiting tells the state; the last one is the end."""
-    task_id = caller.send("examples.progress", 60)
-    seen = []
-    def look():
-        out, err = caller.chard("result", task_id, status=None)
-        seen.append(out + err)
-        return "SUCCESS" in out or json_or_none(out) == 60
-    eventually(look, 40, what="the end of the task")
-    if caller.kind == "chard":                              # Python's takes no time
-        assert any("PROGRESS" in text for text in seen), seen
+    def is_seen():
+        """On a stalled machine, the task can end between two looks."""
+        task_id, seen = caller.send("examples.progress", 60), []
+        def look():
+            out, err = caller.chard("result", task_id, status=None)
+            seen.append(out + err)
+            return "SUCCESS" in out or json_or_none(out) == 60
+        eventually(look, 40, what="the end of the task")
+        # Python's takes no time.
+        return caller.kind == "python" or any(re.search(r'PROGRESS .*"total": ?60', text) for text in seen)
+    eventually(is_seen, what="the state PROGRESS with its details")
 
 
 def json_or_none(text):

@@ -1,6 +1,7 @@
 """Where a running Python task is: `inspect stack`, the monitor, and the traceback of a hard time limit."""
 
 import json
+from functools import partial
 
 import pytest
 from conftest import CHARD, ROOT, clean_environment
@@ -88,11 +89,17 @@ def test_a_blocked_task_shows_its_stack_and_is_not_interrupted(proj, pool):
     neighbour = proj.send("held") if pool in ("threads", "gevent") else None
     if neighbour:
         stack_of(proj, worker, neighbour, "held", "gate")
+
+    def is_reported(result, name):
+        """Until the task has entered `poll`, either task can hold the GIL for a moment."""
+        entry = stack_of(proj, worker, result, name, "poll_in_c", says=".poll(")
+        assert entry["name"] == name
+        return ("GIL" in (entry["note"] or "")) == (name == "holds_gil")
+
     for name in ("polls", "holds_gil"):
         result = proj.send(name)
         proj.noted(name)
-        entry = stack_of(proj, worker, result, name, "poll_in_c", says="GIL" if name == "holds_gil" else ".poll(")
-        assert entry["name"] == name and ".poll(" in entry["frames"][-1]["code"]
+        eventually(partial(is_reported, result, name), what=f"a stack of {name} that blames the GIL only if it is held")
         release(proj, name)
         assert result.get(timeout=WAIT) == 1
 

@@ -117,23 +117,34 @@ def test_a_partition_keeps_its_order_over_a_kill_and_a_handover(
     def start() -> WorkerProcess:
         return redis_worker({"work": {}}, top={"partitions": {"routes": ["agents.*"], "heartbeat": 0.3, "expires": 3}})
 
-    def send(steps: range) -> None:
-        for number in steps:
+    steps = 0
+
+    def send(count: int) -> None:
+        nonlocal steps
+        for number in range(steps, steps + count):
             for agent in agents:
                 visits.send(app, agent, number, 0.2)
+        steps += count
+
+    def both_work() -> bool:
+        """One worker can finish all steps before the other has its partitions, so the work must not run out."""
+        runs = visits.runs()
+        if len(runs) >= steps * len(agents):
+            send(1)
+        return {run.worker for run in runs} == {first.name, second.name}
 
     first, second = start(), start()
     second.wait_for_log(re.compile(r"on this worker: \d"))
-    send(range(10))
-    eventually(lambda: first.name in {run.worker for run in visits.runs()}, what="the first worker to work")
-    send(range(10, 15))
+    send(10)
+    eventually(both_work, 60, what="both workers to work")
+    send(5)
     first.kill()
     start()
-    visits.wait_for_ends(15 * len(agents), timeout=90)
-    send(range(15, 20))
+    visits.wait_for_ends(steps * len(agents), timeout=90)
+    send(5)
     second.stop()
-    visits.wait_for_ends(20 * len(agents))
-    visits.check(20, killed={first.name})
+    visits.wait_for_ends(steps * len(agents))
+    visits.check(steps, killed={first.name})
 
 
 def test_ordered_tasks_wait_for_the_first_worker(redis_worker: Workers, redis_proj: PythonApp, tmp_path: Path) -> None:
