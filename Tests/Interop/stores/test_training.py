@@ -7,18 +7,25 @@ import signal
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from celery import chain, chord, signature
 from celery.exceptions import TimeLimitExceeded, WorkerLostError
 
-from conftest import CHARD
+from conftest import CHARD, HERE
 from support import trainings
 from support.load import SEED
+from support.process import WorkerProcess
 from support.trainings import LEASES, SLOW, WAIT, epoch, gone, python, started, starts, top
 from support.waiting import eventually, stays
 
 pytestmark = pytest.mark.chard
+
+#: For a worker that keeps its tasks: its leases outlast a stall of the machine.
+STEADY = {"lease_duration": "15s"}
+#: For a worker whose leases must expire soon. It looks for none, so it cannot restart its own task after a stall.
+BRIEF = {"lease_duration": "1s", "lease_check": "1h"}
 
 
 @pytest.fixture
@@ -26,8 +33,16 @@ def start(worker, queue):
     """start(...) -> a worker of the queue with `trainings.top(...)`"""
     def make(recipes=None, tasks=None, env=None, checkpoint_dir=None, wait=True, lease=None, **settings):
         return worker({queue: trainings.queue(**settings)}, program=[CHARD, "worker"], env=env, wait=wait,
-                      top=top(recipes, tasks, checkpoint_dir, **(lease or {})))
+                      top=top(recipes, tasks, checkpoint_dir, **{**STEADY, **(lease or {})}))
     return make
+
+
+@pytest.fixture
+def held(tmp_path):
+    """With `held.recipes`, a training waits after its tenth epoch until `held.release()`."""
+    gate = tmp_path / "gate"
+    command = [sys.executable, str(HERE / "apps" / "held_recipe.py"), str(trainings.RECIPE), str(gate)]
+    return SimpleNamespace(recipes={"logistic": {"command": command}}, release=gate.touch)
 
 
 @pytest.fixture
@@ -58,11 +73,12 @@ def reference(parameters):
 
 # --- recipes ----------------------------------------------------------------------------------------------------------
 
-def test_a_training_reports_and_answers(start, train, redis, tell):
-    start()
+def test_a_training_reports_and_answers(start, train, held, redis, tell):
+    start(held.recipes)
     result = train(parameters=SLOW)
     epoch(result)
     assert lease(redis, result.id)["state"] == "held"
+    held.release()
     answer = result.get(timeout=WAIT)
     assert answer == reference(SLOW) and answer["accuracy"] > 0.9
     eventually(lambda: lease(redis, result.id)["state"] == "ended", WAIT)
@@ -120,6 +136,10 @@ def test_the_limits_of_a_recipe(start, train, tmp_path):
     assert narrow.get(timeout=WAIT) == 1
     with pytest.raises(TimeLimitExceeded):
         slow.get(timeout=WAIT)
+    # On a busy machine, the limit can pass while the recipe is still starting.
+    while not (note.exists() and note.read_text()):
+        with pytest.raises(TimeLimitExceeded):
+            train("slow").get(timeout=WAIT)
     gone(int(note.read_text()))
 
 
@@ -136,9 +156,9 @@ def test_settings_that_cannot_work(chard, tmp_path, queue):
 
 # --- workers that die, hang and leave ---------------------------------------------------------------------------------
 
-def test_a_killed_worker_s_training_goes_on_elsewhere(start, train, redis, bare, queue, tell):
+def test_a_killed_worker_s_training_goes_on_elsewhere(start, train, held, redis, bare, queue, tell):
     """SIGKILL in the middle: the recipe and what it has started die too; the next one begins at the last checkpoint."""
-    first = start()
+    first = start(held.recipes, lease=BRIEF)
     result = train(parameters=SLOW)
     begun, _ = started(first, result.id)
     before = epoch(result, 10)
@@ -168,19 +188,20 @@ def test_all_that_a_recipe_has_started_dies_with_a_killed_worker(start, train, t
     eventually(lambda: not Path(checkpoint).parent.exists(), WAIT, what="the end of its folder")
 
 
-def test_a_frozen_worker_comes_back_too_late(start, train, redis):
+def test_a_frozen_worker_comes_back_too_late(start, train, held, redis):
     """SIGSTOP beyond its lease: another resumes; of the half-dead nothing counts, and its recipe is ended."""
-    first = start(concurrency=1)
+    first = start(held.recipes, lease=BRIEF, concurrency=1)
     result = train(parameters={**SLOW, "epochs": 80})
     begun, _ = started(first, result.id)
     epoch(result, 5)
     first.signal(signal.SIGSTOP)
     try:
-        second = start()
+        second = start(held.recipes)
         started(second, result.id)
         assert lease(redis, result.id)["worker"] == second.name
         assert lease(redis, result.id)["starts"] == "2"
     finally:
+        held.release()
         first.signal(signal.SIGCONT)
     first.wait_for_log("lost its lease")
     gone(begun)
@@ -193,9 +214,9 @@ def test_a_frozen_worker_comes_back_too_late(start, train, redis):
     assert train(parameters={"epochs": 1}).get(timeout=WAIT)["epochs"] == 1
 
 
-def test_a_drained_worker_hands_its_training_over(start, train, redis, tell):
+def test_a_drained_worker_hands_its_training_over(start, train, held, redis, tell):
     """At once, with a last checkpoint; and the start does not count."""
-    first, second = start(concurrency=1), None
+    first, second = start(held.recipes, concurrency=1), None
     result = train(parameters={**SLOW, "checkpoint_every": 1000})
     started(first, result.id)
     before = epoch(result, 10)
@@ -210,10 +231,10 @@ def test_a_drained_worker_hands_its_training_over(start, train, redis, tell):
 def test_a_training_that_kills_its_worker_is_dead_lettered(start, train, bare, queue):
     code = "os.kill(os.getppid(), signal.SIGKILL); time.sleep(60)"
     recipes = {"murder": python(code)}
-    first = start(recipes, max_deliveries=2)
+    first = start(recipes, lease=LEASES, max_deliveries=2)
     result = train("murder")
     first.wait()
-    start(recipes, max_deliveries=2).wait()
+    start(recipes, lease=LEASES, max_deliveries=2).wait()
     start(recipes, max_deliveries=2)
     with pytest.raises(WorkerLostError, match="the task was started 2 times and never finished"):
         result.get(timeout=WAIT)
@@ -229,14 +250,14 @@ def test_a_recipe_that_crashes_begins_again(start, train):
     assert train("crash").get(timeout=WAIT) == "here"
 
 
-def test_checkpoints_in_a_shared_folder(start, train, redis, tmp_path):
+def test_checkpoints_in_a_shared_folder(start, train, held, redis, tmp_path):
     folder = tmp_path / "shared"
     folder.mkdir()
     old, other = folder / "x.1.checkpoint", folder / "notes"
     for file in (old, other):
         file.touch()
         os.utime(file, (1e9, 1e9))
-    first = start(checkpoint_dir=folder)
+    first = start(held.recipes, lease=BRIEF, checkpoint_dir=folder)
     result = train(parameters=SLOW)
     started(first, result.id)
     before = epoch(result, 5)
@@ -256,17 +277,19 @@ def test_a_checkpoint_that_is_too_large(start, train):
         train("big").get(timeout=WAIT)
 
 
-def test_a_worker_that_cannot_reach_redis_loses_its_training(worker, queue, train, proxy, backend_url, redis):
+def test_a_worker_that_cannot_reach_redis_loses_its_training(worker, queue, train, held, proxy, backend_url, redis):
     """A partition: the others cannot know that it is well. When it is back, it finds out."""
     between = proxy(backend_url)
-    settings = {"config": None, "program": [CHARD, "worker"], "top": top()}
-    first = worker({queue: trainings.queue(concurrency=1)}, backend=between.url, **settings)
+    settings = {"config": None, "program": [CHARD, "worker"]}
+    first = worker({queue: trainings.queue(concurrency=1)}, backend=between.url, top=top(held.recipes, **BRIEF),
+                   **settings)
     result = train(parameters={**SLOW, "epochs": 100})
     begun, _ = started(first, result.id)
     epoch(result, 5)
     between.change(mode="hang")
-    second = worker({queue: trainings.queue()}, **settings)
+    second = worker({queue: trainings.queue()}, top=top(held.recipes, **STEADY), **settings)
     started(second, result.id)
+    held.release()
     between.up()
     first.wait_for_log("lost its lease")
     gone(begun)
@@ -279,17 +302,18 @@ def test_a_worker_that_cannot_reach_redis_loses_its_training(worker, queue, trai
 @pytest.mark.faults
 @pytest.mark.usefixtures("alone")
 @pytest.mark.parametrize("server", ["rabbit", "redis"])
-def test_a_server_is_killed_during_a_training(start, train, services, server, redis, alone):
+def test_a_server_is_killed_during_a_training(start, train, held, services, server, redis, alone):
     """Longer than a lease holds; but nobody else can take it meanwhile."""
-    process = start()
-    result = train(parameters={**SLOW, "seconds_per_epoch": 0.2})
+    process = start(held.recipes, lease={"lease_duration": "4s"})
+    result = train(parameters=SLOW)
     started(process, result.id)
     epoch(result, 5)
     services("kill", server)
     if server == "redis":
         process.wait_for_log(re.compile(r"(renewing leases|expired leases|pauses and parked tasks|slots and claims): "))
-        stays(lambda: len(starts(process, result.id)) == 1, 1.2, what="one start, for longer than the lease")
+        stays(lambda: len(starts(process, result.id)) == 1, 4.2, what="one start, for longer than the lease")
     services("start", server)
+    held.release()
     assert eventually(lambda: answer(redis, result.id), WAIT + 20, what="the result") == reference(SLOW)
     assert len(starts(process, result.id)) == 1, "it was started again although its worker was well"
 
@@ -300,20 +324,21 @@ def answer(redis, id):
 
 
 @pytest.mark.usefixtures("alone")
-def test_a_redis_that_has_lost_its_data(start, train, redis):
-    process = start()
+def test_a_redis_that_has_lost_its_data(start, train, held, redis):
+    process = start(held.recipes, lease=BRIEF)
     result = train(parameters=SLOW)
     started(process, result.id)
     epoch(result, 5)
     redis.delete(f"chard-lease-{{celery-task-meta-{result.id}}}.0")
     process.wait_for_log("Redis has lost the lease")
+    held.release()
     assert result.get(timeout=WAIT) == reference(SLOW)
 
 
 # --- control ----------------------------------------------------------------------------------------------------------
 
-def test_revoke_terminate(start, train, app, redis, bare, queue):
-    process = start()
+def test_revoke_terminate(start, train, held, app, redis, bare, queue):
+    process = start(held.recipes)
     result = train(parameters=SLOW)
     begun, _ = started(process, result.id)
     epoch(result)
@@ -328,12 +353,17 @@ def test_revoke_terminate(start, train, app, redis, bare, queue):
     assert bare.ready(queue) == 0
 
 
-def test_the_hard_time_limit(start, train, redis):
-    process = start()
-    result = train(parameters=SLOW, time_limit=0.7)
+def test_the_hard_time_limit(start, train, held, redis):
+    process = start(held.recipes)
+
+    def stopped():
+        """On a busy machine, the limit can pass while the recipe is still starting."""
+        result = train(parameters=SLOW, time_limit=0.7)
+        with pytest.raises(TimeLimitExceeded):
+            result.get(timeout=WAIT)
+        return starts(process, result.id) and result
+    result = eventually(stopped, WAIT, what="a recipe that has started within its limit")
     begun, _ = started(process, result.id)
-    with pytest.raises(TimeLimitExceeded):
-        result.get(timeout=WAIT)
     gone(begun)
     eventually(lambda: lease(redis, result.id)["state"] == "ended", WAIT)
 
@@ -353,9 +383,9 @@ def test_no_message_waits_behind_trainings(start, train, app, management, queue,
     eventually(lambda: bare.consumers(queue) == 2, WAIT, what="two consumers")
 
 
-def test_a_chord_of_trainings(start, app, queue, make_app):
+def test_a_chord_of_trainings(start, app, held, queue, make_app):
     """What follows follows once, also when a part has moved."""
-    first = start()
+    first = start(held.recipes, lease=BRIEF)
     part = lambda **more: signature("ai.training.train", ("logistic",), {"parameters": {**SLOW, **more}}, app=app)
     body = signature("celery.accumulate", app=app)
     result = chord([part(seed=1), part(seed=2)], body).apply_async()
@@ -372,30 +402,38 @@ def test_a_chord_of_trainings(start, app, queue, make_app):
 
 @pytest.fixture
 def resumable(worker, queue):
-    def make(tasks=None, **settings):
+    def make(tasks=None, lease=LEASES, **settings):
         return worker({queue: trainings.queue(routes=["examples.*"], **settings)},
-                      top={"worker": LEASES, "tasks": tasks or {}})
+                      top={"worker": {**LEASES, **lease}, "tasks": tasks or {}})
     return make
+
+
+def interrupted(app, start, end):
+    """(worker, result) of a task whose worker has ended in its middle. A test that comes too late tries again."""
+    def attempt():
+        process, result = start(), app.send_task("examples.resumable", (20, 0.05))
+
+        def has_advanced():
+            meta = app.backend.get_task_meta(result.id)
+            return meta["status"] == "SUCCESS" or meta["status"] == "PROGRESS" and meta["result"]["step"] >= 5
+        eventually(has_advanced, WAIT, what="five steps")
+        end(process)
+        return not result.ready() and (process, result)
+    return eventually(attempt, WAIT, what="a task that is interrupted before its end")
 
 
 @pytest.mark.parametrize("leased", [True, False])
 def test_a_swift_task_goes_on_from_its_checkpoint(resumable, app, leased):
     tasks = {"examples.resumable": {"leased": leased}}
-    first = resumable(tasks)
-    result = app.send_task("examples.resumable", (20, 0.05))
-    eventually(lambda: result.state == "PROGRESS" and result.info["step"] >= 5, WAIT, what="five steps")
-    first.kill()
-    resumable(tasks)
+    _, result = interrupted(app, lambda: resumable(tasks, BRIEF), WorkerProcess.kill)
+    resumable(tasks, STEADY)
     assert result.get(timeout=WAIT) == [20, 2]
 
 
 def test_a_swift_task_is_handed_over_at_a_shutdown(resumable, app, redis):
-    first = resumable()
-    result = app.send_task("examples.resumable", (20, 0.05))
-    eventually(lambda: result.state == "PROGRESS" and result.info["step"] >= 5, WAIT, what="five steps")
-    first.stop()
+    first, result = interrupted(app, lambda: resumable(lease=STEADY), WorkerProcess.stop)
     assert "was returned to queue" in first.log()
-    resumable()
+    resumable(lease=STEADY)
     assert result.get(timeout=WAIT) == [20, 2]
     assert lease(redis, result.id)["starts"] == "1"
 
