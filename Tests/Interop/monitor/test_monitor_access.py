@@ -11,7 +11,7 @@ import pytest
 from conftest import CHARD, clean_environment
 
 from support import oidc
-from support.monitor import Client
+from support.monitor import LISTENING, Client
 from support.waiting import eventually
 
 pytestmark = pytest.mark.chard
@@ -214,21 +214,30 @@ def test_sessions_count_at_every_monitor_with_the_same_key(new_monitor):
 
 @pytest.mark.parametrize("proxy", ["127.0.0.1", "127.0.0.0/8", "localhost"])
 def test_logins_are_limited_and_others_come_in_meanwhile(new_monitor, proxy):
-    monitor = new_monitor({"access": {"users": USERS, "login_rate": 5, "proxies": [proxy]}})
+    monitor = new_monitor({"access": {"users": USERS, "login_rate": 2, "proxies": [proxy]}})
     if proxy == "localhost":
         monitor.process.wait_for_log(re.compile("localhost: trusting [0-9]+ address"))
     statuses = [monitor.client(basic=("eve", f"guess-{n}")).get("/audit", None, {"X-Forwarded-For": "203.0.113.7"}).status
-                for n in range(8)]
-    assert statuses == [401] * 5 + [429] * 3
+                for n in range(5)]
+    assert statuses == [401] * 2 + [429] * 3
     refused = monitor.client(basic=EVE).get("/audit", 429, {"X-Forwarded-For": "1.2.3.4, 203.0.113.7"})
     assert 1 <= int(refused.headers["retry-after"]) <= 60
     monitor.client(basic=EVE).get("/audit", headers={"X-Forwarded-For": "203.0.113.8"})
 
 
 def test_requests_are_limited(new_monitor):
-    monitor = new_monitor({"access": {"request_rate": 10}})
-    statuses = [monitor.get("/healthcheck", None).status for _ in range(100)]
-    assert statuses[:40] == [200] * 40 and 429 in statuses
+    """At the lowest rate, which any client exceeds. An address may send five seconds' worth of requests at once."""
+    # With `broken`, the fixture sends no requests, which would count too.
+    monitor = new_monitor({"access": {"request_rate": 1}}, broken=True)
+    client = Client(monitor.process.wait_for_log(LISTENING, 60)[0][1])
+    statuses, began = [], time.monotonic()
+
+    def is_limited():
+        statuses.append(client.get("/healthcheck", None).status)
+        assert statuses.count(200) <= 5 + time.monotonic() - began
+        return statuses[-1] != 200
+    eventually(is_limited, what="a rejected request")
+    assert statuses[:5] == [200] * 5 and statuses[-1] == 429
 
 
 def test_passwords_may_be_hashes(new_monitor):

@@ -113,10 +113,14 @@ def test_messages_without_consumer(place, told, make_app):
     assert "very-secret" not in monitor.log() and SECRET not in monitor.log()
 
 
-def test_several_at_once_are_one_notification(place, told, make_app):
+def test_several_at_once_are_one_notification(place, told, make_app, management):
     app = make_app("first", broker=place.url)
     for queue in ("first", "second", "third"):
         app.send_task("examples.add", (1, 2), queue=queue)
+    # RabbitMQ counts each queue at its own time, and the monitor must find all three in its first look.
+    vhost = place.url.rsplit("/", 1)[1]
+    eventually(lambda: [one.get("messages_ready") for one in management.call("GET", f"/queues/{vhost}")].count(1) == 3,
+               what="the counts of the three queues")
     place.start(settings(told, no_consumer={"for": "1500ms"}))
     eventually(lambda: len(told.fired("no-consumer")) >= 3, what="three alerts")
     assert len(told.notices()) == 1 and "3 alerts" in told.notices()[0]["title"]

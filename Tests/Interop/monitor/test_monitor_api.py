@@ -245,12 +245,14 @@ def test_unknown_worker_and_task(flower, chard):
 
 def test_queue_lengths(flower, chard, node):
     eventually(lambda: ask(chard, "GET", "/api/queues/length")[0] == 200, what="the broker's figures")
-    flowers = {queue["name"] for queue in flower.get("/api/queues/length")["active_queues"]}
-    ours = eventually(lambda: {queue["name"]: queue for queue in
-                               ask(chard, "GET", "/api/queues/length")[1]["active_queues"]})
-    assert set(ours) == flowers
-    # Flower passes the whole of RabbitMQ's answer on; its documentation has name and messages.
-    assert all(isinstance(queue["messages"], int) for queue in ours.values())
+
+    def agree():
+        """Both read RabbitMQ's statistics, each at its own time."""
+        flowers = {queue["name"] for queue in flower.get("/api/queues/length")["active_queues"]}
+        ours = {queue["name"]: queue for queue in ask(chard, "GET", "/api/queues/length")[1]["active_queues"]}
+        # Flower passes the whole of RabbitMQ's answer on; its documentation has name and messages.
+        return ours and set(ours) == flowers and all(isinstance(queue["messages"], int) for queue in ours.values())
+    eventually(agree, 60, what="the same queues as Flower, with their counts")
 
 
 def test_health(flower, chard):
@@ -317,7 +319,10 @@ def test_metrics_agree(flower, chard, node, tasks):
 
 
 def test_own_metrics(chard, node):
-    types, samples = families(chard.get("/metrics").text)
+    # The queues' metrics come with RabbitMQ's statistics, and the worker with its next heartbeat.
+    wanted = (r"^chard_queue_messages\{", r"^chard_queue_consumers\{", r'^chard_workers\{state="alive"\} [1-9]')
+    answer = chard.eventually("/metrics", lambda answer: all(re.search(one, answer.text, re.M) for one in wanted), 60)
+    types, samples = families(answer.text)
     assert {"chard_queue_messages", "chard_queue_consumers", "chard_workers", "chard_alerts_firing",
             "chard_monitor_events_total", "chard_monitor_events_dropped_total", "chard_history_tasks",
             "process_cpu_seconds_total", "process_resident_memory_bytes"} <= set(types)

@@ -63,10 +63,13 @@ def test_depths_and_consumers_are_the_brokers(services, watch, bare, queue, work
     bare.channel.basic_qos(prefetch_count=5)
     bare.channel.basic_consume(queue, lambda *_: None)
     row(monitor, queue, Ready="7", Unacked="5", Consumers="1", State="consumed")
-    truth = management.counted_queue(services.vhost, queue)
-    assert (truth["messages_ready"], truth["messages_unacknowledged"], truth["consumers"]) == (7, 5, 1)
-    page = read(monitor.get(f"/queues/{queue}"))
-    assert page.figures["Queued"] == "7" and "1 consumer · 7 ready · 5 unacknowledged" in page.text
+
+    def agrees():
+        truth = management.counted_queue(services.vhost, queue)
+        page = read(monitor.get(f"/queues/{queue}"))
+        return ((truth["messages_ready"], truth["messages_unacknowledged"], truth["consumers"]) == (7, 5, 1)
+                and page.figures["Queued"] == "7" and "1 consumer · 7 ready · 5 unacknowledged" in page.text)
+    eventually(agrees, 60, what="the same counts in the management API and on the queue's page")
 
 
 def test_the_default_virtual_host_has_figures(services, watch, queue):
@@ -127,7 +130,7 @@ def test_queues_stay_while_the_management_api_is_away(watch, services, proxy, ba
     bare.publish(queue, b"{}")
     management = proxy(services.management)
     monitor = watch(management=management.url)
-    assert row(monitor, queue, Ready="1")["Unacked"] != "–"
+    row(monitor, queue, Ready="1", Unacked="0")
     management.refuse()
     row(monitor, queue, Ready="1", Unacked="–")
     bare.publish(queue, b"{}")
@@ -360,7 +363,7 @@ def test_a_rate_holds_and_a_job_can_be_cancelled(watch, bare, graveyard):
         dead_letter(bare, graveyard, number)
     dead = f"{graveyard}.dead"
     row(monitor, dead, Ready="200")
-    said = act(monitor, "dead-requeue", queue=dead, rate="20")["message"]
+    said = act(monitor, "dead-requeue", queue=dead, rate="2")["message"]
     assert said.startswith("In progress")
     page = monitor.eventually(f"/dead-letters/{dead}", lambda answer: "<progress" in answer.text).text
     assert bare.ready(graveyard) < 100

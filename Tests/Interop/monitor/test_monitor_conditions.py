@@ -86,9 +86,10 @@ def test_a_node_of_the_broker_that_dies(place, told, services, tmp_path, managem
             return {one["name"]: one for one in monitor.json("/api/v1/broker")["nodes"]}
         eventually(lambda: nodes()[cluster.NAME]["queues_held"] == 1, 30, what="its copy of the queue")
         # The second node has no plugin that tells its figures.
-        truth, first = management.call("GET", "/nodes/rabbit@localhost"), nodes()["rabbit@localhost"]
+        truth = eventually(lambda: "fd_total" in (found := management.call("GET", "/nodes/rabbit@localhost")) and found)
+        first = eventually(lambda: (found := nodes()["rabbit@localhost"])["run_queue"] is not None and found)
         assert (first["memory_limit"], first["descriptors_total"]) == (truth["mem_limit"], truth["fd_total"])
-        assert first["is_running"] and first["run_queue"] is not None and first["uptime"] > 1
+        assert first["is_running"] and first["uptime"] > 1
         node.kill()
         eventually(lambda: not nodes()[cluster.NAME]["is_running"], 30, what="its end on the page")
         look_at_a_broken_cluster(_browser, monitor.url.rstrip("/"), copied)
@@ -98,7 +99,7 @@ def test_a_node_of_the_broker_that_dies(place, told, services, tmp_path, managem
         eventually(lambda: told.resolved("broker-node", cluster.NAME), 30, what="its end")
     finally:
         node.leave()
-    assert [one["name"] for one in management.call("GET", "/nodes")] == ["rabbit@localhost"]
+    eventually(lambda: [one["name"] for one in management.call("GET", "/nodes")] == ["rabbit@localhost"])
 
 
 def look_at_a_broken_cluster(browser, url, queue):

@@ -120,19 +120,6 @@ def test_a_stream_ends_with_its_login(new_monitor):
     assert "www-authenticate" not in Stream(browser, headers={"Sec-Fetch-Mode": "cors"}).response.headers
 
 
-def test_the_monitor_stops_at_once_with_open_streams(new_monitor):
-    monitor = new_monitor()
-    streams = [Stream(monitor) for _ in range(20)]
-    for stream in streams:
-        stream.event()
-    begin = time.monotonic()
-    monitor.stop()
-    assert time.monotonic() - begin < 4.5, "after five it is ended by force"
-    for stream in streams:
-        while stream.event():                                   # what had changed before
-            pass
-
-
 OPEN = {"FLOWER_UNAUTHENTICATED_API": "true"}
 
 
@@ -153,8 +140,11 @@ def test_event_streams_are_bounded(new_monitor):
 
 @pytest.mark.heavy
 def test_the_monitor_stops_at_once_with_event_streams(new_monitor, vhost):
-    """Some of quiet readers, and one of a reader who does not read what fills his connection."""
+    """Live pages, event streams of quiet readers, and one whose reader does not read. After 5 s they end by force."""
     monitor = new_monitor(broker=vhost, env=OPEN)
+    pages = [Stream(monitor) for _ in range(20)]
+    for stream in pages:
+        stream.event()
     quiet = [Stream(monitor, "/api/events?type=nothing") for _ in range(5)]
     lazy = socket.socket()
     lazy.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
@@ -174,6 +164,9 @@ def test_the_monitor_stops_at_once_with_event_streams(new_monitor, vhost):
     monitor.stop()
     assert 0.9 < time.monotonic() - begin < 4.5, "a reader who does not read is given a second"
     assert all(stream.event() is None for stream in quiet)
+    for stream in pages:
+        while stream.event():                                   # what had changed before
+            pass
     lazy.close()
 
 

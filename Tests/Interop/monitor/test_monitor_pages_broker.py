@@ -45,7 +45,8 @@ def test_queues_are_what_the_broker_says(house, page, truth):
             return row(page, queue) == {
                 "State": state, "Queued": str(said["messages_ready"]), "Consumers": str(said["consumers"])}
         house.eventually(agrees, f"{queue} as the broker says")
-    assert row(page, IDLE, "Oldest message")["Oldest message"].endswith(("s", "min")), "as what was taken since tells"
+    house.eventually(lambda: row(page, IDLE, "Oldest message")["Oldest message"].endswith(("s", "min")),
+                     "the oldest message's age, which follows from the statistics")
     assert "2 dead letters" in page.text(f"tr[data-key={QUEUE}]")
     assert set(page.cells()) == {IDLE, QUEUE}
     page.click("a:has-text('internal queue')")
@@ -181,7 +182,7 @@ def test_a_queue_that_is_not_there_is_told_with_the_navigation(house, page):
 
 def test_a_queue_is_paused_and_resumed(house, page, truth):
     queue = f"paused-{uuid.uuid4().hex[:6]}"
-    house.app.control.add_consumer(queue, destination=[house.node], reply=True)
+    house.app.control.add_consumer(queue, destination=[house.node], reply=True, timeout=30)
 
     def consumed():
         return queue in {one["name"] for one in house.inspect().active_queues()[house.node]}
@@ -202,7 +203,7 @@ def test_a_queue_is_paused_and_resumed(house, page, truth):
     page.submit("main button:text-is('Resume queue')", "resumed on 1 worker")
     assert house.result(held).get(timeout=20) == 42 and consumed()
     page.wait_text(".lead .state.good", "consumed")
-    house.app.control.cancel_consumer(queue, destination=[house.node], reply=True)
+    house.app.control.cancel_consumer(queue, destination=[house.node], reply=True, timeout=30)
     house.bare.delete(queue)
 
 

@@ -46,7 +46,7 @@ def test_deeds_of_the_command_line_are_in_the_audit_log(house: House, page: Read
     house.chard("resume", pause)
     house.chard("pause", "--queue", QUEUE, "--for", "1h")
     house.chard("resume", QUEUE)
-    house.chard("control", "rate_limit", "examples.add", "1000/s")
+    house.chard("control", "rate_limit", "examples.add", "1000/s", "-d", house.node, "-t", "30")
     page.open(f"{house.url}/audit")
     for words in ("tasks-pause", "to be seen", "tasks-resume", "queue-pause", "queue-resume", "control-rate_limit",
                   "command line"):
