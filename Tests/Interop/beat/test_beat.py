@@ -45,6 +45,7 @@ def fence(process):
 
 def test_two_beats_send_each_run_once(fast):
     beats, base = fast
+    beats.configure(FAST, lock_ttl="10m")            # a stall must not cost the leader its lock
     first, second = beats.start(), beats.start()
     beats.wait_for_runs("tick", base, EVERY, 25)
     leads, waits = (first, second) if leader([first, second]) is first else (second, first)
@@ -121,6 +122,7 @@ def test_a_leader_that_was_asleep_sends_nothing_more(fast):
     beats, base = fast
     first = beats.start()
     first.wait_for_log(SENDING, count=3)
+    beats.settings["lock_ttl"] = "10m"               # a stall must not give the lock back to the first
     second = beats.start()
     second.wait_for_log("beat: Another beat is the leader")
     first.signal(signal.SIGSTOP)

@@ -17,10 +17,12 @@ pytestmark = pytest.mark.chard
 def test_runs_that_take_longer_than_their_interval(
         beats: Beats, worker: Workers, queue: str, tmp_path: Path, overlap: str) -> None:
     file = tmp_path / "runs"
-    worker(queue, concurrency=8)
+    # Runs that must overlap never end by themselves. With one slot, the next begins only if it has stopped the last.
+    seconds = 600 if overlap in ("allow", "replace") else 1.6
+    process = worker(queue, concurrency=1 if overlap == "replace" else 8)
     beats.configure({"tick": {
         "task": "agents.visit", "args": [], "schedule": "500ms", "overlap": overlap,
-        "kwargs": {"agent_id": "a", "number": 1, "path": str(file), "seconds": 1.6}}})
+        "kwargs": {"agent_id": "a", "number": 1, "path": str(file), "seconds": seconds}}})
     beats.start()
 
     def words() -> list[str]:
@@ -28,6 +30,7 @@ def test_runs_that_take_longer_than_their_interval(
 
     eventually(lambda: words().count("begin") >= 4, 40, what="four runs")
     seen = words()
+    process.kill()
     if overlap == "allow":
         assert ["begin", "begin"] == seen[:2]
     elif overlap == "replace":
@@ -61,13 +64,14 @@ def test_a_queued_run_blocks_and_a_purged_or_expired_one_does_not(
 
 def test_a_run_on_a_celery_worker_blocks_until_it_is_gone(
         beats: Beats, worker: Workers, chard: Command, queue: str) -> None:
-    worker(queue, kind="python", options=["--remote-control"])
-    beats.configure({"long": {"task": "examples.sleep", "args": [6], "schedule": "300ms", "overlap": "skip"},
+    celery = worker(queue, kind="python", options=["--remote-control"])
+    beats.configure({"long": {"task": "examples.sleep", "args": [600], "schedule": "300ms", "overlap": "skip"},
                      "silent": {"task": "examples.ignore", "args": [], "schedule": "300ms", "overlap": "queue"}})
     process = beats.start()
     process.wait_for_log("is running on w1")
     process.wait_for_log("Sending due task silent", count=2, timeout=60)
     process.stop()
+    celery.kill()
 
 
 @pytest.mark.parametrize("rule", [{"unique": {"while": "period"}}, {"debounce": {"wait": "1s"}}], ids=str)

@@ -49,9 +49,15 @@ def test_a_paused_entry_is_left_out_until_it_is_resumed(beats: Beats, chard: Com
 def test_a_pause_ends_by_itself(beats: Beats, chard: Command) -> None:
     beats.configure({"tick": {"schedule": "200ms"}})
     words = ("--config", beats.config())
-    chard("beat", "pause", "tick", "--for", "2s", *words)
     process = beats.start()
-    process.wait_for_log("tick is skipped because it is paused")
-    process.wait_for_log("Sending due task tick", timeout=15)
-    assert "paused" not in chard("beat", "list", *words)[0]
+    process.wait_for_log("Sending due task tick")
+
+    def is_paused() -> bool:
+        """On a stalled machine, a pause can end before the beat has seen it."""
+        chard("beat", "pause", "tick", "--for", "2s", *words)
+        return "tick is skipped because it is paused" in process.log()
+
+    eventually(is_paused, every=0.5, what="a skipped run")
+    process.wait_for_log("Sending due task tick", count=process.log().count("Sending due task tick") + 1)
+    eventually(lambda: "paused" not in chard("beat", "list", *words)[0], what="the end of the pause")
     assert 'did you mean "tick"?' in chard("beat", "pause", "tik", *words, status=1)[1]

@@ -13,7 +13,9 @@ from typing import Any
 import pytest
 import yaml
 from celery import Celery, chain, chord
+from celery.contrib.abortable import AbortableAsyncResult
 from celery.exceptions import TaskRevokedError
+from celery.result import AsyncResult
 from conftest import CHARD
 from redis import Redis
 from support import loglines
@@ -87,11 +89,18 @@ def test_tasks_for_later_and_retries_do_not_come_early(start: Start, client: Cal
 
 def test_revoked_tasks_do_not_run(start: Start, client: Callable[..., Celery], tmp_path: Path) -> None:
     """A delayed task and a running one."""
-    process, app, file = start(), client(), tmp_path / "lines"
-    later = app.send_task("examples.append", (str(file), "ran"), queue="processing", countdown=4)
-    running = app.send_task("examples.sleep", (WAIT,), queue="training")
+    process, app = start(), client()
+    running = app.send_task("examples.sleep", (600,), queue="training")
     process.wait_for_log(loglines.received(running.id))
-    app.control.revoke([later.id, running.id], terminate=True)
+
+    def revoked_in_time() -> tuple[AsyncResult, Path] | None:
+        """On a stalled machine, the task can be due before the worker has the revocation."""
+        file, due = tmp_path / uuid.uuid4().hex, time.monotonic() + 4
+        later = app.send_task("examples.append", (str(file), "ran"), queue="processing", countdown=4)
+        assert app.control.revoke([later.id, running.id], terminate=True, reply=True, limit=1, timeout=WAIT)
+        return (later, file) if time.monotonic() < due else None
+
+    later, file = eventually(revoked_in_time, WAIT, what="a revocation before the task's time")
     for result in (running, later):
         with pytest.raises(TaskRevokedError):
             result.get(timeout=WAIT)
@@ -107,13 +116,16 @@ def test_results_come_back_by_rpc(start: Start, client: Callable[..., Celery]) -
 
 def test_another_worker_finishes_what_a_killed_one_began(start: Start, client: Callable[..., Celery]) -> None:
     killed, app = start(), client()
-    running = [app.send_task("examples.sleep", (2,), queue=queue) for queue in ("inference", "processing", "training")]
+    running = [app.send_task("examples.abortable", (600,), queue=queue)
+               for queue in ("inference", "processing", "training")]
     for result in running:
         killed.wait_for_log(loglines.received(result.id))
     waiting = [app.send_task("examples.add", (number, 1), queue="training") for number in range(20)]
     killed.kill()
+    for result in running:
+        AbortableAsyncResult(result.id, app=app).abort()
     other = start()
-    assert [result.get(timeout=WAIT) for result in running] == [2, 2, 2]
+    assert [result.get(timeout=WAIT) for result in running] == ["aborted"] * 3
     assert [result.get(timeout=WAIT) for result in waiting] == list(range(1, 21))
     for result in running:
         other.wait_for_log(loglines.succeeded(result.id))

@@ -37,7 +37,8 @@ def test_native_delayed_delivery(quorum_worker, queue, vhost, make_app):
     begin, results = datetime.now(timezone.utc), {}
     for countdown in (2, 3.5, 6):
         results[countdown] = app.send_task("examples.add", (1, 2), countdown=countdown)
-    eventually(lambda: bare.ready("celery_delayed_2"), WAIT, what="a message at the level of four seconds")
+    app.send_task("examples.add", (1, 2), countdown=3600)              # stays there, however late the test looks
+    eventually(lambda: bare.ready("celery_delayed_11"), WAIT, what="a message at the level of 2048 seconds")
     bare.close()
     for countdown, result in results.items():
         assert result.get(timeout=WAIT) == 3
@@ -81,10 +82,20 @@ def test_tasks_for_a_deleted_queue_hold_up_no_others(worker, new_queue, vhost, m
     """More of them than RabbitMQ keeps in hand when it can't deliver; they come when their queue is there again."""
     good, gone = new_queue("good"), new_queue("gone")
     settings = {good: catalogue.queue(["examples.*"], type=kind), gone: catalogue.queue(type=kind)}
-    process, app, bare = worker(settings, broker=vhost), make_app(good, broker=vhost), Bare(vhost)
-    late = [bare.send_task(gone, "examples.retry", (1, 4)) for _ in range(40)]
-    eventually(lambda: (bare.ready("chard.delay.level.2") or 0) >= 40, WAIT, what="their retries in the broker")
-    process.stop()
+    app, bare = make_app(good, broker=vhost), Bare(vhost)
+
+    def delayed():
+        """On a stalled machine, a retry can be due before the worker has stopped. Then another worker finishes them."""
+        process, due = worker(settings, broker=vhost), time.monotonic() + 4
+        ids = [bare.send_task(gone, "examples.retry", (1, 4)) for _ in range(40)]
+        eventually(lambda: bare.ready("chard.delay.level.2") == 40 or time.monotonic() > due, what="their retries")
+        process.stop()
+        if bare.ready("chard.delay.level.2") == 40:
+            return ids
+        process = worker(settings, broker=vhost)
+        assert [app.AsyncResult(task_id).get(timeout=WAIT) for task_id in ids] == [2] * 40
+        process.stop()
+    late = eventually(delayed, WAIT, what="40 retries in the broker")
     bare.delete(gone)
     process = worker({good: settings[good]}, broker=vhost)
     assert app.AsyncResult(bare.send_task(good, "examples.retry", (1, 8))).get(timeout=25) == 2
@@ -139,17 +150,22 @@ def test_tasks_that_are_due_soon_leave_room_in_the_prefetch(worker, queue, vhost
         assert result.get(timeout=WAIT) == 3 and result.date_done >= eta
 
 
-def test_a_high_priority_delays_no_other_task(worker, queue, vhost, make_app):
-    """RabbitMQ 4.0 to 4.2 expire only the next message of a quorum queue, and high priorities go first."""
+def test_a_high_priority_delays_no_other_task(worker, queue, vhost, make_app, management):
+    """RabbitMQ 4.0 to 4.2 expire only the next message of a quorum queue, and high priorities go first.
+
+    So they must wait in a queue of their own.
+    """
     worker(queue, broker=vhost)
-    app = make_app(queue, broker=vhost)
-    assert app.send_task("examples.add", (1, 2), countdown=3).get(timeout=WAIT) == 3      # declares the gate
+    app, bare = make_app(queue, broker=vhost), Bare(vhost)
     sent = datetime.now(timezone.utc)
-    plain = app.send_task("examples.add", (1, 2), countdown=9.9)
-    time.sleep(7)                                          # in one queue, the next task would make it 5 s late
-    urgent = app.send_task("examples.add", (2, 2), countdown=9.9, priority=9)
-    assert plain.get(timeout=WAIT) == 3 and urgent.get(timeout=WAIT) == 4
-    assert 9.9 <= (plain.date_done - sent).total_seconds() < 14.5
+    urgent = app.send_task("examples.add", (2, 2), countdown=3, priority=9)
+    for priority in (None, 9):
+        app.send_task("examples.add", (1, 2), countdown=3600, priority=priority)
+    has_priorities = int(management.call("GET", "/overview")["rabbitmq_version"].split(".")[0]) >= 4
+    eventually(lambda: [bare.ready(f"chard.delay.level.11{suffix}") for suffix in ("", ".high")]
+               == ([1, 1] if has_priorities else [2, None]), WAIT, what="each priority in its delay queue")
+    bare.close()
+    assert urgent.get(timeout=WAIT) == 4 and (urgent.date_done - sent).total_seconds() >= 3
 
 
 @pytest.mark.parametrize("former", ["chard.delay.12", "chard.delay.quorum.12"])

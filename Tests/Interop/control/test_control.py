@@ -7,6 +7,7 @@ import time
 import uuid
 
 import pytest
+from celery.contrib.abortable import AbortableAsyncResult
 
 from conftest import Workers, clean_environment, remove
 from support.celery_cli import CeleryCommand
@@ -151,8 +152,10 @@ def test_a_finished_task_is_forgotten(node):
 def test_task_info_is_shaped_as_pythons(both):
     infos = []
     for node in both:
-        node.send("examples.sleep", 1.5)
+        result = node.send("examples.sleep", 60)
         infos.append(eventually(lambda: node.inspect().active()[node.name], what="a running task")[0])
+        node.ask("revoke", task_id=result.id, terminate=True)
+        eventually(lambda: not node.inspect().active()[node.name], what="the end of the task")
     assert shape(infos[0]) == shape(infos[1])
     assert list(infos[0]) == list(infos[1]), "the order of the keys"
 
@@ -344,9 +347,11 @@ def test_consumers_come_and_go(node, new_queue):
 def test_shutdown_is_warm_and_silent(worker, queue, make_app):
     process = worker(queue, kind="chard")
     node = Node(process, queue, make_app(queue), "chard")
-    result = node.send("examples.sleep", 1)
+    result = node.send("examples.abortable", 600)
     eventually(lambda: node.inspect().active()[node.name], what="the task to run")
     assert node.control.broadcast("shutdown", destination=[node.name], reply=True, timeout=0.5) == []
+    process.wait_for_log("Warm shutdown")
+    AbortableAsyncResult(result.id, app=node.app).abort()
     assert process.wait() == 0
     assert result.state == "SUCCESS"
 
@@ -399,9 +404,7 @@ def test_json(nodes, chard, kind):
 
 def test_answers_stop_the_waiting(node, chard):
     """All that were named have answered: nobody waits for the rest of the time."""
-    start = time.monotonic()
-    chard("status", "-d", node.name, "-t", "30")
-    assert time.monotonic() - start < 15
+    chard("status", "-d", node.name, "-t", "600", timeout=60)
 
 
 @pytest.mark.parametrize("words", [["status"], ["inspect", "stats"], ["control", "pool_grow", "1"]], ids=" ".join)

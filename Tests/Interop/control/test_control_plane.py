@@ -7,6 +7,7 @@ import uuid
 
 import pika
 import pytest
+from celery.contrib.abortable import AbortableAsyncResult
 
 from conftest import Workers, remove
 from support.waiting import eventually
@@ -168,12 +169,13 @@ def test_a_worker_that_ends_still_answers(worker, queue, make_app):
     import signal
     process = worker(queue)
     node, app = process.name, make_app(queue)
-    result = app.send_task("examples.sleep", (3,))
+    result = app.send_task("examples.abortable", (600,))
     process.wait_for_log("received")
     process.signal(signal.SIGTERM)
     process.wait_for_log("Warm shutdown")
     assert ask(app, node, "ping") == {"ok": "pong"}
-    assert result.get(timeout=WAIT) == 3
+    AbortableAsyncResult(result.id, app=app).abort()
+    assert result.get(timeout=WAIT) == "aborted"
     assert process.wait() == 0
 
 

@@ -74,41 +74,55 @@ def test_it_outlives_a_restart(worker, queue, make_app, revoke):
     assert is_revoked(make_app(queue).send_task("examples.add", (1, 2), task_id=task_id))
 
 
+def knows(process, app, task_id):
+    return task_id in app.control.inspect([process.name], timeout=WAIT).revoked()[process.name]
+
+
 def test_a_running_worker_is_told(worker, queue, make_app, redis, revoke):
     """The broadcast may have missed it: Pub/Sub has not. What waits for a free slot is not run."""
     process = worker(queue, concurrency=1)
     app, task_id = make_app(queue), messages.new_id()
-    blocker = app.send_task("examples.sleep", (1,))
+    blocker = app.send_task("examples.abortable", (600,))
     process.wait_for_log("received")
     waiting = app.send_task("examples.add", (1, 2), task_id=task_id)
     revoke(task_id)
+    eventually(lambda: knows(process, app, task_id), WAIT, what="the revocation at the worker")
+    AbortableAsyncResult(blocker.id, app=app).abort()
     assert is_revoked(waiting)
-    assert blocker.get(timeout=WAIT) == 1
+    assert blocker.get(timeout=WAIT) == "aborted"
 
 
 def test_what_waits_for_its_time_is_caught_when_it_comes(worker, queue, bare, make_app, revoke):
     """Held by the worker, or in the broker: both were let through once, before they were revoked."""
     process = worker(queue)
-    app, ids = make_app(queue), [messages.new_id() for _ in range(2)]
-    held = app.send_task("examples.add", (1, 2), task_id=ids[0], countdown=1.5)
-    delayed = app.send_task("examples.add", (1, 2), task_id=ids[1], countdown=5)
-    eventually(lambda: bare.ready("chard.delay.level.2"), WAIT, what="the message on its detour")
-    revoke(*ids)
+    app = make_app(queue)
+
+    def revoked_in_time():
+        """On a stalled machine, the first task can be due before the worker has the revocation."""
+        due = time.monotonic() + 1.5
+        held, delayed = (app.send_task("examples.add", (1, 2), countdown=seconds) for seconds in (1.5, 5))
+        eventually(lambda: bare.ready("chard.delay.level.2") or time.monotonic() > due, what="the detour")
+        revoke(held.id, delayed.id)
+        eventually(lambda: knows(process, app, held.id), WAIT, what="the revocation at the worker")
+        return time.monotonic() < due and (held, delayed)
+    held, delayed = eventually(revoked_in_time, 60, what="a revocation before the tasks' time")
     assert is_revoked(held) and is_revoked(delayed)
-    process.wait_for_log(discarded(ids[1]))
+    process.wait_for_log(discarded(delayed.id))
 
 
 def test_a_draining_worker_starts_nothing_revoked(worker, queue, bare, make_app, revoke):
     """It finishes what runs; what it gives back is turned away by the next one."""
     process = worker(queue, concurrency=1)
     app, task_id = make_app(queue), messages.new_id()
-    running = app.send_task("examples.sleep", (1.5,))
+    running = app.send_task("examples.abortable", (600,))
     process.wait_for_log("received")
     waiting = app.send_task("examples.add", (1, 2), task_id=task_id)
     process.signal(signal.SIGTERM)
+    process.wait_for_log("Warm shutdown")
     revoke(task_id)
+    AbortableAsyncResult(running.id, app=app).abort()
     assert process.wait() == 0
-    assert running.get(timeout=WAIT) == 1.5
+    assert running.get(timeout=WAIT) == "aborted"
     worker(queue)
     assert is_revoked(waiting)
 

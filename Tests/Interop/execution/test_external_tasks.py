@@ -161,13 +161,18 @@ def test_the_limits_of_a_command(start, tmp_path):
         "ext.plain": python("time.sleep(60)", soft_time_limit=1, time_limit=20),
         "ext.ignore": python(ignore, soft_time_limit=1, time_limit=2),
     })
-    results = [app.send_task(name) for name in ("ext.heed", "ext.plain", "ext.ignore")]
-    assert results[0].get(timeout=WAIT) == "tidied"
-    with pytest.raises(Exception) as caught:
-        results[1].get(timeout=WAIT)
-    assert kind(caught) == "SoftTimeLimitExceeded"
-    with pytest.raises(TimeLimitExceeded):
-        results[2].get(timeout=WAIT)
+
+    def is_limited_after_its_start():
+        """On a busy machine, a limit can pass before a command has set its handler."""
+        note.write_text("")
+        results = [app.send_task(name) for name in ("ext.heed", "ext.plain", "ext.ignore")]
+        heeded, plain, ignored = [result.get(timeout=WAIT, propagate=False) for result in results]
+        assert type(plain).__name__ == "SoftTimeLimitExceeded"
+        if not note.read_text():
+            return False
+        assert isinstance(ignored, TimeLimitExceeded)
+        return heeded == "tidied"
+    eventually(is_limited_after_its_start, WAIT, what="a command that tidies up at its soft limit")
     pids = [int(pid) for pid in note.read_text().split()]
     eventually(lambda: not any(map(is_alive, pids)), WAIT, what="the end of the command and its child")
 

@@ -8,6 +8,7 @@ import uuid
 
 import pytest
 from celery import Celery
+from celery.contrib.abortable import AbortableAsyncResult
 from celery.exceptions import TimeLimitExceeded, WorkerLostError
 from celery.result import AsyncResult
 
@@ -114,10 +115,10 @@ def test_the_soft_limit_cancels_the_body(start):
 
 
 def test_waiting_for_a_child_is_not_running_time(start):
-    """One child, four slots: those that wait are not over their limit when their turn comes."""
-    _, app = start(settings={"time_limit": 2}, processes=1)
+    """One child, many slots: the last tasks wait for longer than their limit, and each runs for far less."""
+    _, app = start(settings={"time_limit": 4, "concurrency": 24, "prefetch": 24}, processes=1)
     app.send_task("examples.block", (0,)).get(timeout=WAIT)
-    results = [app.send_task("examples.block", (1.2,)) for _ in range(4)]
+    results = [app.send_task("examples.block", (0.2,)) for _ in range(24)]
     assert len({result.get(timeout=WAIT) for result in results}) == 1
 
 
@@ -160,13 +161,16 @@ def test_a_crash_gives_the_message_back(start, bare, queue, tmp_path):
 
 def test_a_child_that_is_killed_costs_no_task(start):
     """From outside, as the kernel does when memory runs out."""
-    process, app = start(processes=1)
+    process, app = start(names=("block", "abortable"), processes=1)
     pid = app.send_task("examples.block", (0,)).get(timeout=WAIT)
-    result = app.send_task("examples.block", (1,))
+    result = app.send_task("examples.abortable", (600,))
     process.wait_for_log(loglines.received(result.id))
     os.kill(pid, signal.SIGKILL)
-    assert result.get(timeout=WAIT) != pid
-    idle = result.get()
+    process.wait_for_log(loglines.received(result.id), count=2)
+    AbortableAsyncResult(result.id, app=app).abort()
+    assert result.get(timeout=WAIT) == "aborted"
+    idle = app.send_task("examples.block", (0,)).get(timeout=WAIT)
+    assert idle != pid
     os.kill(idle, signal.SIGKILL)
     process.wait_for_log(re.compile(rf"pid:{idle} exited with 'signal 9"))
     assert app.send_task("examples.block", (0,)).get(timeout=WAIT) not in (pid, idle)

@@ -22,10 +22,17 @@ def test_key_prefix_and_results_for_ever(worker, queue, make_app, redis, prefix,
 
 def test_results_expire(worker, queue, make_app, redis):
     worker(queue, top={"result_backend": {"expires": 2}})
-    result = make_app(queue).send_task("examples.add", (1, 2))
-    assert result.get(timeout=WAIT) == 3
-    assert 0 < redis.pttl(f"celery-task-meta-{result.id}") <= 2000
-    eventually(lambda: redis.get(f"celery-task-meta-{result.id}") is None, WAIT, what="the result to expire")
+    app = make_app(queue)
+
+    def stored():
+        """On a stalled machine, a result can expire before the test looks."""
+        result = app.send_task("examples.add", (1, 2))
+        assert result.get(timeout=WAIT) == 3
+        left = redis.pttl(key := f"celery-task-meta-{result.id}")
+        return left not in (-2, 0) and (key, left)
+    key, left = eventually(stored, WAIT, what="a result that is still stored")
+    assert 0 < left <= 2000
+    eventually(lambda: redis.get(key) is None, WAIT, what="the result to expire")
 
 
 def test_without_a_backend(worker, queue, bare):

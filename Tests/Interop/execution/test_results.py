@@ -193,8 +193,10 @@ def test_expires_while_it_waits_in_the_worker(make_app, worker, queue):
     """The way a Celery user meets it: `expires=1` behind a task that takes longer."""
     worker(queue, concurrency=1, options=["-c", "1"])
     app = make_app(queue)
+    # Counted from before the other task, so that it has passed when that one ends.
+    expires = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(seconds=1)
     busy = app.send_task("examples.sleep", (2.5,))
-    late = app.send_task("examples.add", (1, 2), expires=1)
+    late = app.send_task("examples.add", (1, 2), expires=expires)
     assert busy.get(timeout=WAIT) == 2.5
     eventually(lambda: late.state in ("REVOKED", "SUCCESS"), WAIT, what="the end of the late task")
     assert late.state == "REVOKED"

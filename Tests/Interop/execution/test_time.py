@@ -3,6 +3,7 @@ import re
 import time
 
 import pytest
+from celery.contrib.abortable import AbortableAsyncResult
 from celery.exceptions import TimeLimitExceeded
 from celery.result import AsyncResult
 
@@ -34,9 +35,14 @@ def test_a_long_countdown_waits_in_the_broker(services, worker, queue, bare, mak
 def test_a_countdown_takes_the_detour_and_comes_back(worker, queue, bare, make_app):
     """Six seconds are four on the detour and two held; the task survives the worker that sent it there."""
     process = worker(queue)
-    app, begin = make_app(queue), time.monotonic()
-    result = app.send_task("examples.add", (20, 22), countdown=6)
-    eventually(lambda: waiting(bare, 2) >= 1, WAIT, what="the message on its detour")
+    app = make_app(queue)
+
+    def on_its_detour():
+        """On a stalled machine, a task can take a shorter detour, or be back before the test looks."""
+        begin, result = time.monotonic(), app.send_task("examples.add", (20, 22), countdown=6)
+        eventually(lambda: waiting(bare, 2) >= 1 or result.ready(), WAIT, what="the message on its detour")
+        return not result.ready() and (begin, result)
+    begin, result = eventually(on_its_detour, WAIT, what="a message on its detour")
     process.kill()
     worker(queue)
     assert result.get(timeout=WAIT) == 42
@@ -79,9 +85,10 @@ def test_waiting_for_redis_is_not_running_time(services, worker, queue, bare, re
     """A redelivered task asks Redis whether it may run. While Redis hangs, no limit passes, and nothing is settled."""
     app = make_app(queue)
     process = worker(queue)
-    task_id = bare.send_task(queue, "examples.sleep", (0.5,))
+    task_id = bare.send_task(queue, "examples.abortable", (600,))
     process.wait_for_log(loglines.received(task_id))
     process.kill()
+    AbortableAsyncResult(task_id, app=app).abort()                            # the second run ends at once
     services("freeze", "redis")
     try:
         process = worker(queue, soft_time_limit=1, time_limit=2, top={"result_backend": {"timeout": 4}})
@@ -89,7 +96,7 @@ def test_waiting_for_redis_is_not_running_time(services, worker, queue, bare, re
         process.wait_for_log(re.compile("result backend is unavailable"))     # 4 s and more: both limits would have passed
     finally:
         services("thaw", "redis")
-    assert AsyncResult(task_id, app=app).get(timeout=WAIT) == 0.5
+    assert AsyncResult(task_id, app=app).get(timeout=WAIT) == "aborted"
     assert "time limit" not in process.log()
     process.stop()
     assert bare.ready(queue) == 0

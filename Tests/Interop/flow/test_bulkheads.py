@@ -2,6 +2,7 @@
 import threading
 
 import pytest
+from celery.contrib.abortable import AbortableAsyncResult
 from celery.result import AsyncResult
 
 from support import catalogue, loglines
@@ -137,14 +138,17 @@ def test_the_lowest_queue_moves_under_lasting_load(worker, new_queue, broker_url
 def test_a_grown_pool_runs_more_and_a_shrunk_one_fewer(worker, queue, make_app):
     process = worker(queue, concurrency=2, prefetch=2)
     app, node = make_app(queue), process.name
-    running = lambda: len(app.control.inspect([node], timeout=10).active()[node])
+    running = lambda: {task["id"] for task in app.control.inspect([node], timeout=10).active()[node]}
     for _ in range(12):
-        app.send_task("examples.sleep", (4,))
-    eventually(lambda: running() == 2, WAIT, what="two tasks")
+        app.send_task("examples.abortable", (600,))
+    eventually(lambda: len(running()) == 2, WAIT, what="two tasks")
     app.control.pool_grow(4, destination=[node], reply=True, timeout=10)
-    eventually(lambda: running() == 6, WAIT, what="six tasks, beyond the old prefetch")
+    eventually(lambda: len(running()) == 6, WAIT, what="six tasks, beyond the old prefetch")
     app.control.pool_shrink(5, destination=[node], reply=True, timeout=10)
-    eventually(lambda: running() == 1, WAIT, what="one task")
+    before = running()
+    for task_id in before:
+        AbortableAsyncResult(task_id, app=app).abort()
+    eventually(lambda: len(now := running()) == 1 and not now & before, WAIT, what="one new task")
     process.kill()                                             # nobody waits for the rest
 
 
@@ -155,7 +159,7 @@ def test_autoscale_follows_the_work(worker, queue, make_app):
     size = lambda: app.control.inspect([node], timeout=10).stats()[node]["autoscaler"]["current"]
     assert size() == 1
     for _ in range(10):
-        app.send_task("examples.sleep", (10,))
+        app.send_task("examples.sleep", (600,))
     eventually(lambda: size() == 5, WAIT, what="five at once")
     process.wait_for_log("Scaling up")
     answer, = app.control.autoscale(3, 1, destination=[node], reply=True, timeout=10)

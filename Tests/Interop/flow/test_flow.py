@@ -3,6 +3,7 @@ import json
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
+from datetime import UTC, datetime, timedelta
 from functools import partial
 from pathlib import Path
 
@@ -110,7 +111,8 @@ def test_a_limit_holds_over_workers_and_is_fair_between_keys(
     worker(config=rules)
     worker(config=rules)
     eventually(lambda: sum(line[:2] == ["end", "small"] for line in visits(file)) == 4, WAIT, what="the small one's")
-    assert ended(file) < 50, "it did not wait for the big one's backlog"
+    ends = [line[1] for line in visits(file) if line[0] == "end"]
+    assert len(ends) - ends[::-1].index("small") < 50, "it did not wait for the big one's backlog"
     eventually(lambda: ended(file) == 64, WAIT, what="all of them")
     assert most_at_once(file) == {"big": 2, "small": 2}
     order = [int(line[2]) for line in visits(file) if line[:2] == ["begin", "big"]]
@@ -163,9 +165,11 @@ def test_slots_of_a_dead_worker_come_back(worker: Workers, queue: str, make_app:
 def test_who_waits_for_too_long_is_told(worker: Workers, queue: str, make_app: NewApp, tmp_path: Path) -> None:
     rules = config(tmp_path, queue, examples__sleep={"concurrency": 1})
     first, app = worker(config=rules), make_app(queue)
+    # Counted from before the other task, so that it has passed when the slot is free.
+    expires = datetime.now(UTC) + timedelta(seconds=2)
     running = app.send_task("examples.sleep", (3,))
     first.wait_for_log(running.id)
-    late = app.send_task("examples.sleep", (0.1,), expires=1)
+    late = app.send_task("examples.sleep", (0.1,), expires=expires)
     assert running.get(timeout=WAIT) == 3
     with pytest.raises(TaskRevokedError, match="expired"):
         late.get(timeout=WAIT)
@@ -300,7 +304,7 @@ def test_equal_tasks_whose_first_fails_or_is_killed(
 
 def test_the_last_of_a_burst_runs(worker: Workers, queue: str, make_app: NewApp, tmp_path: Path) -> None:
     rules = config(tmp_path, queue, agents__visit={"debounce": {"key": "agent_id", "wait": "700ms"}},
-                   examples__echo={"debounce": {"wait": "1s", "at_most": "3s"}})
+                   examples__echo={"debounce": {"wait": "2s", "at_most": "2s"}})
     app, file = make_app(queue), tmp_path / "visits"
     # Before the worker starts, because a burst may have gaps on a busy machine.
     # A worker handles several at once, and the last one must still win.
@@ -310,11 +314,16 @@ def test_the_last_of_a_burst_runs(worker: Workers, queue: str, make_app: NewApp,
     assert [one.get(timeout=WAIT) for one in sent] == [59] * 60 and other.get(timeout=WAIT) == 5
     assert ended(file) == 2
     begin, endless = time.monotonic(), []
-    while time.monotonic() - begin < 5:
+
+    def has_run() -> bool:
+        """The burst goes on until `at_most` has let a task run, and one more task begins the next burst."""
+        is_ready = bool(endless) and endless[0].ready()
         endless.append(app.send_task("examples.echo", (len(endless),)))
-        time.sleep(0.1)
+        return is_ready
+
+    eventually(has_run, WAIT, every=0.1, what="a run during the burst")
     answers = [one.get(timeout=WAIT) for one in endless]
-    assert 2 <= len(set(answers)) <= 3 and answers[-1] == len(endless) - 1
+    assert 2 <= len(set(answers)) <= (time.monotonic() - begin) / 2 + 1 and answers[-1] == len(endless) - 1
 
 
 def test_who_sends_an_equal_task_gets_the_id_of_the_one_that_counts(

@@ -491,10 +491,18 @@ def test_a_busy_worker_leaves_a_free_slot_to_another(site):
 
 def test_a_burst_survives_the_loss_of_its_last_two_tasks(site):
     site.configure(index={"debounce": "3s"}).start()
-    first, revoked, last = (site.send("index", n) for n in range(3))
-    site.send("index", 3, expires=1)
-    site.revoke(revoked.id, last.id)
-    assert first.get(timeout=WAIT) == 0
+
+    def burst():
+        """On a stalled machine, the burst can end before its tasks are revoked or have expired."""
+        began = time.monotonic()
+        first, revoked, last = (site.send("index", n) for n in range(3))
+        site.send("index", 3, expires=1)
+        site.revoke(revoked.id, last.id)
+        is_in_time = time.monotonic() - began < 3
+        first.get(timeout=WAIT, propagate=False)
+        return is_in_time and first
+
+    assert eventually(burst, WAIT, what="a revocation during the burst").get() == 0
 
 
 def test_a_requeued_dead_letter_starts_from_zero(site):

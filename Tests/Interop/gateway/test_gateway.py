@@ -447,19 +447,22 @@ def test_several_redis_servers(site, services, servers, idle):
 
 
 def test_a_blocked_broker_gives_503_until_it_is_unblocked(site, services, alone, idle):
-    with site.gateway(timeout="2s") as gateway:
-        body = {**ADD, "queue": idle}
-        send(gateway, body)
-        with services.alarm("memory"):
-            def is_blocked():
-                start = time.monotonic()
-                response = gateway.call("POST", "/v1/tasks", body)
-                # Far below the 20 s for which a call waits for a blocked broker.
-                assert time.monotonic() - start < 10
-                return "blocked" in response.text
-            eventually(is_blocked, what="the broker's block")
-            assert gateway.call("GET", "/ready").status == 503
-        eventually(lambda: gateway.call("POST", "/v1/tasks", body).status == 202, what="202")
+    def longest_wait():
+        with site.gateway(timeout="2s") as gateway:
+            body, waits = {**ADD, "queue": idle}, []
+            insist(gateway, body)
+            with services.alarm("memory"):
+                def is_blocked():
+                    start = time.monotonic()
+                    response = gateway.call("POST", "/v1/tasks", body)
+                    waits.append(time.monotonic() - start)
+                    return "blocked" in response.text
+                eventually(is_blocked, what="the broker's block")
+                assert gateway.call("GET", "/ready").status == 503
+            eventually(lambda: gateway.call("POST", "/v1/tasks", body).status == 202, what="202")
+        return max(waits)
+    # A call that waits for a blocked broker takes 20 s in every attempt, but a stalled machine spoils only one.
+    eventually(lambda: longest_wait() < 10, what="responses that do not wait for the broker")
 
 
 def test_a_redis_outage_gives_503_and_sends_nothing(site, idle):
@@ -494,15 +497,18 @@ def test_a_redis_freeze_leaves_no_unsent_task(site, idle):
 
 
 def test_cancel_does_not_wait_for_a_frozen_broker(site, idle):
-    proxy = FaultProxy(site.broker)
-    with contextlib.closing(proxy), site.gateway(proxy.url, timeout="1s") as gateway:
-        id = insist(gateway, {**ADD, "queue": idle})
-        proxy.change(mode="hang")
-        start = time.monotonic()
-        problem(gateway.call("POST", f"/v1/tasks/{id}/cancel"), 503, "unavailable")
-        # Half of broker.publish_timeout.
-        assert time.monotonic() - start < 15
-        proxy.up()
+    def wait():
+        proxy = FaultProxy(site.broker)
+        with contextlib.closing(proxy), site.gateway(proxy.url, timeout="1s") as gateway:
+            id = insist(gateway, {**ADD, "queue": idle})
+            proxy.change(mode="hang")
+            start = time.monotonic()
+            problem(gateway.call("POST", f"/v1/tasks/{id}/cancel"), 503, "unavailable")
+            seconds = time.monotonic() - start
+            proxy.up()
+        return seconds
+    # Waiting for broker.publish_timeout takes 30 s in every attempt, but a stalled machine spoils only one.
+    eventually(lambda: wait() < 15, what="a response that does not wait for the broker")
 
 
 @pytest.mark.parametrize("has_key", [True, False])

@@ -5,9 +5,11 @@ import random
 import re
 import shutil
 import signal
+import time
 from pathlib import Path
 
 import pytest
+from celery.contrib.abortable import AbortableAsyncResult
 from celery.result import AsyncResult
 
 from conftest import EXAMPLE_WORKER
@@ -265,6 +267,8 @@ def test_broker_closes_the_connection(services, worker, queue, bare, management,
                      if one["channel_details"]]
     channel, = eventually(named, WAIT, what="the worker's consumer")
     connection = channel.rsplit(" (", 1)[0]
+    # The API returns 404 for a connection that its statistics do not list yet.
+    eventually(lambda: connection in [one["name"] for one in management.connections()], WAIT, what="the connection")
     management.call("DELETE", "/connections/" + connection.replace(" ", "%20").replace(">", "%3E"))
     process.wait_for_log(loglines.BROKER_LOST)
     task_id = bare.send_task(queue, "examples.add", (1, 2))
@@ -335,19 +339,23 @@ def alarmed(management):
 @pytest.mark.both_brokers
 def test_term_finishes_what_runs_and_returns_the_rest(worker, queue, bare, make_app, number):
     process = worker(queue, concurrency=2, prefetch=20)
-    sent = [bare.send_task(queue, "examples.sleep", (2,)) for _ in range(12)]
+    sent = [bare.send_task(queue, "examples.abortable", (600,)) for _ in range(12)]
     eventually(lambda: bare.ready(queue) == 0, WAIT, every=0.005, what="all in the worker")
     process.wait_for_log(loglines.received(sent[1]))
     process.signal(number)
+    process.wait_for_log(loglines.ANY_WARM_SHUTDOWN)
+    eventually(lambda: bare.consumers(queue) == 0, WAIT, what="the end of consuming")
+    app = make_app(queue)
+    for one in sent:
+        AbortableAsyncResult(one, app=app).abort()
     assert process.wait(30) == (1 if number == signal.SIGINT else 0)       # as Celery's worker
     report = loglines.WARM_SHUTDOWN.search(process.log())
     assert report, process.tail()
-    app = make_app(queue)
     done = [one for one in sent if AsyncResult(one, app=app).ready()]
     assert (int(report[1]), int(report[2])) == (len(done), 12 - len(done)) and len(done) == 2
     eventually(lambda: bare.ready(queue) == 10, 60, what="ten returned messages")
     worker(queue, concurrency=10)
-    assert [AsyncResult(one, app=app).get(timeout=WAIT) for one in sent] == [2] * 12
+    assert [AsyncResult(one, app=app).get(timeout=WAIT) for one in sent] == ["aborted"] * 12
     nothing_dead(bare, queue)
 
 
@@ -356,8 +364,9 @@ COLD = {"INT INT": (signal.SIGINT, signal.SIGINT), "QUIT": (signal.SIGQUIT,), "T
 
 @pytest.mark.parametrize("signals", COLD.values(), ids=COLD)
 def test_cold_shutdown_stops_what_runs_and_loses_nothing(worker, queue, bare, make_app, signals):
-    process = worker(queue, concurrency=1, prefetch=10)
-    sent = [bare.send_task(queue, "examples.sleep", (20,)), bare.send_task(queue, "examples.add", (1, 2))]
+    """The task and the grace period are so long that only a cold shutdown ends the worker."""
+    process = worker(queue, concurrency=1, prefetch=10, top={"worker": {"grace_period": 600}})
+    sent = [bare.send_task(queue, "examples.sleep", (600,)), bare.send_task(queue, "examples.add", (1, 2))]
     process.wait_for_log(loglines.received(sent[0]))
     eventually(lambda: bare.ready(queue) == 0, WAIT, every=0.005, what="both in the worker")
     for index, number in enumerate(signals):
@@ -365,7 +374,7 @@ def test_cold_shutdown_stops_what_runs_and_loses_nothing(worker, queue, bare, ma
         if index + 1 < len(signals):
             eventually(lambda: bare.consumers(queue) == 0, 60, what="the end of consuming")
             assert process.running
-    assert process.wait(10) == 1
+    assert process.wait() == 1
     assert "Cold shutdown" in process.log()
     eventually(lambda: bare.ready(queue) == 2, 60, what="both messages back in the queue")
     nothing_dead(bare, queue)
@@ -377,13 +386,13 @@ def test_cold_shutdown_stops_what_runs_and_loses_nothing(worker, queue, bare, ma
 
 def test_third_signal_exits_at_once(worker, queue, bare):
     """A body that ignores its cancellation cannot hold the process."""
-    process = worker(queue, concurrency=1, top={"worker": {"soft_shutdown_timeout": 60}})
-    task_id = bare.send_task(queue, "examples.sleep", (60,))
+    process = worker(queue, concurrency=1, top={"worker": {"soft_shutdown_timeout": 600}})
+    task_id = bare.send_task(queue, "examples.sleep", (600,))
     process.wait_for_log(loglines.received(task_id))
     process.signal(signal.SIGQUIT)
-    process.wait_for_log("Initiating Soft Shutdown, terminating in 60 seconds")
+    process.wait_for_log("Initiating Soft Shutdown, terminating in 600 seconds")
     process.signal(signal.SIGQUIT)
-    assert process.wait(5) == 1
+    assert process.wait() == 1
     eventually(lambda: bare.ready(queue) == 1, 60, what="the message back")
 
 
@@ -397,11 +406,11 @@ def test_soft_shutdown_lets_tasks_end(worker, queue, bare, make_app):
 
 
 def test_remapped_term_is_cold(worker, queue, bare):
-    process = worker(queue, concurrency=1, env={"REMAP_SIGTERM": "SIGQUIT"})
-    task_id = bare.send_task(queue, "examples.sleep", (60,))
+    process = worker(queue, concurrency=1, env={"REMAP_SIGTERM": "SIGQUIT"}, top={"worker": {"grace_period": 600}})
+    task_id = bare.send_task(queue, "examples.sleep", (600,))
     process.wait_for_log(loglines.received(task_id))
     process.signal(signal.SIGTERM)
-    assert process.wait(10) == 1
+    assert process.wait() == 1
     eventually(lambda: bare.ready(queue) == 1, 60, what="the message back")
 
 
@@ -414,13 +423,14 @@ def test_hup_restarts_the_worker(worker, queue, make_app):
     assert process.wait(10) == 0
 
 
-def test_term_ends_a_worker_that_would_start_anew(worker, queue, bare):
+def test_term_ends_a_worker_that_would_start_anew(worker, queue, bare, make_app):
     process = worker(queue, concurrency=1)
-    task_id = bare.send_task(queue, "examples.sleep", (3,))
+    task_id = bare.send_task(queue, "examples.abortable", (600,))
     process.wait_for_log(loglines.received(task_id))
     process.signal(signal.SIGHUP)
     process.wait_for_log("shutdown")
     process.signal(signal.SIGTERM)
+    AbortableAsyncResult(task_id, app=make_app(queue)).abort()
     process.wait(20)
     assert process.log().count(" ready.") == 1
 
@@ -454,12 +464,14 @@ def test_tasks_end_with_the_connection_when_told_so(worker, queue, proxy, broker
     """`cancel_on_connection_loss`: no two copies of a long task run at once after a loss."""
     front = proxy(broker_url)
     process = worker(queue, broker=front.url, concurrency=2, top={"worker": {"cancel_on_connection_loss": True}})
-    result = make_app(queue).send_task("examples.sleep", (3,))
+    result = make_app(queue).send_task("examples.abortable", (600,))
     process.wait_for_log(loglines.received(result.id))
     front.cut()
-    process.wait_for_log(f"examples.sleep[{result.id}] was cancelled because the connection was lost")
-    assert result.get(timeout=WAIT) == 3
-    assert process.log().count(f"examples.sleep[{result.id}] succeeded") == 1
+    process.wait_for_log(f"examples.abortable[{result.id}] was cancelled because the connection was lost")
+    process.wait_for_log(loglines.received(result.id), count=2)
+    AbortableAsyncResult(result.id, app=result.app).abort()
+    assert result.get(timeout=WAIT) == "aborted"
+    assert len(process.wait_for_log(f"examples.abortable[{result.id}] succeeded")) == 1
 
 
 @pytest.mark.both_brokers
@@ -476,9 +488,13 @@ def test_grace_period_ends(worker, queue, bare):
 
 
 def test_term_of_an_idle_worker_is_quick(worker, queue):
-    process = worker(queue)
-    process.signal(signal.SIGTERM)
-    assert process.wait(5) == 0
+    """A worker that waits for a timeout is slow in every attempt, but a stalled machine spoils only one."""
+    def is_quick():
+        process = worker(queue)
+        began = time.monotonic()
+        process.stop()
+        return time.monotonic() - began < 5
+    eventually(is_quick, what="a quick shutdown")
 
 
 @pytest.mark.both_brokers

@@ -8,6 +8,7 @@ import time
 
 import pika
 import pytest
+from celery.contrib.abortable import AbortableAsyncResult
 
 from conftest import CHARD, HERE, clean_environment
 from support import catalogue
@@ -151,12 +152,16 @@ def test_the_queue_is_told(worker, queue, make_app, monitor):
 def test_a_delayed_task_is_told_when_it_is_put_off(worker, queue, make_app, monitor):
     """As a Python worker does it, which keeps such tasks; here it waits in the broker, and each worker may take it next."""
     worker(queue, options=["-E"])
-    watch = monitor()
-    result = make_app(queue).send_task("examples.add", (1, 2), countdown=4)
-    (received,) = told(watch, result, "task-received")
-    assert received["eta"] and not result.ready()
-    _, started, _ = told(watch, result, "task-received", "task-started", "task-succeeded")
-    assert started["name"] == "examples.add", "for who has not heard the first"
+    watch, app = monitor(), make_app(queue)
+    (received,) = told(watch, app.send_task("examples.add", (1, 2), countdown=3600), "task-received")
+    assert received["eta"]
+
+    def name_at_the_start():
+        """A task that a slow worker takes shortly before its time does not wait in the broker."""
+        result = app.send_task("examples.add", (1, 2), countdown=4)
+        _, started, _ = told(watch, result, "task-received", "task-started", "task-succeeded")
+        return started.get("name")
+    assert eventually(name_at_the_start, WAIT) == "examples.add", "for who has not heard the first"
 
 
 @pytest.mark.chard
@@ -307,8 +312,8 @@ def test_a_python_receiver_command_line(worker, queue, broker_url, make_app):
     """`celery events --dump` and `celery status` of an unchanged Celery."""
     process = worker(queue, options=["-E"])
     celery = [sys.executable, "-m", "celery", "-b", broker_url]
-    done = subprocess.run([*celery, "status", "-t", "5"], capture_output=True, text=True, timeout=60,
-                          env=clean_environment(), cwd=HERE)
+    done = subprocess.run([*celery, "status", "-d", process.name, "-t", "30"], capture_output=True, text=True,
+                          timeout=60, env=clean_environment(), cwd=HERE)
     assert f"{process.name}: OK" in done.stdout, done.stdout + done.stderr
 
 
@@ -317,19 +322,26 @@ def test_dropped_events_are_counted(services, worker, queue, bare, management, m
     """The broker takes no messages for a while: tasks go on, 20,000 events wait, the rest is dropped and said."""
     count = 12_000
     bare.declare(queue)
+    # These fill the worker's slots until it is blocked. Otherwise a slow broker lets any number of events through.
+    gates = [bare.send_task(queue, "examples.abortable", (600,)) for _ in range(4)]
+    app, total = make_app(queue), count + len(gates)
     for number in range(count):
         bare.channel.basic_publish("", queue, json.dumps([[number, 1], {}, None]), pika.BasicProperties(
             headers={"lang": "py", "task": "examples.add", "id": f"{queue}-{number}", "ignore_result": True},
             content_type="application/json", content_encoding="utf-8"))
-    eventually(lambda: bare.ready(queue) == count, WAIT, what="all of them in the queue")
+    eventually(lambda: bare.ready(queue) == total, WAIT, what="all of them in the queue")
     with services.alarm("memory"):
         eventually(lambda: management.call("GET", "/nodes")[0].get("mem_alarm"), WAIT, what="the alarm")
-        process = worker(queue, options=["-E"])
-        eventually(lambda: process.log().count("succeeded in") == count, 90, every=0.5, what="the end of all tasks")
+        process = worker(queue, options=["-E"], concurrency=len(gates))
+        eventually(lambda: any(one.get("state") == "blocked" and one.get("vhost") == services.vhost
+                               for one in management.connections()), WAIT, what="the worker's blocked connection")
+        for task_id in gates:
+            AbortableAsyncResult(task_id, app=app).abort()
+        eventually(lambda: process.log().count("succeeded in") == total, 180, every=0.5, what="the end of all tasks")
         assert "dropped" not in process.log()
     (line,) = process.wait_for_log(re.compile(r"dropped (\d+) task events"))
     # What was sent before the broker said so, as much as sockets hold, is not among them.
-    assert 3000 < int(line.group(1)) <= 3 * count - 20_000
-    watch, app = monitor(), make_app(queue)
+    assert 3000 < int(line.group(1)) <= 3 * total - 20_000
+    watch = monitor()
     told(watch, app.send_task("examples.add", (1, 2)), "task-received", "task-started", "task-succeeded")
-    assert app.control.ping([process.name], timeout=5, limit=1)
+    assert app.control.ping([process.name], timeout=WAIT, limit=1)

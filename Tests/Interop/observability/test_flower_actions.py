@@ -21,8 +21,8 @@ def test_apply_waits_for_the_result(flower, node):
 
 
 def test_async_apply_and_its_result(flower, node):
+    assert flower.post("/api/task/async-apply/examples.add", {"args": [1, 2], "queue": "nobody"})["state"] == "PENDING"
     found = flower.post("/api/task/async-apply/examples.add", {"args": [1, 2], "countdown": 0.5})
-    assert found["state"] == "PENDING"
     assert flower.result(found["task-id"]) == ("SUCCESS", 3)
 
 
@@ -71,12 +71,14 @@ def test_a_new_rate_limit_holds(flower, node):
     sent = [flower.send("examples.echo", n) for n in range(3)]
     started = sorted(flower.wait_state(task_id, "SUCCESS")["started"] for task_id in sent)
     assert started[1] - begin > 1.5 and started[2] - begin > 3.5, started
+    # So low that the ten tasks below finish only if it is lifted.
+    flower.post("/api/task/rate-limit/examples.echo", workername=node.name, ratelimit="1/h")
     found = flower.post("/api/task/rate-limit/examples.echo", workername=node.name, ratelimit="0")
     # Celery's answer to a text "0", as Flower sends it, and the one to a number.
     assert found["message"] in ("new rate limit set successfully", "rate limit disabled successfully")
     sent = [flower.send("examples.echo", n) for n in range(10)]
-    started = sorted(flower.wait_state(task_id, "SUCCESS")["started"] for task_id in sent)
-    assert started[-1] - started[0] < 15, "under the limit, ten starts take 18 s"
+    for task_id in sent:
+        flower.wait_state(task_id, "SUCCESS")
 
 
 def test_refusals_name_the_reason(flower, node):

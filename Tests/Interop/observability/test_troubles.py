@@ -57,9 +57,10 @@ def test_without_rights_on_queues_for_delays_tasks_wait_at_the_worker(worker: St
     process = worker({queue: catalogue.queue(["examples.*"], concurrency=2, prefetch=2)},
                      broker=user(f"^({queue}.*|celery.*|reply.celery.*)$"), top={"health": {"port": 0}})
     app = make_app(queue)
-    later = [app.send_task("examples.add", (number, 1), countdown=5) for number in range(12)]
+    distant = [app.send_task("examples.add", (number, 1), countdown=3600) for number in range(12)]
+    later = [app.send_task("examples.add", (number, 1), countdown=4) for number in range(12)]
     eventually(lambda: "delaying tasks" in process.log(), WAIT, what="a word about it")
-    assert app.send_task("examples.add", (1, 1)).get(timeout=WAIT) == 2 and later[0].state == "PENDING"
+    assert app.send_task("examples.add", (1, 1)).get(timeout=WAIT) == 2 and distant[0].state == "PENDING"
     assert process.counted(re.compile("delaying tasks")) == 1
     status, text = ready(process)
     assert status == 503 and "impaired" in text and "grant" in text

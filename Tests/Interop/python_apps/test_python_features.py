@@ -4,6 +4,7 @@ import hashlib
 import os
 import signal
 import sys
+import uuid
 
 import pytest
 from conftest import EXAMPLE_WORKER
@@ -132,10 +133,17 @@ def test_once_remembers_a_step_and_knows_when_it_is_in_doubt(proj, pool):
     assert type(ended(proj.send("charge", "a", "raise")).result) is KeyError
     assert [proj.call("charge", "a", "return"), proj.call("charge", "a", "raise")] == ["9.50"] * 2
     assert [proj.call("async_charge", step) for step in "abb"] == ["9.50", "1", "1"]
-    ended(proj.send("charge", "c", "hang", time_limit=0.5))
-    assert type(ended(proj.send("charge", "c", "return")).result).__name__ == "InDoubt"
-    assert proj.call("charge", "c", "return", True) == "found"
-    assert proj.notes("work") == [["a"], ["a"], ["b"], ["c"]]
+
+    def interrupted():
+        """On a busy machine, the limit can pass before the step has begun."""
+        step = uuid.uuid4().hex
+        ended(proj.send("charge", step, "hang", time_limit=0.5))
+        return [step] in proj.notes("work") and step
+
+    step = eventually(interrupted, what="a step that is interrupted")
+    assert type(ended(proj.send("charge", step, "return")).result).__name__ == "InDoubt"
+    assert proj.call("charge", step, "return", True) == "found"
+    assert proj.notes("work") == [["a"], ["a"], ["b"], [step]]
 
 
 def test_a_partition_keeps_the_order_of_async_tasks_too(proj):

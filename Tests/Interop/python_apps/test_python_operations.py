@@ -212,7 +212,8 @@ def test_a_cold_shutdown_requeues_or_fails_even_a_task_that_ignores_it(proj, lat
 def test_other_commands_take_the_apps_settings(proj):
     worker = proj.write("print('noise')", task_routes={"add": {"queue": "sums"}}).start("-c", "1", "-Q", "sums")
     assert proj.run("call", "add", "--args", "[1, 2]", "--wait").stdout == "3\n"
-    assert "add" in json.loads(proj.run("inspect", "registered", "--json", "-d", worker.name).stdout)[worker.name]
+    registered = proj.run("inspect", "registered", "--json", "-d", worker.name, "-t", "30")
+    assert "add" in json.loads(registered.stdout)[worker.name]
     check = proj.run("check")
     assert check.returncode == 0 and "sums" in check.stdout, check.stdout + check.stderr
     port = own_port()

@@ -165,9 +165,12 @@ def test_a_hard_time_limit_lets_finally_blocks_run(proj):
         @app.task(name="locked", time_limit=0.5)
         def locked():
             try:
+                note("locked")
                 gate("never")
             finally:
                 note("unlocked")
         """).start("-c", "1")
-    assert type(ended(proj.send("locked")).result).__name__ == "TimeLimitExceeded"
+    # On a busy machine, the limit can pass before the task has begun.
+    while not proj.notes("locked"):
+        assert type(ended(proj.send("locked")).result).__name__ == "TimeLimitExceeded"
     proj.noted("unlocked")

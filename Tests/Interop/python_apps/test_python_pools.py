@@ -55,6 +55,17 @@ async def flaky(self):
 """
 
 
+def limited(proj, name, note, **limit):
+    """The exception of a task that ran into its limit. On a busy machine, a limit can pass before the task's note."""
+
+    def attempt():
+        before = len(proj.notes(note))
+        error = ended(proj.send(name, **limit)).result
+        return len(proj.notes(note)) > before and type(error)
+
+    return eventually(attempt, what=f"a start of {name} within its limit")
+
+
 @pytest.mark.parametrize("pool, slots", [("solo", 1), ("threads", 5), ("gevent", 40)])
 def test_pools_without_children_run_in_the_process_that_imported_the_app(proj, pool, slots):
     proj.write(SYNC).start("-P", pool, "-c", "40" if pool == "gevent" else "5")
@@ -63,8 +74,8 @@ def test_pools_without_children_run_in_the_process_that_imported_the_app(proj, p
     stays(lambda: len(proj.notes("began")) == slots, 0.2)
     proj.open()
     assert [result.get(timeout=WAIT) for result in results] == [[n, r.id, True] for n, r in enumerate(results)]
-    assert type(ended(proj.send("spin", soft_time_limit=0.2)).result) is SoftTimeLimitExceeded
-    assert type(ended(proj.send("spin", time_limit=0.2)).result) is TimeLimitExceeded
+    assert limited(proj, "spin", "spins", soft_time_limit=0.2) is SoftTimeLimitExceeded
+    assert limited(proj, "spin", "spins", time_limit=0.2) is TimeLimitExceeded
     spinning = proj.send("spin")
     proj.noted("spins", 3)
     spinning.revoke(terminate=True)
@@ -95,15 +106,11 @@ def test_async_tasks_are_cancelled_by_limits_and_revocation(proj, has_greenlet):
     worker = proj.write(ASYNC).start("-c", "1", **({} if has_greenlet else {"PYTHONPATH": "hide"}))
     assert ("install greenlet" in worker.log()) != has_greenlet
     neighbour = proj.send("together", 0)
-    soft, hard, revoked = (
-        proj.send("forever", soft_time_limit=0.3),
-        proj.send("forever", time_limit=0.3),
-        proj.send("forever"),
-    )
-    proj.noted("waits", 3)
+    revoked = proj.send("forever")
+    proj.noted("waits")
+    assert limited(proj, "forever", "waits", soft_time_limit=0.3) is SoftTimeLimitExceeded
+    assert limited(proj, "forever", "waits", time_limit=0.3) is TimeLimitExceeded
     revoked.revoke(terminate=True)
-    assert type(ended(soft).result) is SoftTimeLimitExceeded
-    assert type(ended(hard).result) is TimeLimitExceeded
     assert ended(revoked).state == "REVOKED"
     proj.noted("cancelled", 3)
     proj.open()

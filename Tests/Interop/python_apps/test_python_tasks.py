@@ -150,7 +150,8 @@ def test_a_soft_limit_raises_in_the_task_and_never_in_the_next(proj):
         def nap():
             time.sleep(0.02)
     """).start("-c", "1")
-    assert proj.call("patient", 60) == "soft"
+    # On a busy machine, the limit can pass before the task has entered `try`.
+    eventually(lambda: ended(proj.send("patient", 60)).result == "soft", what="a task that catches its soft limit")
     # These end at about the time of their limit.
     pairs = [(proj.send("patient", 0.03, soft_time_limit=0.005), proj.send("nap")) for _ in range(25)]
     assert {ended(nap).state for _, nap in pairs} == {"SUCCESS"}

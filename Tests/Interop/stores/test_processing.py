@@ -23,12 +23,13 @@ HOSTILE = "'; DROP TABLE agent_data; -- \" $1 %s ${x} \\ ../ {\"$gt\": 1} é 世
 @pytest.fixture
 def stores(worker, new_queue, make_app, sections, chard, tmp_path):
     """stores(): a `chard worker` for these tasks. Its process, the queue, and ask(task, **kwargs)."""
-    def start(**options):
+    def start(shards=None, **options):
+        top = {**sections, "shards": {**sections["shards"], **(shards or {})}}
         queue = new_queue("processing")
         settings = catalogue.queue(["data.processing.*"], concurrency=8, retry=RETRY)
         config = catalogue.write(tmp_path / f"{queue}.yaml", {queue: settings}, **sections)
         chard("shards", "migrate", "--config", str(config))
-        process = worker({queue: settings}, program=[CHARD, "worker"], top=sections, **options)
+        process = worker({queue: settings}, program=[CHARD, "worker"], top=top, **options)
         app = make_app(queue)
 
         def send(task, **kwargs):
@@ -38,7 +39,7 @@ def stores(worker, new_queue, make_app, sections, chard, tmp_path):
             return send(task, **kwargs).get(timeout=WAIT)
 
         ask.send, ask.app, ask.queue, ask.process = send, app, queue, process
-        ask.another = lambda: worker({queue: settings}, program=[CHARD, "worker"], top=sections, **options)
+        ask.another = lambda: worker({queue: settings}, program=[CHARD, "worker"], top=top, **options)
         return ask
 
     return start
@@ -226,16 +227,15 @@ def test_kills_in_the_middle_of_ingests_lose_and_double_nothing(stores, tenants,
 
 @pytest.mark.faults
 def test_a_dead_server_holds_up_its_own_tenants_only(stores, tenants, services):
-    ask, agent = stores(), str(uuid.uuid4())
+    """The dead server's tasks wait for it for an hour, so a task that they held up would never finish."""
+    ask, agent = stores(shards={"patience": "1h"}), str(uuid.uuid4())
     for tenant in tenants:
         ask("ingest", tenant_id=tenant, rows=rows_of(agent, 1))
     services("kill", "postgres1")
     try:
         waiting = [ask.send("ingest", tenant_id=tenants[0], rows=rows_of(agent, 10)) for _ in range(4)]
-        begun = time.monotonic()
         for _ in range(20):
             assert ask("ingest", tenant_id=tenants[1], rows=rows_of(agent, 10))["inserted"] == 10
-        assert time.monotonic() - begun < 20
         assert not any(result.ready() for result in waiting)
     finally:
         services("start", "postgres1")
