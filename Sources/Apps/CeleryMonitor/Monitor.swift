@@ -1,6 +1,7 @@
 import CeleryWorker
 import ChardAlerts
 import ChardHistory
+import ChardIO
 import ChardMonitorModel
 import ChardWeb
 import Logging
@@ -9,7 +10,7 @@ import ProcessEngine
 /// What the monitor knows and can do: the four sources, the history, and those who listen. Pages, APIs, alerts and
 /// actions get it and nothing else.
 package struct Monitor: Sendable {
-    let settings: MonitorSettings
+    @Indirect private(set) var settings: MonitorSettings
     let celery: Celery
     /// The events of the past, on disk.
     let history: History

@@ -31,7 +31,7 @@ package struct MonitorSettings: SettingsSection {
     /// How long events wait in the broker while they are not read; then they are lost.
     package var eventPatience = Duration.seconds(60)
     /// What people are told about, and how.
-    package var alerts = AlertSettings()
+    @Indirect package var alerts = AlertSettings()
     /// Names of arguments whose values nobody sees; `*` stands for any characters.
     package var redactedFields = Redaction.usualSecrets
 
@@ -39,7 +39,7 @@ package struct MonitorSettings: SettingsSection {
     package var brokers: [MonitoredBroker] = []
     /// Names by which browsers may ask for it, beside `localhost` and addresses.
     package var hosts: Set<String> = []
-    var access = AccessSettings()
+    @Indirect var access = AccessSettings()
     /// Nil stands for plain HTTP.
     package var tls: TLSSettings? { access.tls }
     /// Of the shared `tls` block, for a certificate that Flower's variables name.

@@ -14,32 +14,47 @@ public struct WorkerConfiguration: Sendable {
     /// The `environment` setting. The names in the other settings already include it.
     public internal(set) var environment = DeploymentEnvironment()
     /// Nil for settings that were built in code.
-    var rereading: Rereading?
+    @Indirect var rereading: Rereading?
     /// The top-level `tls` block and `proxy`. The settings of each connection already include them.
-    package private(set) var sharedTLS = TLSBlock()
+    @Indirect package private(set) var sharedTLS = TLSBlock()
     package private(set) var proxy: HTTPProxy?
     package var tls: TLSSettings { sharedTLS.settings }
     /// Every outgoing connection in the settings.
     package private(set) var connections: [ConnectionSecurity] = []
     public var broker = BrokerSettings()
     public var resultBackend = ResultBackendSettings()
-    public var management = ManagementSettings()
+    public var management: ManagementSettings {
+        get { services.management }
+        set { services.management = newValue }
+    }
     public var worker = WorkerSettings()
     public var catalogue = QueueCatalogue.celeryDefault
-    public var beat = BeatSettings()
-    public var consul = ConsulSettings()
-    public var health = HealthSettings()
-    public var telemetry = TelemetrySettings()
+    public var beat: BeatSettings {
+        get { services.beat }
+        set { services.beat = newValue }
+    }
+    public var consul: ConsulSettings {
+        get { services.consul }
+        set { services.consul = newValue }
+    }
+    public var health: HealthSettings {
+        get { services.health }
+        set { services.health = newValue }
+    }
+    public var telemetry: TelemetrySettings {
+        get { services.telemetry }
+        set { services.telemetry = newValue }
+    }
     /// Nil if messages are neither signed nor verified.
-    package var signing: SigningSettings?
+    @Indirect package var signing: SigningSettings?
     package var control = ControlSettings()
     /// Encryption at rest; off by default.
     public var encryption = EncryptionSettings()
-    package var kubernetes = KubernetesSettings()
+    @Indirect package var kubernetes = KubernetesSettings()
     /// Whether a long-running program restarts when the file changes.
     package var reloads = false
     /// Nil unless the settings were loaded with ``load(overrides:environment:directory:)``.
-    package var source: SettingsSource?
+    @Indirect package var source: SettingsSource?
     /// Checks another text for the file, with the same environment and command line.
     package var check: Check?
     /// What ``SettingsSection``s read, by their keys.
@@ -49,11 +64,21 @@ public struct WorkerConfiguration: Sendable {
     /// Whether this worker takes its share of ``QueueCatalogue/partitions``, after `-Q` and `-X`.
     public var consumesPartitions = false
     /// The Python app that `-A` names.
-    package var python: AppSettings?
+    @Indirect package var python: AppSettings?
     /// Whether a Python app is all that the worker is to run: there is no queues.yaml.
     package var isOnlyPythonApp: Bool { python != nil && file == nil }
     /// What is odd but not wrong, one line each, to be logged at start.
     public var warnings: [String] = []
+
+    /// A public property cannot have a package wrapper, so these share a private one.
+    private struct Services {
+        var management = ManagementSettings()
+        var beat = BeatSettings()
+        var consul = ConsulSettings()
+        var health = HealthSettings()
+        var telemetry = TelemetrySettings()
+    }
+    @Indirect private var services = Services()
 
     /// Celery's defaults: `amqp://guest:guest@localhost:5672//`, queue `celery`, no results.
     public init() {}

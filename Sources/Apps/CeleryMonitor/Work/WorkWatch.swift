@@ -191,10 +191,10 @@ final class WorkWatch: Sendable {
         let busy = workers.filter { $0.isAlive && $0.active ?? 1 > 0 }
         guard !busy.isEmpty else { return [] }
         let started = Dictionary(grouping: try await history.runningTasks(), by: \.worker)
-        let tasks = busy.flatMap { worker in
+        let tasks = busy.flatMap { worker -> [RunningTask] in
             // A task that raises `Ignore` sends no final event, so the history may know more than the worker runs.
             (started[worker.name] ?? []).suffix(worker.active ?? .max).map { task in
-                let elapsed = now + worker.drift - task.started
+                let elapsed: Double = now + worker.drift - task.started
                 return RunningTask(
                     id: task.id,
                     name: task.name,

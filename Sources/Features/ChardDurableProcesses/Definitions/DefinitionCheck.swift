@@ -33,8 +33,12 @@ package enum DefinitionCheck {
     package static func findings(_ definition: ProcessDefinition) -> [Finding] {
         let paths = PathCheck(definition)
         var findings = definition.steps.flatMap { step in
-            (dependencies(of: step, definition) + catches(of: step, definition) + race(of: step, definition)
-                + loop(of: step, definition) + paths.problems(of: step)).map { Finding(step: step.name, text: $0) }
+            // A chain of `+` takes the compiler half a minute here.
+            let problems: [[String]] = [
+                dependencies(of: step, definition), catches(of: step, definition), race(of: step, definition),
+                loop(of: step, definition), paths.problems(of: step),
+            ]
+            return problems.joined().map { Finding(step: step.name, text: $0) }
         }
         findings += paths.problemsOfOutput.map { Finding(step: nil, text: "output: \($0)") }
         var seen: Set<Finding> = []
