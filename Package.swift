@@ -25,6 +25,7 @@ typealias Layers = KeyValuePairs<String, KeyValuePairs<String, String>>
 /// A module uses only its own layer and those below it. Tests/Python/test_layers.py checks this table.
 let sources: Layers = [
     "Apps": [
+        "CChardCommit": "",
         "CeleryMonitor": """
         CeleryProtocol CeleryWorker ChardAdmin ChardAlerts ChardBroker ChardCompression ChardConsul ChardCrypto
         ChardDeadLetters ChardDurableProcesses ChardHistory ChardHTTP ChardIO ChardMonitorModel ChardNIOTLS
@@ -40,7 +41,7 @@ let sources: Layers = [
         ChardSettingsSchema ChardSharding ChardState ChardStores ChardTenantStore Cluster ProcessEngine ArgumentParser
         Logging OrderedCollections ServiceLifecycle UnixSignals
         """,
-        "ChardCommit": "",
+        "ChardCommit": "CChardCommit",
         "ChardDependencyChecks": """
         CeleryMonitor CeleryWorker ChardAIClients ChardAlerts ChardBuiltinTasks ChardGateway ChardInference
         ChardMonitorModel ChardOutbox ChardPostgres ChardRedis ChardSharding ChardTenantStore
@@ -176,6 +177,7 @@ let tests: Layers = [
         ChardRabbitMQManagement ChardRedisBroker ChardTestClock ChardTestHistory ChardWeb GRDB HTTPTypes Hummingbird
         Logging Mustache OrderedCollections
         """,
+        "ChardCLITests": "ChardCLI ArgumentParser",
         "ChardGatewayTests": """
         CeleryWorker ChardClient ChardConfig ChardGateway ChardIO ChardRedis ChardServices ChardSettings ChardStores
         ChardTestClock ChardWeb NIOCore NIOEmbedded NIOHTTP1
@@ -412,7 +414,7 @@ for target in package.targets where target.type != .system {
 
 // The build of the tests optimises what touches every byte, and keeps its assertions: scripts/lib.sh.
 if let names = Context.environment["CHARD_OPTIMISED"]?.split(separator: ",") {
-    let flags = ["-O", "-assert-config", "Debug"]
+    let flags = ["-Osize", "-assert-config", "Debug"]
     for target in package.targets where names.contains(target.name[...]) {
         target.swiftSettings?.append(.unsafeFlags(flags, .when(configuration: .debug)))
     }
@@ -421,7 +423,7 @@ if let names = Context.environment["CHARD_OPTIMISED"]?.split(separator: ",") {
 // The commit for `chard --version` is in a header that scripts/lib.sh writes. `Context.gitInformation` would go stale,
 // because SwiftPM caches the evaluated manifest across commits.
 if let header = Context.environment["CHARD_COMMIT_HEADER"] {
-    for target in package.targets where target.name == "ChardCommit" {
+    for target in package.targets where target.name == "CChardCommit" {
         target.cSettings = [.define("CHARD_COMMIT_HEADER", to: "\"\(header)\"")]
     }
 }

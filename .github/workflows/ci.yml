@@ -47,7 +47,7 @@ jobs:
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: .build
-          key: build-${{ runner.arch }}-${{ hashFiles('.run/toolchain', 'Package.resolved', 'Package.swift', 'scripts/lib.sh') }}
+          key: build-${{ runner.arch }}-${{ hashFiles('.run/toolchain', 'Package.resolved', 'Package.swift', 'scripts/lib.sh', 'scripts/debug-swiftc') }}
       - run: .ci/run build
       - if: inputs.resolved
         run: scripts/release pinned .run/pins/Package.resolved

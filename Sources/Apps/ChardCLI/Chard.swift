@@ -73,7 +73,7 @@ struct Chard: AsyncParsableCommand {
 
     /// For example `0.3.0 (1a2b3c4)`, or only the version if the build did not record its commit.
     private static var versionAndCommit: String {
-        let commit = String(cString: chard_commit())
+        let commit = Commit.current
         return commit.isEmpty ? ChardVersion.current : "\(ChardVersion.current) (\(commit))"
     }
 

@@ -72,12 +72,50 @@ def test_objects_are_kept_until_the_build_settings_change(tmp_path: Path) -> Non
     assert not compiled.exists()
 
 
+class Compiler:
+    """scripts/debug-swiftc in a checkout of its own, in front of a compiler that prints its arguments."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder, links = folder, folder / ".build/toolchain/usr"
+        for path in (links / "bin", folder / "real/bin", folder / "real/lib", folder / "Sources", folder / "Modules"):
+            path.mkdir(parents=True)
+        (links / "lib").symlink_to(folder / "real/lib")
+        (folder / "real/bin/swiftc").write_text('#!/bin/sh\necho "$@"\n')
+        (folder / "real/bin/swiftc").chmod(0o755)
+        (folder / "Package.resolved").touch()
+        self.program = shutil.copy(ROOT / "scripts/debug-swiftc", links / "bin/swiftc")
+
+    def __call__(self, module: str, *more: str, **variables: str) -> list[str]:
+        words = ["-module-name", module, "-emit-module-path", f"{self.folder}/Modules/{module}.swiftmodule"]
+        command = [self.program, *words, "-incremental", "-DDEBUG", *more]
+        return subprocess.check_output(command, text=True, env={"PATH": os.defpath, **variables}, timeout=60).split()
+
+
+def test_modules_are_compiled_whole_unless_they_are_being_edited(tmp_path: Path) -> None:
+    compiler = Compiler(tmp_path)
+    assert {"-wmo", "-incremental"} & set(compiler("One")) == {"-wmo"}
+    assert {"-wmo", "-incremental"} & set(compiler("One", CHARD_INCREMENTAL="1")) == {"-incremental"}
+    assert "-wmo" in compiler("OfAnotherPackage", "-suppress-warnings", CHARD_INCREMENTAL="1")
+    assert "-DDEBUG" in compiler("One") and "-DDEBUG" not in compiler("ArgumentParser")
+
+
+def test_optimising_a_built_module_keeps_its_interface_only_if_no_source_has_changed(tmp_path: Path) -> None:
+    compiler, interface = Compiler(tmp_path), tmp_path / "Modules/One.swiftmodule"
+    assert str(interface) in compiler("One", "-Osize")
+    interface.touch()
+    assert str(interface) in compiler("One")
+    assert str(interface) not in compiler("One", "-Osize")
+    (source := tmp_path / "Sources/One.swift").touch()
+    os.utime(source, (0, interface.stat().st_mtime + 1))
+    assert str(interface) in compiler("One", "-Osize")
+
+
 @pytest.mark.parametrize("part", ["swift", "interop"])
 def test_a_build_that_fails_early_is_named_last_and_leaves_no_servers(tmp_path: Path, part: str) -> None:
     scripts = tmp_path / "scripts"
     scripts.mkdir()
     (tmp_path / "Package.swift").touch()
-    for name in ("lib.sh", "test", "count_tests.py"):
+    for name in ("lib.sh", "test", "count_tests.py", "debug-swiftc"):
         shutil.copy(ROOT / "scripts" / name, scripts)
     stand_ins = {
         "swift": "echo 'One.swift:1:1: error: no such module'; exit 1",
@@ -108,7 +146,7 @@ def test_swift_tests_that_crash_end_the_step_although_their_server_lives_on(tmp_
         (tmp_path / name).write_text(f"#!/bin/sh\n{text}\n")
         (tmp_path / name).chmod(0o755)
     (tmp_path / "Package.swift").touch()
-    for name in ("lib.sh", "test", "count_tests.py"):
+    for name in ("lib.sh", "test", "count_tests.py", "debug-swiftc"):
         shutil.copy(ROOT / "scripts" / name, tmp_path / "scripts")
     try:
         ended = subprocess.run(["scripts/test", "swift"], cwd=tmp_path, text=True, capture_output=True, timeout=60,
