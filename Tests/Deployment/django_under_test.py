@@ -1,7 +1,6 @@
 """A small Django project with a Celery app, to run in containers that have no access to a package index."""
 import shutil
 import subprocess
-import sys
 import uuid
 from pathlib import Path
 
@@ -66,7 +65,7 @@ def write(folder: Path, release: str) -> None:
 def download(release: str, folder: Path) -> None:
     """Creates the folder, with the wheels of all requirements for that Debian release's Python."""
     cache = ROOT / ".run" / "test-wheels" / release
-    subprocess.run([sys.executable, "-m", "pip", "download", "--quiet", "--only-binary", ":all:", "--dest", cache,
+    subprocess.run([ROOT / ".run/uv/bin/pip", "download", "--quiet", "--only-binary", ":all:", "--dest", cache,
                     "--python-version", PYTHONS[release], *REQUIREMENTS, *INDIRECT], check=True)
     shutil.copytree(cache, folder)
 

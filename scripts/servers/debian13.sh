@@ -10,14 +10,13 @@ make_root() {
   local mirror=$1; shift
   export PATH=/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C.UTF-8 DEBIAN_FRONTEND=noninteractive
   umask 022
-  debootstrap --variant=minbase --keyring=/usr/share/keyrings/debian-archive-keyring.gpg trixie "$root" "$mirror"
-  printf '#!/bin/sh\nexit 101\n' >"$root/usr/sbin/policy-rc.d"             # packages start nothing
+  # It starts no service, and installs everything in one pass.
+  mmdebstrap --mode=root --variant=minbase --keyring=/usr/share/keyrings/debian-archive-keyring.gpg --include="$*" \
+    --setup-hook='mkdir -p "$1/etc/postgresql-common"' \
+    --setup-hook='echo "create_main_cluster = false" >"$1/etc/postgresql-common/createcluster.conf"' \
+    --dpkgopt=force-confold --dpkgopt=force-unsafe-io trixie "$root" "$mirror"
+  printf '#!/bin/sh\nexit 101\n' >"$root/usr/sbin/policy-rc.d"             # nor do packages that are installed later
   chmod 755 "$root/usr/sbin/policy-rc.d"
-  mkdir -p "$root/etc/postgresql-common"
-  echo 'create_main_cluster = false' >"$root/etc/postgresql-common/createcluster.conf"
-  mount -t proc proc "$root/proc"
-  chroot "$root" apt-get install -y --no-install-recommends -o Dpkg::Options::=--force-confold "$@"
-  chroot "$root" apt-get clean
   touch "$root/etc/hosts"
 }
 
