@@ -4,16 +4,16 @@ A module-scoped fixture that uses the broker or Redis gets the sandbox of its fi
 this fixture. Every other test gets a sandbox of its own.
 """
 import contextlib
-import shutil
 import uuid
 
 from servers.instance import Instance
 
 from .management import Management
+from .redis_renewal import renew
 
 
 class Sandbox:
-    """A new virtual host and a newly started, empty Redis. Each is created when it is first used."""
+    """A new virtual host, and a Redis that is as good as new. Each is created when it is first used."""
 
     def __init__(self, redis_server):
         self.redis_server, self.uses = redis_server, 0
@@ -29,11 +29,9 @@ class Sandbox:
     def backend(self, instance):
         self.uses += 1
         if self._backend is None:
-            # Not through scripts/services, which takes longer to start than Redis does.
+            # Not through scripts/services, which takes longer to start than this does.
             server = Instance(instance).open().services[self.redis_server]
-            server.kill()
-            shutil.rmtree(server.folder, ignore_errors=True)
-            server.start()
+            renew(server)
             self._backend = f"redis://{server.describe()}/0"
         return self._backend
 

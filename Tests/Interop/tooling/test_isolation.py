@@ -1,6 +1,11 @@
 """A test sees nothing that another test has left in the broker or in Redis."""
 
+import hashlib
+
 import pytest
+from redis import Redis
+from servers.instance import Instance
+from support.redis_renewal import renew
 
 
 @pytest.fixture(scope="module")
@@ -15,6 +20,35 @@ def test_each_test_starts_with_empty_servers(bare, redis, attempt):
     bare.declare("left-behind")
     redis.set("left-behind", 1)
     redis.acl_setuser("left-behind", enabled=True)
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        "PING",
+        "SCRIPT LOAD return",
+        "CONFIG SET maxmemory 1",
+        "CLIENT PAUSE 600000 WRITE",
+        "REPLICAOF 127.0.0.1 {port}",
+        "CONFIG SET requirepass secret",
+        "ACL SETUSER default -@write",
+    ],
+)
+def test_a_renewed_redis_is_like_a_new_one(services, redis, change):
+    server = Instance(services.command[-1]).open().services["redis"]
+    redis.set("left-behind", 1)
+    listener = redis.pubsub()
+    listener.subscribe("left-behind")
+    assert listener.get_message(timeout=30)
+    pid = server.process.pid
+    redis.execute_command(*change.format(port=server.port).split())
+    renew(server)
+    assert (server.process.pid == pid) == change.startswith(("PING", "SCRIPT")), "it restarts only if it has to"
+    with Redis("127.0.0.1", server.port, socket_timeout=30) as client:
+        assert (client.dbsize(), client.pubsub_channels()) == (0, [])
+        assert client.script_exists(hashlib.sha1(b"return").hexdigest()) == [False]
+        assert client.set("new", 1)
+    listener.close()
 
 
 def test_a_test_shares_the_servers_of_its_module_scoped_fixture(urls_of_the_file, broker_url, backend_url, vhost):
