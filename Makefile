@@ -17,8 +17,8 @@ test: ## Run the main test suite, or only tests whose names contain a word (opti
 lint: ## Check the style of files added since the first release, and type-check python/
 	@scripts/lint
 
-test-cluster: ## Run the tests that need a cluster, Docker or Kubernetes (options: CLUSTER='-k rabbitmq')
-	@scripts/test cluster $(CLUSTER)
+test-cluster: ## Run the tests that need a cluster, Docker or Kubernetes (options: PART=servers|swarm|packages|kubernetes CLUSTER='-k rabbitmq')
+	@scripts/test cluster $(PART) $(CLUSTER)
 
 test-versions: ## Run the compatibility tests against the servers of Debian 12 and 13, Valkey, Ollama and llama.cpp
 	@scripts/test versions

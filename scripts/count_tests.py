@@ -1,10 +1,11 @@
 #!/usr/bin/python3
-"""Adds up test reports: count_tests.py [--skipped=PART...] FOLDER STEP:STATUS:REASON...
+"""Adds up test reports: count_tests.py [--skipped=PART...] [--strict] FOLDER STEP:STATUS:REASON...
 
 Reads every JUnit report in FOLDER, and writes each test's duration to FOLDER/durations.tsv. Prints the slowest tests and files,
 what was skipped, what failed and, as the last line, "N passed, N failed[, N skipped]".
 A step whose exit status is not 0 although no report of it names a failure counts as one failure of its own, and so does one
-that ran no test at all. The exit status is 0 only when something passed and nothing failed.
+that ran no test at all. With --strict, so does a skipped test.
+The exit status is 0 only when something passed and nothing failed.
 """
 import argparse
 import collections
@@ -15,12 +16,19 @@ import xml.etree.ElementTree as ElementTree
 
 #: How many of the slowest are named.
 SLOWEST = 10
+#: The only reason to skip under --strict: nothing that could be installed gives a container this permission.
+NO_CGROUP = "this user cannot create a memory cgroup"
 
 
 def outcome(case):
     if case.find("failure") is not None or case.find("error") is not None:
         return "failed"
     return "skipped" if case.find("skipped") is not None else "passed"
+
+
+def skip_reason(case: ElementTree.Element) -> str:
+    skip = case.find("skipped")
+    return (skip.get("message") or skip.text or "no reason given").strip()[:200]
 
 
 def seconds(element: ElementTree.Element) -> float:
@@ -46,7 +54,7 @@ def print_slowest(what: str, times: list[tuple[float, str]]) -> None:
         print(f"the slowest {what}:", *(f"{time:7.1f} s  {name}" for time, name in sorted(times)[-SLOWEST:][::-1]), sep="\n")
 
 
-def main(folder, steps, skipped_parts):
+def main(folder, steps, skipped_parts, is_strict):
     counts = {"passed": 0, "failed": 0, "skipped": 0}
     failed_in, ran, times, failures = set(), set(), [], []
     files, skips = collections.Counter(), collections.Counter()
@@ -67,13 +75,16 @@ def main(folder, steps, skipped_parts):
                 files[file_of(case)] += seconds(case)
         for case in cases:
             result = outcome(case)
+            if result == "skipped" and is_strict and not skip_reason(case).startswith(NO_CGROUP):
+                counts["failed"] += 1
+                failures.append(f"{case.get('classname')}.{case.get('name')}: did not run: {skip_reason(case)}")
+                continue
             counts[result] += 1
             if result == "failed":
                 failed_in.add(step)
                 failures.append(f"{case.get('classname')}.{case.get('name')}{why(case)}")
             elif result == "skipped":
-                skip = case.find("skipped")
-                skips[case.get("classname"), (skip.get("message") or skip.text or "no reason given").strip()[:200]] += 1
+                skips[case.get("classname"), skip_reason(case)] += 1
     for step in steps:
         name, status, reason = step.split(":", 2)
         if status != "0" and (name not in failed_in or status == "124"):
@@ -97,7 +108,8 @@ def main(folder, steps, skipped_parts):
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(usage=__doc__)
     parser.add_argument("--skipped", action="append", default=[])
+    parser.add_argument("--strict", action="store_true")
     parser.add_argument("folder")
     parser.add_argument("steps", nargs="*")
     arguments = parser.parse_args()
-    sys.exit(main(arguments.folder, arguments.steps, arguments.skipped))
+    sys.exit(main(arguments.folder, arguments.steps, arguments.skipped, arguments.strict))

@@ -88,6 +88,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--phases", help="run only these, separated by commas: lanes, alone, load, heavy, versions, combinations")
+    parser.addoption("--share", help="N/M: run every M-th file, from the N-th; for machines that share the work")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -96,11 +97,19 @@ def pytest_configure(config: pytest.Config) -> None:
                                 "use scripts/test interop")
 
 
+def keep(config: pytest.Config, items: list[pytest.Item], is_wanted: Callable[[pytest.Item], object]) -> None:
+    config.hook.pytest_deselected(items=[item for item in items if not is_wanted(item)])
+    items[:] = filter(is_wanted, items)
+
+
 def pytest_collection_modifyitems(config, items):
     if phases := config.getoption("phases", None):
-        config.hook.pytest_deselected(items=[item for item in items if phase(item) not in phases.split(",")])
-        items[:] = [item for item in items if phase(item) in phases.split(",")]
+        keep(config, items, lambda item: phase(item) in phases.split(","))
     items.sort(key=lambda item: (LONGEST.index(item.path.stem) if item.path.stem in LONGEST else len(LONGEST), item.path.name))
+    if share := config.getoption("share", None):
+        number, shares = map(int, share.split("/"))
+        files = set([*dict.fromkeys(item.path for item in items)][number - 1::shares])
+        keep(config, items, lambda item: item.path in files)
     for item in items:
         if KIND == "python" and "CHARD_TEST_ALL" not in os.environ and item.get_closest_marker("chard"):
             item.add_marker(pytest.mark.skip(reason="only a Chard worker can pass it; CHARD_TEST_WORKER=python"))

@@ -19,9 +19,14 @@ MAKE = """#!/bin/sh
 case $1 in
   test) mkdir -p .run/test-results; printf 'skipped: 2 of test_a: no Helm\\n100 passed, 0 failed, 2 skipped\\n' \\
     >.run/test-results/summary ;;
-  conformance) printf '1 skipped: needs a database:\\n  t/one\\n10 passed, 0 failed, 1 skipped\\n' ;;
-  lint) echo "lint: 1300 checks, $FINDINGS with findings"; exit $FINDINGS ;;
+  conformance) [ "$BROKEN" != conformance ] || exit 124
+    printf '1 skipped: needs a database:\\n  t/one\\n10 passed, 0 failed, 1 skipped\\n' ;;
+  lint) [ "$BROKEN" = lint ] && findings=1 || findings=0
+    echo "lint: 1300 checks, $findings with findings"; exit $findings ;;
 esac
+"""
+BUILD = """#!/bin/sh
+[ "$BROKEN" != "$1" ]
 """
 
 
@@ -39,19 +44,50 @@ def test_skips_failures_and_durations_are_reported(tmp_path):
     assert (tmp_path / "durations.tsv").read_text().splitlines()[:2] == ["7.00\ttest_b.broken", "0.50\ttest_a.fast"]
 
 
+@pytest.mark.parametrize(("reason", "status"), [("no Helm", 1), ("this user cannot create a memory cgroup: 13", 0)])
+def test_in_ci_a_test_that_did_not_run_is_a_failure(tmp_path, reason, status):
+    skipped = f'<testcase classname="test_a" name="one"><skipped message="{reason}"/></testcase>'
+    (tmp_path / "interop.xml").write_text(f'<testsuite><testcase classname="test_a" name="two"/>{skipped}</testsuite>')
+    command = [sys.executable, ROOT / "scripts" / "count_tests.py", "--strict", tmp_path, "interop:0:"]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=60)
+    assert done.returncode == status
+    assert ("failed: test_a.one: did not run: no Helm\n1 passed, 1 failed\n" in done.stdout) == bool(status)
+
+
+def run_ci(folder, broken, *part):
+    """The exit status and the lines of .ci/run, with stand-ins of which `broken` fails."""
+    shutil.copytree(ROOT / ".ci", folder / ".ci")
+    (folder / "scripts").mkdir()
+    for name, text in {"make": MAKE, "install": "#!/bin/sh\n", "test": BUILD}.items():
+        (folder / "scripts" / name).write_text(text)
+        (folder / "scripts" / name).chmod(0o755)
+    environment = {"PATH": f"{folder}/scripts:{os.environ['PATH']}", "BROKEN": broken}
+    done = subprocess.run([folder / ".ci" / "run", *part], capture_output=True, text=True, env=environment, timeout=60)
+    return done.returncode, done.stdout.splitlines()
+
+
 @pytest.mark.parametrize("findings", [0, 1])
 def test_lint_is_not_counted_as_tests_but_fails_the_run(tmp_path, findings):
-    shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
-    (tmp_path / "scripts").mkdir()
-    for name, text in {"make": MAKE, "install": "#!/bin/sh\n"}.items():
-        (tmp_path / "scripts" / name).write_text(text)
-        (tmp_path / "scripts" / name).chmod(0o755)
-    environment = {"PATH": f"{tmp_path}/scripts:{os.environ['PATH']}", "FINDINGS": str(findings)}
-    done = subprocess.run([tmp_path / ".ci" / "run"], capture_output=True, text=True, env=environment, timeout=60)
-    assert done.returncode == findings
-    assert done.stdout.splitlines()[-4:] == [
+    status, lines = run_ci(tmp_path, "lint" if findings else "")
+    assert status == findings
+    assert lines[-4:] == [
         "skipped: 2 of test_a: no Helm",
         "skipped: 4 of Celery's suite: needs a database",
         f"lint: 1300 checks, {findings} with findings",
         "140 passed, 0 failed, 6 skipped",
     ]
+
+
+@pytest.mark.parametrize(
+    ("broken", "part", "last_line"),
+    [
+        ("conformance", [], "100 passed, 4 failed, 2 skipped"),
+        ("build", [], "0 passed, 1 failed, 0 skipped"),
+        ("conformance", ["conformance"], "0 passed, 4 failed, 0 skipped"),
+        ("lanes", ["lanes", "1/2"], "0 passed, 1 failed, 0 skipped"),
+    ],
+)
+def test_a_part_that_did_not_finish_fails_the_run(tmp_path, broken, part, last_line):
+    status, lines = run_ci(tmp_path, broken, *part)
+    assert status != 0
+    assert lines[-1] == last_line
