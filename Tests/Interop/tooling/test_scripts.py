@@ -77,8 +77,8 @@ class Compiler:
 
     def __init__(self, folder: Path) -> None:
         self.folder, links = folder, folder / ".build/toolchain/usr"
-        for path in (links / "bin", folder / "real/bin", folder / "real/lib", folder / "Sources", folder / "Modules"):
-            path.mkdir(parents=True)
+        for path in (links / "bin", "real/bin", "real/lib", "Sources", "Modules", "One.build", "ArgumentParser.build"):
+            (folder / path).mkdir(parents=True)
         (links / "lib").symlink_to(folder / "real/lib")
         (folder / "real/bin/swiftc").write_text('#!/bin/sh\necho "$@"\n')
         (folder / "real/bin/swiftc").chmod(0o755)
@@ -99,15 +99,18 @@ def test_modules_are_compiled_whole_unless_they_are_being_edited(tmp_path: Path)
     assert "-DDEBUG" in compiler("One") and "-DDEBUG" not in compiler("ArgumentParser")
 
 
-def test_optimising_a_built_module_keeps_its_interface_only_if_no_source_has_changed(tmp_path: Path) -> None:
+@pytest.mark.parametrize("change", [None, "Sources/One.swift", "Package.resolved", "real/bin/swiftc", "-DOTHER"])
+def test_optimising_a_module_keeps_its_interface_only_if_nothing_else_has_changed(tmp_path: Path, change: str) -> None:
     compiler, interface = Compiler(tmp_path), tmp_path / "Modules/One.swiftmodule"
-    assert str(interface) in compiler("One", "-Osize")
-    interface.touch()
+    optimised = ["-Osize", "-assert-config", "Debug"]
+    (tmp_path / "Sources/One.swift").touch()
     assert str(interface) in compiler("One")
-    assert str(interface) not in compiler("One", "-Osize")
-    (source := tmp_path / "Sources/One.swift").touch()
-    os.utime(source, (0, interface.stat().st_mtime + 1))
-    assert str(interface) in compiler("One", "-Osize")
+    interface.touch()
+    if change == "-DOTHER":
+        optimised.append(change)
+    elif change:
+        os.utime(tmp_path / change, (1, 1))
+    assert (str(interface) in compiler("One", *optimised)) == bool(change)
 
 
 @pytest.mark.parametrize("part", ["swift", "interop"])
