@@ -65,8 +65,8 @@ def write(folder: Path, release: str) -> None:
 def download(release: str, folder: Path) -> None:
     """Creates the folder, with the wheels of all requirements for that Debian release's Python."""
     cache = ROOT / ".run" / "test-wheels" / release
-    subprocess.run([ROOT / ".run/uv/bin/pip", "download", "--quiet", "--only-binary", ":all:", "--dest", cache,
-                    "--python-version", PYTHONS[release], *REQUIREMENTS, *INDIRECT], check=True)
+    subprocess.run([ROOT / ".run/uv/bin/python", "-m", "pip", "download", "--quiet", "--only-binary", ":all:",
+                    "--dest", cache, "--python-version", PYTHONS[release], *REQUIREMENTS, *INDIRECT], check=True)
     shutil.copytree(cache, folder)
 
 
