@@ -16,8 +16,8 @@ import xml.etree.ElementTree as ElementTree
 
 #: How many of the slowest are named.
 SLOWEST = 10
-#: The only reason to skip under --strict: nothing that could be installed gives a container this permission.
-NO_CGROUP = "this user cannot create a memory cgroup"
+#: The reasons to skip that --strict accepts, because nothing that could be installed would let the test run.
+INEVITABLE = re.compile("this user cannot create a memory cgroup|has no mirrored queues|the worker's Python has no cryptography")
 
 
 def outcome(case):
@@ -75,7 +75,7 @@ def main(folder, steps, skipped_parts, is_strict):
                 files[file_of(case)] += seconds(case)
         for case in cases:
             result = outcome(case)
-            if result == "skipped" and is_strict and not skip_reason(case).startswith(NO_CGROUP):
+            if result == "skipped" and is_strict and not INEVITABLE.search(skip_reason(case)):
                 counts["failed"] += 1
                 failures.append(f"{case.get('classname')}.{case.get('name')}: did not run: {skip_reason(case)}")
                 continue

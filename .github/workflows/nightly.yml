@@ -32,6 +32,8 @@ jobs:
           fetch-depth: 0 # the upgrade tests build earlier releases
           persist-credentials: false
       - uses: ./.github/actions/prepare
+      - if: matrix.part == 'packages'
+        run: make package DEBIAN=13 # its tests need it
       - run: make ${{ matrix.suite }} ${{ matrix.part && format('PART={0}', matrix.part) }}
         timeout-minutes: 280 # less than the job's, so that a suite that hangs still uploads its logs
       - if: failure()

@@ -23,18 +23,22 @@ def store(results, path):
 
 def compare(results, control):
     """The ids of the regressions; tells everything else."""
-    regressions, common, better, unknown = [], [], [], []
+    regressions, common, better, unknown, unrun = [], [], [], [], []
     for test_id, result in results.items():
         before = control.get(test_id, {}).get("outcome")
         if result["outcome"] == "failed":
             (regressions if before in GOOD else common if before else unknown).append(test_id)
         elif result["outcome"] in GOOD and before == "failed":
             better.append(test_id)
+        elif result["outcome"] == "skipped" and before in GOOD:
+            if not expectations.reason(test_id, {**expectations.EXTERNAL, **expectations.CHARD}):
+                unrun.append(test_id)
     tell("fail with Celery's own worker, too", common)
     tell("fail, and the control run does not know them", unknown)
     tell("pass, and fail with Celery's own worker", better)
     tell("REGRESSIONS: fail, and pass with Celery's own worker", regressions)
-    return regressions + unknown
+    tell("did not run, without a reason in expectations.py", unrun)
+    return regressions + unknown + unrun + ([] if results else ["no test ran"])
 
 
 def tell(title, ids):

@@ -1,5 +1,6 @@
 """The last lines of make test and of .ci/run."""
 
+import json
 import os
 import shutil
 import subprocess
@@ -52,6 +53,14 @@ def test_in_ci_a_test_that_did_not_run_is_a_failure(tmp_path, reason, status):
     done = subprocess.run(command, capture_output=True, text=True, timeout=60)
     assert done.returncode == status
     assert ("failed: test_a.one: did not run: no Helm\n1 passed, 1 failed\n" in done.stdout) == bool(status)
+
+
+@pytest.mark.parametrize(("outcome", "status"), [("passed", 0), ("skipped", 1), (None, 1)])
+def test_celerys_suite_fails_if_its_tests_did_not_run(tmp_path, outcome, status):
+    (tmp_path / "control").write_text(json.dumps({"one": {"outcome": "passed"}}))
+    (tmp_path / "results").write_text(json.dumps({"one": {"outcome": outcome}} if outcome else {}))
+    command = [sys.executable, "-B", ROOT / "Tests/Conformance/report.py", tmp_path / "results", tmp_path / "control"]
+    assert subprocess.run(command, capture_output=True, timeout=60).returncode == status
 
 
 def run_ci(folder, broken, *part):
