@@ -5,6 +5,7 @@ import math
 import struct
 import time
 import uuid
+from itertools import pairwise
 
 import pytest
 
@@ -497,11 +498,6 @@ def test_the_breaker_opens_for_all_workers_and_closes_after_one_probe(start, sen
     def fails(worker):
         with pytest.raises(Exception, match="no instance can serve"):
             send(worker, "generate", model="chard-test", prompt=text()).get(timeout=WAIT)
-
-    def probes_due():
-        """On a slow machine, `open_for` passes while the test is still sending. Each time, one probe is allowed."""
-        return (time.monotonic() - began) // 2
-    began = time.monotonic()
     for _ in range(6):
         fails(first)
     eventually(lambda: breaker(redis, start, models[0]) == "open", what="an open breaker in Redis")
@@ -511,13 +507,14 @@ def test_the_breaker_opens_for_all_workers_and_closes_after_one_probe(start, sen
     for worker in (first, second):
         for _ in range(5):
             fails(worker)
-    assert models[0].calls() - calls <= probes_due(), "an open breaker let calls through"
-    calls = models[0].calls()
+    opened, calls = calls, models[0].calls()
 
     # Half-open: one call, which fails, and it is open again.
     models[0].change(mode="status", status=500, delay=0.3)
     eventually(lambda: sends_many(send, (first, second)) and models[0].calls() > calls, 60, every=0.2, what="the probe")
-    assert models[0].calls() - calls <= probes_due(), "more than one probe"
+    # On a slow machine, `open_for` passes several times. Each time, one call is allowed.
+    gaps = [after - before for before, after in pairwise(models[0].report()["arrivals"][opened - 1:])]
+    assert min(gaps) > 1.9, "an open breaker let calls through, or more than one probe"
     eventually(lambda: breaker(redis, start, models[0]) == "open", what="the breaker to open again")
 
     models[0].restore()

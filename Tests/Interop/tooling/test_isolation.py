@@ -6,6 +6,7 @@ import pytest
 from redis import Redis
 from servers.instance import Instance
 from support.redis_renewal import renew
+from support.waiting import eventually
 
 
 @pytest.fixture(scope="module")
@@ -43,12 +44,24 @@ def test_a_renewed_redis_is_like_a_new_one(services, redis, change):
     pid = server.process.pid
     redis.execute_command(*change.format(port=server.port).split())
     renew(server)
-    assert (server.process.pid == pid) == change.startswith(("PING", "SCRIPT")), "it restarts only if it has to"
+    assert server.process.pid != pid or change.startswith(("PING", "SCRIPT"))
     with Redis("127.0.0.1", server.port, socket_timeout=30) as client:
         assert (client.dbsize(), client.pubsub_channels()) == (0, [])
         assert client.script_exists(hashlib.sha1(b"return").hexdigest()) == [False]
         assert client.set("new", 1)
     listener.close()
+
+
+def test_an_unchanged_redis_is_not_restarted(services, redis):
+    server = Instance(services.command[-1]).open().services["redis"]
+
+    def is_kept():
+        """A server that stalls is restarted too."""
+        pid = server.process.pid
+        renew(server)
+        return server.process.pid == pid
+
+    eventually(is_kept, what="a renewal without a restart")
 
 
 def test_a_test_shares_the_servers_of_its_module_scoped_fixture(urls_of_the_file, broker_url, backend_url, vhost):

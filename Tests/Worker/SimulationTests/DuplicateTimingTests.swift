@@ -110,6 +110,20 @@ struct DuplicateTimingTests {
         #expect(starts == [Double(downUntil)] && states == [.success, .success, .success])
     }
 
+    @Test(arguments: [(members: 3, start: 8000.0), (members: 6, start: 10_000.0)])
+    func eachMemberRestartsTheWaitUntilAtMost(members: Int, start: Double) async throws {
+        let starts = try await VirtualClock.onThread {
+            let world = try Self.world("debounce: {wait: 3s, at_most: 8s}")
+            for number in 1...members {
+                Self.send("m\(number)", to: world)
+                world.run(until: 2000 + number * 1500)
+            }
+            world.run(until: 60_000)
+            return world.starts
+        }
+        #expect(starts == [start])
+    }
+
     @Test func theSpareRunsIfTheLastMemberIsLost() async throws {
         let starts = try await VirtualClock.onThread {
             let world = try Self.world("debounce: 2s")

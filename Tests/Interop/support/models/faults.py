@@ -1,4 +1,5 @@
 """How the test server misbehaves on request, and what it counted."""
+import collections
 import threading
 import time
 
@@ -28,6 +29,7 @@ class Faults:
         with self.lock:
             self.settings = dict(DEFAULTS)
             self.counts, self.batches = {}, []
+            self.arrivals = collections.deque(maxlen=100)
             self.active = self.most_active = self.abandoned = 0
             self.released.set()                      # whatever hangs goes on to end
             self.released = threading.Event()
@@ -45,6 +47,7 @@ class Faults:
     def take(self, path):
         with self.lock:
             self.counts[path] = self.counts.get(path, 0) + 1
+            self.arrivals.append(time.monotonic())
             self.active += 1
             self.most_active = max(self.most_active, self.active)
             behaviour = dict(self.settings, released=self.released)
@@ -66,7 +69,7 @@ class Faults:
     def report(self):
         with self.lock:
             return {"settings": self.settings, "requests": self.counts, "batches": self.batches, "active": self.active,
-                    "most_active": self.most_active, "abandoned": self.abandoned}
+                    "most_active": self.most_active, "abandoned": self.abandoned, "arrivals": list(self.arrivals)}
 
 
 def wait(seconds):
