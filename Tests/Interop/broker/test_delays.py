@@ -169,8 +169,9 @@ def test_a_high_priority_delays_no_other_task(worker, queue, vhost, make_app, ma
 
 
 @pytest.mark.parametrize("former", ["chard.delay.12", "chard.delay.quorum.12"])
-def test_what_waits_since_a_former_version_is_moved(worker, queue, vhost, make_app, former):
+def test_what_waits_since_a_former_version_is_moved(worker, queue, vhost, make_app, management, former):
     """It would come in an hour; its time is in three seconds."""
+    management.mark_as_used(vhost.rsplit("/", 1)[1], False)
     bare, kind = Bare(vhost), "quorum" if "quorum" in former else "classic"
     bare.declare(queue)
     bare.channel.exchange_declare(former, "fanout", durable=True)

@@ -37,9 +37,14 @@ def certificate(secrets, name, *options):
     return subprocess.run(words, cwd=secrets, capture_output=True, text=True, check=True).stdout
 
 
+def skip_certificates(folder):
+    """Checking them is most of the work of deploy/prepare."""
+    (folder / "deploy" / "certificates").write_text("#!/bin/sh\n")
+
+
 def with_docker(folder, script):
     """Runs deploy/prepare with a script in place of `docker`, and without checking the certificates."""
-    (folder / "deploy" / "certificates").write_text("#!/bin/sh\n")
+    skip_certificates(folder)
     (folder / "docker").write_text(f"#!/bin/sh\n{script}\n")
     (folder / "docker").chmod(0o755)
     return prepare(folder, PATH=f"{folder}:{os.environ['PATH']}")
@@ -63,6 +68,7 @@ def test_secrets_are_private_and_distinct(prepared):
 
 
 def test_own_passwords_are_kept_without_what_an_editor_adds(folder):
+    skip_certificates(folder)
     secrets = folder / "deploy" / "secrets"
     passwords = {"redis_worker": "Aa0._~+=-", "rabbitmq_password": "p@ss/wörd%!", "admin_password": "-n$&;"}
     for (name, value), form in zip(passwords.items(), ["{}\n", "\ufeff{}\r\n", "{}\n\n"], strict=True):
@@ -95,6 +101,7 @@ def test_passwords_that_would_break_a_configuration_file_are_rejected(folder):
 
 
 def test_keys_of_the_wrong_length_and_shared_tokens_are_rejected(folder):
+    skip_certificates(folder)
     secrets = folder / "deploy" / "secrets"
     token = (secrets / "consul_beat").read_text()
     (secrets / "consul_worker").write_text(token + "\n")

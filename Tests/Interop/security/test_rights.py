@@ -34,6 +34,7 @@ def findings(chard: Command, config: Path, subject: str, **more: object) -> str:
 def user(services, management: Management, broker_url: str) -> Iterator[Callable[..., str]]:
     """user(configure, write, read) -> the broker's URL for a new user with these permissions."""
     made: list[str] = []
+    management.mark_as_used(services.vhost, False)  # a first worker does more, and so needs more permissions
 
     def make(*rights: str) -> str:
         made.append(f"user-{uuid.uuid4().hex[:8]}")

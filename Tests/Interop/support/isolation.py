@@ -24,6 +24,7 @@ class Sandbox:
         if self._vhost is None:
             self._management, self._vhost = Management(management_url), f"test-{uuid.uuid4().hex[:10]}"
             self._management.make_vhost(self._vhost)
+            self._management.mark_as_used(self._vhost)
         return self._vhost
 
     def backend(self, instance):

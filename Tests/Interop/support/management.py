@@ -49,9 +49,16 @@ class Management:
         return self.call("GET", "/connections")
 
     def make_vhost(self, name):
+        """RabbitMQ gives all permissions to the user who creates it."""
         self.call("PUT", f"/vhosts/{quoted(name)}", {})
-        self.call("PUT", f"/permissions/{quoted(name)}/{quoted(self.user)}",
-                  {"configure": ".*", "write": ".*", "read": ".*"})
+
+    def mark_as_used(self, vhost, is_used=True):
+        """The first worker on a virtual host looks for the 52 delay queues of earlier versions, and leaves this mark."""
+        path = f"/exchanges/{quoted(vhost)}/chard.delay.level"
+        if is_used:
+            self.call("PUT", path, {"type": "direct", "durable": True})
+        else:
+            self.call("DELETE", path)
 
     def drop_vhost(self, name):
         self.call("DELETE", f"/vhosts/{quoted(name)}")

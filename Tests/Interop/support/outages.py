@@ -81,6 +81,7 @@ class System:
                                services.management, settings, queues, top)
         self.app = Celery("outages", broker=self.admin_broker, backend=services.backend, set_as_current=False)
         self.app.conf.update(task_default_queue=QUEUE, task_send_sent_event=True, task_ignore_result=True)
+        self.routes = re.findall(r"^GET /changes(/[^:\s]*) ", self.chard("monitor", "routes"), re.MULTILINE)
         self.programs["w1"].wait_ready()
         self.task = self.send("add", 1, 2)
 
@@ -128,9 +129,8 @@ class System:
 
     def pages(self) -> list[str]:
         """Every page without a parameter, and one of each kind with one."""
-        routes = re.findall(r"^GET /changes(/[^:\s]*) ", self.chard("monitor", "routes"), re.MULTILINE)
-        assert "/flow" in routes, routes
-        return [*routes, f"/tasks/{self.task}", f"/tasks/{uuid.uuid4()}", f"/workflows/{self.task}", f"/queues/{QUEUE}",
+        assert "/flow" in self.routes, self.routes
+        return [*self.routes, f"/tasks/{self.task}", f"/tasks/{uuid.uuid4()}", f"/workflows/{self.task}", f"/queues/{QUEUE}",
                 "/workers/w1@outage", "/workers/w1@outage?tab=limits", f"/dead-letters/{QUEUE}.dead",
                 "/schedules/nightly", f"/processes/{uuid.uuid4()}", "/metrics", "/api/v1/overview"]
 
