@@ -1,6 +1,6 @@
 # Everything here installs what it needs and runs its own RabbitMQ and Redis on loopback; see scripts/.
 .DEFAULT_GOAL := help
-.PHONY: help run demo test lint test-cluster test-versions test-combinations conformance soak fuzz bench build package wheel format clean install services-up services-down services-status
+.PHONY: help run demo test lint test-cluster test-versions test-combinations conformance soak fuzz bench bench-instructions build package wheel format clean install services-up services-down services-status
 
 help: ## List these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -37,6 +37,9 @@ conformance: ## Run Celery's own integration suite against a Chard worker (optio
 
 bench: ## Benchmark Chard, Celery and the C baseline (options: BENCH='--help')
 	@scripts/bench $(BENCH)
+
+bench-instructions: ## Count a worker's instructions per task, and fail if they have grown by more than 5%
+	@scripts/bench-instructions
 
 build: install ## Build chard and the example worker for release
 	@scripts/build

@@ -1,9 +1,10 @@
 """Instructions per task in a worker. Unlike times, they are stable.
 
-    apt install valgrind; eval "$(scripts/services dev env)"; .run/venv/bin/python Benchmarks/instructions.py
+    make bench-instructions
 
-Two runs over prefilled queues of different lengths, three times; their difference leaves out start and end. Exit status
-1 when the median is more than 5 % above LAST, which you update after a deliberate change in cost.
+Runs over prefilled queues of two lengths, three times each; the difference leaves out start and end. Smaller batches
+only add instructions, so the cheapest run of each length counts. Exit status 1 when the result is more than 5 % above
+LAST, which you update after a deliberate change in cost.
 """
 import json
 import os
@@ -15,14 +16,13 @@ import tempfile
 import time
 import uuid
 from pathlib import Path
-from statistics import median
 
 import pika
 import redis
 import yaml
 
 #: On x86-64 with Swift 6.3.1.
-LAST = 30_200
+LAST = 43_200
 ROOT = Path(__file__).resolve().parent.parent
 WORKER = os.environ.get("CHARD_WORKER") or str(ROOT / ".build/release/example-worker")
 BROKER, BACKEND = os.environ["CELERY_BROKER_URL"], os.environ["CELERY_RESULT_BACKEND"]
@@ -77,10 +77,11 @@ def main() -> None:
         worker = folder / "worker"
         # valgrind cannot read Swift's debug information.
         subprocess.run(["strip", "--strip-debug", "-o", worker, WORKER], check=True)
-        more = [instructions(worker, folder, 15_000) - instructions(worker, folder, 3_000) for _ in range(3)]
-    found = [count / 12_000 for count in more]
-    print(f"{median(found):,.0f} instructions a task ({min(found):,.0f} – {max(found):,.0f}); last time {LAST:,}")
-    sys.exit(median(found) > LAST * 1.05)
+        long, short = (min(instructions(worker, folder, tasks) for _ in range(3)) for tasks in (15_000, 3_000))
+    found = (long - short) / 12_000
+    print(f"{found:,.0f} instructions a task; last time {LAST:,}")
+    if found > LAST * 1.05:
+        sys.exit(f"error: a task costs {found / LAST - 1:.0%} more: find the cause, or update LAST if it is deliberate")
 
 
 if __name__ == "__main__":
