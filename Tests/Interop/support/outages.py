@@ -130,9 +130,10 @@ class System:
     def pages(self) -> list[str]:
         """Every page without a parameter, and one of each kind with one."""
         assert "/flow" in self.routes, self.routes
-        return [*self.routes, f"/tasks/{self.task}", f"/tasks/{uuid.uuid4()}", f"/workflows/{self.task}", f"/queues/{QUEUE}",
-                "/workers/w1@outage", "/workers/w1@outage?tab=limits", f"/dead-letters/{QUEUE}.dead",
-                "/schedules/nightly", f"/processes/{uuid.uuid4()}", "/metrics", "/api/v1/overview"]
+        return [*self.routes, f"/tasks/{self.task}", f"/tasks/{uuid.uuid4()}", f"/workflows/{self.task}",
+                f"/queues/{QUEUE}", "/workers/w1@outage", "/workers/w1@outage?tab=limits",
+                f"/dead-letters/{QUEUE}.dead", "/schedules/nightly", f"/processes/{uuid.uuid4()}", "/metrics",
+                "/api/v1/overview"]
 
     def close(self) -> None:
         self.services.mend()
