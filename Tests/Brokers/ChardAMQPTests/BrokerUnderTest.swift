@@ -65,11 +65,12 @@ enum BrokerUnderTest {
     ///
     /// - Parameter action: Erlang that uses `P`, a connection's process.
     static func toConnections(named name: String, _ action: String) async throws -> Int {
-        // One that another test has made hang answers nothing for as long.
+        // One that another test has made hang answers nothing for as long. One that is still opening has no properties.
         let script = """
             length([begin \(action) end || P <- rabbit_networking:connections(), \
             case rpc:call(node(), rabbit_networking, connection_info, [P, [client_properties]], 5000) of \
-            [{_, T}] -> lists:member({<<"connection_name">>, longstr, <<"\(name)">>}, T); _ -> false end]).
+            [{_, T}] when is_list(T) -> lists:member({<<"connection_name">>, longstr, <<"\(name)">>}, T); \
+            _ -> false end]).
             """
         let output = try await control(["eval", script])
         return try #require(Int(output.trimmingCharacters(in: .whitespacesAndNewlines)), "\(output)")
