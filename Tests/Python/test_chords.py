@@ -125,6 +125,37 @@ def test_a_finished_chord_leaves_no_parts_and_sends_no_second_callback(redis_app
     assert scene.run(last.again()) == []
 
 
+@ORDERS
+def test_a_frozen_chord_runs_again_if_a_part_ends_before_the_sender_has_set_the_size(redis_app, is_ordered):
+    scene, callbacks = Scene(redis_app, is_ordered), []
+    frozen = chord([scene.part.s(1), scene.part.s(2)], scene.total.s())
+    frozen.freeze()
+    frozen.apply_async()
+    assert scene.run(*drain(redis_app)) == [[5, 10]]
+    set_size = redis_app.backend.set_chord_size
+
+    def set_size_late(*arguments):
+        [early] = drain(redis_app)
+        callbacks.append(scene.run(early))
+        set_size(*arguments)
+
+    redis_app.backend.set_chord_size = set_size_late
+    frozen.apply_async()
+    assert callbacks == [[]] and scene.run(*drain(redis_app)) == [[5, 10]]
+
+
+@pytest.mark.parametrize("mark", [{}, {"x-chard-again": True}], ids=["unmarked", "marked"])
+def test_copies_of_a_finished_chords_parts_send_no_second_callback(redis_app, redis, mark):
+    scene = Scene(redis_app)
+    parts = scene.start(1, 2)
+    assert scene.run(*parts) == [[5, 10]]
+    for part in parts:
+        part.headers.update(mark)
+    assert scene.run(*parts, *(part.again() for part in parts)) == []
+    assert all(redis.ttl(key) > 0 for key in redis.keys("*.[jdc]"))
+    assert not (mark and CELERY >= (5, 7) and redis.keys("*.[jd]"))
+
+
 def crash_before_the_callback(scene):
     first, last = scene.start(1, 2)
     scene.run(first)
