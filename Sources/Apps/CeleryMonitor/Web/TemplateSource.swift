@@ -4,6 +4,8 @@ import Foundation
 ///
 /// A line break next to a block tag is dropped. Any other becomes one space, as in a browser. Mustache would otherwise
 /// also indent the values inside a partial, which would change a traceback in `<pre>`.
+///
+/// It searches bytes, because Foundation's string searches are slow, and every start reads all templates.
 enum TemplateSource {
     private static let blockTags = Set(
         """
@@ -17,26 +19,27 @@ enum TemplateSource {
         var output = ""
         var isVerbatim = false
         var followsSectionLine = false
-        // Searching is most of the work, and few templates have these elements.
-        let verbatimTags = ["pre", "textarea"].filter { source.components(separatedBy: "<\($0)").count > 1 }
-        for line in source.replacingOccurrences(of: "\r\n", with: "\n").components(separatedBy: "\n") {
-            let trimmed = line.trimmingCharacters(in: .whitespaces)
+        for bytes in source.utf8.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false) {
+            let line = bytes.last == UInt8(ascii: "\r") ? bytes.dropLast() : bytes
             if isVerbatim {
-                output += "\n" + line
-            } else if !trimmed.isEmpty {
-                let markup = droppingLeadingSections(trimmed[...])
+                output += "\n" + Substring(line)
+            } else if let first = line.firstIndex(where: isVisible), let last = line.lastIndex(where: isVisible) {
+                let trimmed = Substring(line[first...last])
+                let markup = droppingLeadingSections(trimmed)
                 let isTight = output.isEmpty || followsSectionLine || startsWithBlock(markup) || endsWithBlock(output)
                 output += (isTight ? "" : " ") + trimmed
                 followsSectionLine = markup.isEmpty
             }
-            for name in verbatimTags {
-                let opening = line.range(of: "<\(name)", options: .backwards)?.lowerBound
-                let closing = line.range(of: "</\(name)>", options: .backwards)?.lowerBound
-                if let last = [opening, closing].compactMap(\.self).max() { isVerbatim = last == opening }
+            for tag in line.split(separator: UInt8(ascii: "<"), omittingEmptySubsequences: false).dropFirst() {
+                let text = Substring(tag)
+                if text.hasPrefix("pre") || text.hasPrefix("textarea") { isVerbatim = true }
+                if text.hasPrefix("/pre>") || text.hasPrefix("/textarea>") { isVerbatim = false }
             }
         }
         return output
     }
+
+    private static func isVisible(_ byte: UInt8) -> Bool { byte != UInt8(ascii: " ") && byte != UInt8(ascii: "\t") }
 
     /// Sections and comments print nothing themselves.
     private static func startsWithSection(_ text: Substring) -> Bool {
