@@ -4,6 +4,7 @@
     report.py --store RESULTS CONTROL   makes RESULTS, of a run with Celery's worker, the new control
 """
 import json
+import os
 import pathlib
 import sys
 
@@ -71,7 +72,7 @@ def main(words):
         bad = compare(results, json.loads(control_path.read_text()))
     # .ci/run repeats these lines at the end of its log.
     for test_id in bad:
-        print(f"failed: {test_id}")
+        print(f"failed: {test_id} (worker: {os.environ.get('CONFORMANCE_KIND', 'chard')})")
     count = {name: sum(result["outcome"] == name for result in results.values())
              for name in ("passed", "xfailed", "failed", "skipped")}
     if count["xfailed"]:
