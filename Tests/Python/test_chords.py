@@ -6,7 +6,7 @@ import time
 
 import pytest
 from celery import chord
-from chard_worker import channel, encryption, outages
+from chard_worker import channel, chords, encryption, outages
 from chard_worker.endings import Endings
 from redis.exceptions import ConnectionError
 from support import CELERY
@@ -125,35 +125,43 @@ def test_a_finished_chord_leaves_no_parts_and_sends_no_second_callback(redis_app
     assert scene.run(last.again()) == []
 
 
-@ORDERS
-def test_a_frozen_chord_runs_again_if_a_part_ends_before_the_sender_has_set_the_size(redis_app, is_ordered):
-    scene, callbacks = Scene(redis_app, is_ordered), []
+def frozen_chord(scene):
+    """A function that applies the same frozen chord, and returns its parts."""
     frozen = chord([scene.part.s(1), scene.part.s(2)], scene.total.s())
     frozen.freeze()
-    frozen.apply_async()
-    assert scene.run(*drain(redis_app)) == [[5, 10]]
-    set_size = redis_app.backend.set_chord_size
-
-    def set_size_late(*arguments):
-        [early] = drain(redis_app)
-        callbacks.append(scene.run(early))
-        set_size(*arguments)
-
-    redis_app.backend.set_chord_size = set_size_late
-    frozen.apply_async()
-    assert callbacks == [[]] and scene.run(*drain(redis_app)) == [[5, 10]]
+    return lambda: frozen.apply_async() and drain(scene.app)
 
 
-@pytest.mark.parametrize("mark", [{}, {"x-chard-again": True}], ids=["unmarked", "marked"])
-def test_copies_of_a_finished_chords_parts_send_no_second_callback(redis_app, redis, mark):
-    scene = Scene(redis_app)
-    parts = scene.start(1, 2)
+@ORDERS
+def test_a_frozen_chord_runs_again_if_a_part_ends_before_its_sender_has_set_the_size(redis_app, clock, is_ordered):
+    chords.time, scene, backend = clock, Scene(redis_app, is_ordered), redis_app.backend
+    apply, set_size, sizes = frozen_chord(scene), backend.set_chord_size, []
+    assert scene.run(*apply()) == [[5, 10]]
+    backend.set_chord_size = lambda *arguments: sizes.append(arguments)
+    early, last = apply()
+
+    def continue_sending():
+        while sizes:
+            set_size(*sizes.pop())
+
+    clock.on_sleep = lambda: clock.now > 0.25 and continue_sending()
+    assert scene.run(early) == []
+    continue_sending()
+    assert scene.run(last) == [[5, 10]]
+
+
+@ORDERS
+def test_late_parts_of_an_overlapping_run_do_not_count_for_the_next_run(redis_app, redis, clock, is_ordered):
+    chords.time, scene = clock, Scene(redis_app, is_ordered)
+    apply = frozen_chord(scene)
+    parts, overlapping = apply(), apply()
     assert scene.run(*parts) == [[5, 10]]
-    for part in parts:
-        part.headers.update(mark)
-    assert scene.run(*parts, *(part.again() for part in parts)) == []
-    assert all(redis.ttl(key) > 0 for key in redis.keys("*.[jdc]"))
-    assert not (mark and CELERY >= (5, 7) and redis.keys("*.[jd]"))
+    assert scene.run(*overlapping) == [] and clock.now < 1.1
+    if CELERY < (5, 7):
+        # Without the mark, Celery itself keeps them.
+        redis.delete(*redis.keys("*.[jd]"))
+    first, last = apply()
+    assert (scene.run(first), scene.run(last)) == ([], [[5, 10]])
 
 
 def crash_before_the_callback(scene):

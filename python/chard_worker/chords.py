@@ -4,45 +4,39 @@ The last part may die between storing its result and sending the callback. Celer
 claim the callback. A second run finds the claim and sends nothing, so the chord would never end. If the claim's holder
 is alive after all, the callback runs twice, as late acks allow.
 
-A frozen chord that is applied again has the same IDs. Its sender removes the earlier run's mark "done" only before the
-last part, and Celery 5.7 drops a part that ends before that.
+A frozen chord that is applied again has the same IDs. Its sender removes the earlier run's mark "done" only before it
+sends the last part, and Celery 5.7 drops a part that ends before that. A faster worker would drop more of them.
 """
 
 import functools
+import time
 from collections.abc import Callable
-from contextvars import ContextVar
 from typing import Any
 
 from celery import states
 from celery.exceptions import TaskRevokedError
 
 _RELEASE = "if redis.call('GET', KEYS[1]) ~= 'done' then redis.call('DEL', KEYS[1]) end"
-_REOPEN = "if redis.call('GET', KEYS[1]) == 'done' then redis.call('DEL', KEYS[1]) end"
-#: The key of the mark, while a part that cannot have been counted before is being counted.
-_mark_of_first_count: ContextVar[bytes | None] = ContextVar("chard_first_count", default=None)
+#: The first value of the reply to a part whose chord is done.
+_DONE = -1
+#: Seconds between the attempts to count such a part. They are few, because it may be a late part of an earlier run.
+_PAUSES = (0.01, 0.02, 0.04, 0.08, 0.15, 0.2)
 
 
-def count_first(backend: Any, request: Any, count: Callable[[], Any]) -> Any:
-    """The first attempt to count a part. If its chord is done, a new message belongs to the chord's next run."""
-    is_repeat = (request.delivery_info or {}).get("redelivered") or request.get("x-chard-again")
-    if is_repeat or not (request.group and _has_claims(backend)):
-        return count()
-    script = backend._chord_part_return_script
-    if not isinstance(script, functools.partial):
-        backend._chord_part_return_script = functools.partial(_count_or_reopen, script)
-    token = _mark_of_first_count.set(backend.get_key_for_group(request.group, ".c"))
-    try:
-        return count()
-    finally:
-        _mark_of_first_count.reset(token)
+def wait_for_sender(backend: Any) -> None:
+    """Makes a part of a finished chord wait for half a second, in case its sender is starting the chord again."""
+    if _has_claims(backend) and not isinstance(script := backend._chord_part_return_script, functools.partial):
+        backend._chord_part_return_script = functools.partial(_count_when_open, script)
 
 
-def _count_or_reopen(script: Callable[..., Any], *, keys: list[bytes], args: list[Any], client: Any) -> Any:
-    reply = script(keys=keys, args=args, client=client)
-    if reply[0] != -1 or (mark := _mark_of_first_count.get()) not in keys:
-        return reply
-    client.eval(_REOPEN, 1, mark)
-    return script(keys=keys, args=args, client=client)
+def _count_when_open(script: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
+    reply = script(*args, **kwargs)
+    for pause in _PAUSES:
+        if reply[0] != _DONE:
+            break
+        time.sleep(pause)
+        reply = script(*args, **kwargs)
+    return reply
 
 
 def release_claim(backend: Any, group: str | None) -> None:

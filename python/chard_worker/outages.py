@@ -92,8 +92,9 @@ def _count_part(original: Callable[..., Any]) -> Callable[..., Any]:
         count = functools.partial(original, backend, request, *args, **kwargs)
 
         def count_first() -> Any:
-            # Without a job, the main process counts for a child that may have done so.
-            return chords.count_first(backend, request, count) if current_job.get() else count()
+            if current_job.get():
+                chords.wait_for_sender(backend)
+            return count()
 
         def count_late() -> Any:
             # The count whose reply was lost may have claimed the callback, and nobody would send it. Releasing the
