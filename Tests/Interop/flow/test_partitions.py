@@ -35,7 +35,7 @@ def one_agent_per_partition():
 
 
 def test_order_is_kept_while_workers_die_leave_and_come(partitions, tell):
-    shared = partitions()
+    shared = partitions(expires=8)
     visits, agents = shared.visits, [f"agent-{number}" for number in range(AGENTS)]
     first, second, third = shared.start(), shared.start(), shared.start()
     ledger = [shared.owners(first, second, third)]
@@ -131,7 +131,7 @@ def test_a_cut_connection_changes_neither_order_nor_owners(partitions, proxy):
 
 
 def test_a_worker_that_hangs_loses_its_partitions_and_gets_others_when_it_goes_on(partitions):
-    shared = partitions()
+    shared = partitions(expires=2)
     heartbeat = {"broker": {"heartbeat": 1}}
     frozen, other = shared.start(top=heartbeat), shared.start(top=heartbeat)
     agents, owners = one_agent_per_partition(), shared.owners(frozen, other)
@@ -153,7 +153,7 @@ def test_a_worker_that_hangs_loses_its_partitions_and_gets_others_when_it_goes_o
 
 
 def test_nothing_moves_while_redis_is_away_nor_when_it_is_back_without_its_data(partitions, services, redis):
-    shared = partitions()
+    shared = partitions(expires=2)
     workers = [shared.start(), shared.start()]
     before, agents = shared.owners(*workers), one_agent_per_partition()
     services("kill", "redis")
@@ -179,7 +179,7 @@ def test_nothing_moves_while_redis_is_away_nor_when_it_is_back_without_its_data(
 
 def test_nothing_moves_when_redis_has_lost_a_part_of_the_table(partitions, redis):
     """Whoever looks first finds nobody but itself, and no owners, under the version that it knows."""
-    shared = partitions()
+    shared = partitions(expires=2)
     workers = [shared.start(), shared.start()]
     before = shared.owners(*workers)
     table = [key for key in redis.keys(shared.settings["key_prefix"] + "*") if not key.endswith(":version")]

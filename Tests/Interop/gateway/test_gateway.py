@@ -562,8 +562,14 @@ def test_every_key_runs_once_while_replicas_are_killed(site, tmp_path, tell):
                 is_over.set()
             for done in clients:
                 done.result()
+
+        def state(id):
+            """After a stall of more than its timeout, the gateway replies with 503."""
+            response = replicas[0].call("GET", f"/v1/tasks/{id}", headers=WAIT)
+            return response.status != 503 and response.json["state"]
+
         for id in accepted.values():
-            assert replicas[0].call("GET", f"/v1/tasks/{id}", headers=WAIT).json["state"] == "SUCCESS"
+            assert eventually(lambda id=id: state(id), what="a reply about the task") == "SUCCESS"
     eventually(lambda: site.bare.ready("work") == 0, what="an empty queue")
     worker = site.workers.all[0]
     worker.stop()

@@ -32,7 +32,7 @@ class Counters(Partitions):
 
 @pytest.fixture
 def counters(worker, vhost, chard, make_app, tmp_path):
-    counters = Counters(worker, vhost, chard, make_app, tmp_path)
+    counters = Counters(worker, vhost, chard, make_app, tmp_path, expires=2)
     counters.app.conf.update(task_routes=None, broker_transport_options={"confirm_publish": True})
     return counters
 

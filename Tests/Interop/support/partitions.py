@@ -75,11 +75,14 @@ class Visits:
 
 
 class Partitions:
-    """Workers that share the partitions of one vhost, and who owns what."""
+    """Workers that share the partitions of one vhost, and who owns what.
+
+    A silent worker keeps its partitions unless the test sets `expires`, so that a stall of the machine moves none.
+    """
 
     def __init__(self, worker, vhost, chard, make_app, folder, **settings):
         self.vhost, self.chard = vhost, chard
-        self.settings = {"key_prefix": f"test-{uuid.uuid4().hex[:10]}:", "heartbeat": 0.3, "expires": 2,
+        self.settings = {"key_prefix": f"test-{uuid.uuid4().hex[:10]}:", "heartbeat": 0.3, "expires": 600,
                          "routes": ["agents.*"], **settings}
         self._worker, self.folder = worker, folder
         self.app = make_app(broker=vhost, task_routes=(route_by_agent,))
