@@ -150,7 +150,8 @@ def test_an_async_task_runs_inline_and_as_an_errback(redis_proj, pool):
     proj.start("-P", pool, "-c", "1")
     assert proj.call("inline") == [2, [4]]
     assert proj.send("celery.starmap", {"task": "double"}, [[3]]).get(WAIT) == [6]
-    ways = ["raise", "crash"] if pool == "prefork" else ["raise"]
+    # An errback runs before its task has ended, so a crash that followed it could take that task along.
+    ways = ["crash", "raise"] if pool == "prefork" else ["raise"]
     for count, how in enumerate(ways, 1):
         proj.send("fail", how, link_error={"task": "errback", "args": [], "kwargs": {}, "options": {}})
         assert proj.noted("failed", count)[-1] == [how, 2]
