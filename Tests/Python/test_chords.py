@@ -6,7 +6,7 @@ import time
 
 import pytest
 from celery import chord
-from chard_worker import channel, chords, encryption, outages
+from chard_worker import channel, encryption, outages
 from chard_worker.endings import Endings
 from redis.exceptions import ConnectionError
 from support import CELERY
@@ -125,38 +125,19 @@ def test_a_finished_chord_leaves_no_parts_and_sends_no_second_callback(redis_app
     assert scene.run(last.again()) == []
 
 
-def frozen_chord(scene):
-    """A function that applies the same frozen chord, and returns its parts."""
+@ORDERS
+def test_late_parts_of_an_overlapping_run_do_not_count_for_the_next_run(redis_app, redis, is_ordered):
+    scene = Scene(redis_app, is_ordered)
     frozen = chord([scene.part.s(1), scene.part.s(2)], scene.total.s())
     frozen.freeze()
-    return lambda: frozen.apply_async() and drain(scene.app)
 
+    def apply():
+        frozen.apply_async()
+        return drain(redis_app)
 
-@ORDERS
-def test_a_frozen_chord_runs_again_if_a_part_ends_before_its_sender_has_set_the_size(redis_app, clock, is_ordered):
-    chords.time, scene, backend = clock, Scene(redis_app, is_ordered), redis_app.backend
-    apply, set_size, sizes = frozen_chord(scene), backend.set_chord_size, []
-    assert scene.run(*apply()) == [[5, 10]]
-    backend.set_chord_size = lambda *arguments: sizes.append(arguments)
-    early, last = apply()
-
-    def continue_sending():
-        while sizes:
-            set_size(*sizes.pop())
-
-    clock.on_sleep = lambda: clock.now > 0.25 and continue_sending()
-    assert scene.run(early) == []
-    continue_sending()
-    assert scene.run(last) == [[5, 10]]
-
-
-@ORDERS
-def test_late_parts_of_an_overlapping_run_do_not_count_for_the_next_run(redis_app, redis, clock, is_ordered):
-    chords.time, scene = clock, Scene(redis_app, is_ordered)
-    apply = frozen_chord(scene)
     parts, overlapping = apply(), apply()
     assert scene.run(*parts) == [[5, 10]]
-    assert scene.run(*overlapping) == [] and clock.now < 1.1
+    assert scene.run(*overlapping) == []
     if CELERY < (5, 7):
         # Without the mark, Celery itself keeps them.
         redis.delete(*redis.keys("*.[jd]"))

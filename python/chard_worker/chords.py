@@ -3,40 +3,14 @@
 The last part may die between storing its result and sending the callback. Celery 5.7's Redis backend lets that part
 claim the callback. A second run finds the claim and sends nothing, so the chord would never end. If the claim's holder
 is alive after all, the callback runs twice, as late acks allow.
-
-A frozen chord that is applied again has the same IDs. Its sender removes the earlier run's mark "done" only before it
-sends the last part, and Celery 5.7 drops a part that ends before that. A faster worker would drop more of them.
 """
 
-import functools
-import time
-from collections.abc import Callable
 from typing import Any
 
 from celery import states
 from celery.exceptions import TaskRevokedError
 
 _RELEASE = "if redis.call('GET', KEYS[1]) ~= 'done' then redis.call('DEL', KEYS[1]) end"
-#: The first value of the reply to a part whose chord is done.
-_DONE = -1
-#: Seconds between the attempts to count such a part. They are few, because it may be a late part of an earlier run.
-_PAUSES = (0.01, 0.02, 0.04, 0.08, 0.15, 0.2)
-
-
-def wait_for_sender(backend: Any) -> None:
-    """Makes a part of a finished chord wait for half a second, in case its sender is starting the chord again."""
-    if _has_claims(backend) and not isinstance(script := backend._chord_part_return_script, functools.partial):
-        backend._chord_part_return_script = functools.partial(_count_when_open, script)
-
-
-def _count_when_open(script: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
-    reply = script(*args, **kwargs)
-    for pause in _PAUSES:
-        if reply[0] != _DONE:
-            break
-        time.sleep(pause)
-        reply = script(*args, **kwargs)
-    return reply
 
 
 def release_claim(backend: Any, group: str | None) -> None:
