@@ -29,6 +29,9 @@ RABBITMQ, PATRONI = "rabbitmq:4.2-management", "chard-postgres:latest"
 PYTHON = {"chromadb/chroma:1.5.9": "chroma", "ollama/ollama:0.11.4": "ollama"}
 #: The base of the example app's image. The stack does not need it, so it is built only on request.
 PYTHON_SLIM = "python:3.13-slim"
+#: The image of Examples/helpdesk, also built only on request, and the stand-in for Swift's image that it is built with.
+HELPDESK, COMPILER = "helpdesk:1", "chard-swift-stand-in"
+EXAMPLE = ROOT / "Examples" / "helpdesk"
 APT = """Acquire::Check-Valid-Until "false";
 Acquire::Check-Date "false";
 Acquire::Languages "none";
@@ -58,7 +61,8 @@ def build_base(engine, tag):
     with tempfile.TemporaryDirectory(dir=engine.folder) as folder:
         root = pathlib.Path(folder, "root")
         with open(engine.folder / f"debootstrap-{release}.log", "wb") as log:
-            done = subprocess.run(["debootstrap", "--variant=minbase", "--include=ca-certificates",
+            # debootstrap can fail to unmount its /proc, which would then be packed. Mounts end with their namespace.
+            done = subprocess.run(["unshare", "--mount", "debootstrap", "--variant=minbase", "--include=ca-certificates",
                                    "--keyring=/usr/share/keyrings/debian-archive-keyring.gpg", release, root,
                                    sources[0].split()[1]], stdin=subprocess.DEVNULL, stdout=log, stderr=log, check=False)
         if done.returncode:
@@ -114,9 +118,13 @@ def build_python_slim(engine: Engine, tag: str) -> None:
     docker_build(engine, tag, STAND_INS / "python-slim.Dockerfile", STAND_INS)
 
 
+def chard_program() -> pathlib.Path:
+    return pathlib.Path(os.environ.get("CHARD") or ROOT / ".build" / "release" / "chard")
+
+
 def build_chard(engine, tag, program=None):
     """Chard's own image, around the executable that CHARD names: nothing is compiled here."""
-    program = pathlib.Path(program or os.environ.get("CHARD") or ROOT / ".build" / "release" / "chard")
+    program = pathlib.Path(program or chard_program())
     if not program.exists():
         raise Failure(f"{program} is missing: run scripts/build, or set CHARD to an executable")
     with open(ROOT / ".run" / "program.lock", "w") as lock:             # Swarm and Kubernetes tests share .run/program
@@ -136,9 +144,22 @@ def build_around(engine: Engine, tag: str, program: pathlib.Path) -> None:
     docker_build(engine, tag, ROOT / "deploy" / "Dockerfile", ROOT, "--build-arg", "PROGRAM=built")
 
 
+def build_helpdesk(engine: Engine, tag: str) -> None:
+    """The example's own Dockerfile, with a compiler that only delivers the helpdesk-worker from beside CHARD."""
+    program = chard_program().with_name("helpdesk-worker")
+    if not program.exists():
+        raise Failure(f"{program} is missing: run scripts/build helpdesk-worker")
+    with tempfile.TemporaryDirectory(dir=engine.folder) as folder:
+        subprocess.run(["strip", "-o", pathlib.Path(folder, "helpdesk-worker"), program], check=True)
+        shutil.copy(STAND_INS / "swift.sh", folder)
+        docker_build(engine, COMPILER, STAND_INS / "swift.Dockerfile", folder)
+    docker_build(engine, tag, EXAMPLE / "Dockerfile", EXAMPLE, "--build-arg", f"SWIFT_IMAGE={COMPILER}")
+
+
 BUILDERS = {
     **dict.fromkeys(BASES, build_base), **dict.fromkeys(SERVERS, build_stand_in), **dict.fromkeys(PYTHON, build_python),
     RABBITMQ: build_rabbitmq, PATRONI: build_patroni, CHARD: build_chard, PYTHON_SLIM: build_python_slim,
+    HELPDESK: build_helpdesk,
 }
 
 
@@ -148,7 +169,7 @@ def build(engine, names=()):
     if unknown:
         raise Failure(f"there is no image '{unknown[0]}': {', '.join(BUILDERS)}")
     for tag, make in BUILDERS.items():
-        if tag == PYTHON_SLIM and tag not in names:
+        if tag in (PYTHON_SLIM, HELPDESK) and tag not in names:
             continue
         if tag in names or not names and (tag == CHARD or not engine.docker("image", "ls", "-q", tag)):
             begun = time.monotonic()
