@@ -4,7 +4,8 @@
 #   docker stack deploy -c swarm-stack.yml chard
 #
 # Variables set the images, replicas, published ports and reservations. deploy/laptop.env has values for one small machine.
-# Add `-c deploy/admin-ports.yml` to publish the monitor and the other admin pages. See deploy/README.md for the guide.
+# Add `-c deploy/admin-ports.yml` to publish the monitor and the other admin pages, and `-c deploy/own-workers.yml` to run
+# WORKER_IMAGE in the workers. See deploy/README.md for the guide.
 # deploy/prepare ends the name of each config and secret with a hash of its file.
 version: "3.9"
 
@@ -272,6 +273,8 @@ services:
       <<: *deploy
       replicas: ${TRAINING_REPLICAS:-1}
       resources: {<<: *resources, limits: {cpus: "${TRAINING_CPUS:-4}", memory: 8G}}
+  # For clients that can only send to Celery's default queue, such as gocelery. It is off, because that queue may have other workers.
+  worker-default: {<<: *worker, command: [worker, -Q, celery, -n, "default@%h"], deploy: {<<: *deploy, replicas: "${DEFAULT_REPLICAS:-0}"}}
 
   beat:
     <<: *chard
@@ -447,14 +450,14 @@ configs:
   rabbitmq_advanced: {file: deploy/rabbitmq/advanced.config, name: "${STACK:-chard}-rabbitmq-advanced-64a64578"}
   rabbitmq_plugins: {file: deploy/rabbitmq/enabled_plugins, name: "${STACK:-chard}-rabbitmq-plugins-6193792c"}
   rabbitmq_tls: {file: deploy/rabbitmq/inter-node-tls.config, name: "${STACK:-chard}-rabbitmq-tls-29b9c99a"}
-  rabbitmq_users: {file: deploy/rabbitmq/users.json.tmpl, name: "${STACK:-chard}-rabbitmq-users-8bfa26e5", template_driver: golang}
+  rabbitmq_users: {file: deploy/rabbitmq/users.json.tmpl, name: "${STACK:-chard}-rabbitmq-users-7484921d", template_driver: golang}
   redis: {file: deploy/redis/redis.conf, name: "${STACK:-chard}-redis-217d514c", template_driver: golang}
   redis_start: {file: deploy/redis/node.sh, name: "${STACK:-chard}-redis-start-e7211464"}
   redis_cluster: {file: deploy/redis/cluster.sh, name: "${STACK:-chard}-redis-cluster-7fb9965a"}
   redis_cli: {file: deploy/redis/admin.sh, name: "${STACK:-chard}-redis-cli-0fb2d885"}
   consul: {file: deploy/consul/server.hcl, name: "${STACK:-chard}-consul-c597f748", template_driver: golang}
-  consul_tokens: {file: deploy/consul/tokens.sh, name: "${STACK:-chard}-consul-tokens-0dbf3ad5"}
-  patroni: {file: deploy/postgres/patroni.yml, name: "${STACK:-chard}-patroni-9751e7a5", template_driver: golang}
+  consul_tokens: {file: deploy/consul/tokens.sh, name: "${STACK:-chard}-consul-tokens-b54bfeb8"}
+  patroni: {file: deploy/postgres/patroni.yml, name: "${STACK:-chard}-patroni-7f26fb33", template_driver: golang}
   postgres_roles: {file: deploy/postgres/roles.sh, name: "${STACK:-chard}-postgres-roles-6fa47020"}
   prometheus: {file: deploy/prometheus.yml, name: "${STACK:-chard}-prometheus-cda0aecf", template_driver: golang}
   prometheus_web: {file: deploy/prometheus-web.yml, name: "${STACK:-chard}-prometheus-web-e965999b"}

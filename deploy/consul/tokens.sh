@@ -13,7 +13,7 @@ create() { consul acl token create -accessor "$accessor" -secret "$(cat "/run/se
 rule() { printf '%s "%s" { policy = "%s" }\n' "$@"; }  # RESOURCE NAME POLICY, any number of times
 
 grant rabbitmq "$(rule service rabbitmq write  node_prefix '' read  key_prefix rabbitmq/ write  session_prefix consul write)"
-grant postgres "$(rule key_prefix service/postgres/ write  session_prefix consul write)"
+grant postgres "$(rule key_prefix service/postgres/ write  key_prefix service/postgres- write  session_prefix consul write)"
 grant worker "$(rule service chard-worker write  node_prefix '' read  key_prefix chard/ read)"
 for name in beat gateway autoscaler; do
   grant $name "$(rule service chard-$name write  node_prefix '' read  key_prefix chard/ read)"

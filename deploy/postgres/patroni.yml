@@ -1,5 +1,6 @@
 # Patroni runs PostgreSQL on each of the three nodes, and elects the primary through Consul.
-scope: postgres
+# deploy/add-shard sets CLUSTER for further shards. {{ $cluster := or (env "CLUSTER") "postgres" }}
+scope: '{{ $cluster }}'
 name: '{{ env "NODE" }}'
 log: {level: WARNING}
 watchdog: {mode: "off"}
@@ -23,7 +24,7 @@ restapi:
 ctl: {cacert: *ca, certfile: *certificate, keyfile: *certificate}
 
 # Only the first node may create the database. After an upgrade it has the existing data, and an empty node must not win.
-# {{ if eq (env "NODE") "postgres1" }}
+# {{ if eq (env "NODE") (print $cluster "1") }}
 bootstrap:
   initdb: [encoding: UTF8, data-checksums]
   # Patroni copies these settings to Consul once. Change them later with `patronictl edit-config`.
@@ -60,7 +61,7 @@ postgresql:
     wal_sender_timeout: 10s                     # commits wait this long for a replica that has become unreachable
     wal_retrieve_retry_interval: 500ms          # a promotion can wait this long, and then the other replica's connection
   # Only the nodes' own certificate can replicate or log in as the superuser. Other roles need a certificate and a password.
-  pg_ident: [nodes postgres chard, nodes postgres replicator]
+  pg_ident: ['nodes {{ $cluster }} chard', 'nodes {{ $cluster }} replicator']
   pg_hba:
     - local all all trust
     - local replication all trust

@@ -274,6 +274,78 @@ def test_services_run_on_any_architecture_with_enough_open_files():
     assert without == {"redis-cluster", "consul-tokens"}
 
 
+def test_only_the_workers_run_your_own_image():
+    services = stack_file(ROOT)["services"]
+    own = yaml.safe_load((ROOT / "deploy" / "own-workers.yml").read_text())["services"]
+    assert set(own) == {name for name, service in services.items() if service.get("command", [""])[0] == "worker"}
+    assert {services[name]["image"] for name in own} == {"${CHARD_IMAGE:-chard:latest}"}
+
+
+def test_a_warning_when_a_deploy_would_replace_your_own_image(folder, monkeypatch):
+    monkeypatch.setenv("WORKER_IMAGE", "helpdesk:2")
+    done = with_docker(folder, 'case "$*" in *Image*) echo chard:latest; echo helpdesk:1; echo helpdesk:2 ;; esac')
+    assert re.findall(r"warning: (\S+) is running", done.stderr) == ["helpdesk:1"]
+
+
+def test_the_example_compiles_in_the_same_image_as_chard():
+    """Its program runs with the libraries in Chard's image."""
+    pattern = r"(swift:\S+).*?(RUN apt-get .*?lists/\*)"
+    files = (ROOT / "deploy" / "Dockerfile", ROOT / "Examples" / "helpdesk" / "Dockerfile")
+    assert len({re.search(pattern, file.read_text(), re.S).groups() for file in files}) == 1
+
+
+def add_shard(folder, *words):
+    return subprocess.run([folder / "deploy" / "add-shard", *words], capture_output=True, text=True)
+
+
+def test_each_added_shard_has_its_own_nodes_certificate_and_port(folder):
+    before = stack_file(folder)
+    add_shard(folder, "b", "1000000..1999999").check_returncode()
+    add_shard(folder, "eu").check_returncode()
+    done = prepare(folder)
+    assert re.findall(r"issued deploy/secrets/(.*)", done.stdout) == ["postgres-b.pem", "postgres-eu.pem"], done.stderr
+    after = stack_file(folder)
+    # Nothing restarts the first shard.
+    assert after["services"]["postgres1"] == before["services"]["postgres1"]
+    assert after["configs"]["patroni"] == before["configs"]["patroni"]
+    shards = yaml.safe_load((folder / "deploy" / "queues.yaml").read_text())["shards"]["servers"]
+    assert [shard.get("tenants") for shard in shards.values()] == ["0..999999", "1000000..1999999", None]
+    proxy = (folder / "deploy" / "haproxy.cfg").read_text()
+    for name, port in {"b": 5433, "eu": 5434}.items():
+        assert f"@postgres:{port}/" in shards[name]["url"]
+        assert f"listen postgres-{name}\n  bind :{port}\n" in proxy
+        assert not after["secrets"][f"postgres_{name}.pem"]["name"].endswith("00000000")
+        for number in "123":
+            node = f"postgres-{name}{number}"
+            service, model = after["services"][node], after["services"][f"postgres{number}"]
+            assert service["deploy"] == model["deploy"] and service["secrets"][1]["source"] == f"postgres_{name}.pem"
+            assert service["volumes"][0].startswith(f"{node}:") and node in after["volumes"]
+            assert f"server {node} {node}:5432" in proxy
+            assert f" {node}:5432" in after["x-environment"]["HEALTHCHECK_SERVERS"]
+
+
+def test_a_shard_that_cannot_be_added_changes_no_file(tmp_path):
+    def contents():
+        return {file: file.read_bytes() for file in tmp_path.rglob("*") if file.is_file()}
+
+    copy_files(tmp_path)
+    settings = tmp_path / "deploy" / "queues.yaml"
+    settings.write_text(settings.read_text().replace("# HAProxy provides TLS", "#"))
+    before = contents()
+    for words, error in {
+        "": "name the shard",
+        "a": "exists already",
+        "B-2": "lower-case letters",
+        "b 9..1": "must be a range",
+        "b 1000000-1999999": "must be a range",
+        "b 999999..1999999": "another shard has the tenants 0..999999",
+        "b": "deploy/queues.yaml has no line",
+    }.items():
+        done = add_shard(tmp_path, *words.split())
+        assert done.returncode == 1 and error in done.stderr, words
+    assert contents() == before
+
+
 def test_the_dashboard_shows_no_zero_for_a_missing_metric():
     assert "vector(0)" not in (ROOT / "deploy" / "grafana" / "chard.json").read_text()
 

@@ -1,0 +1,13 @@
+# Runs your own image in the worker services. All other services keep CHARD_IMAGE. See docs/swift/deploying.md.
+#
+#   WORKER_IMAGE=helpdesk:1 docker stack deploy -c swarm-stack.yml -c deploy/own-workers.yml chard
+#
+# This is a separate file because `docker stack` cannot use one variable as the default of another.
+version: "3.9"
+
+services:
+  worker-inference: &own {image: "${WORKER_IMAGE:?set it to the image of your workers}"}
+  worker-health: *own
+  worker-processing: *own
+  worker-training: *own
+  worker-default: *own
