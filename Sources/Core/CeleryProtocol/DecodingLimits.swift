@@ -8,6 +8,8 @@ public struct DecodingLimits: Sendable, Hashable {
     public var maxDepth: Int
     /// How many bytes one compressed byte may become. Default: 1,000, near the most that zlib can reach.
     public var maxInflationRatio: Int
+    /// Whether a map is rejected if Swift would merge two of its keys. See `CeleryMap.insert`.
+    package var rejectsEquivalentKeys = false
 
     public init(maxBodyBytes: Int = 128 << 20, maxDepth: Int = 128, maxInflationRatio: Int = 1_000) {
         self.maxBodyBytes = maxBodyBytes

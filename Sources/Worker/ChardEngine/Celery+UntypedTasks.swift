@@ -11,7 +11,7 @@ extension Celery {
             @escaping @Sendable (_ args: [CeleryValue], _ kwargs: CeleryMap, TaskContext) async throws -> CeleryValue
     ) {
         let task = RegisteredTask(name: name, options: TaskOptions(), parameterNames: positional) { context in
-            let (args, kwargs) = try context.arguments.values()
+            let (args, kwargs) = try context.arguments.values(limits: DecodingLimits().exact)
             return JSONWriter.bytes(try await body(args, kwargs, context))
         }
         registry.register(task)

@@ -44,7 +44,7 @@ package final class WorkerContext: Sendable {
                 deliveryInfo: delivery.info,
                 queues: isFromBroker ? [delivery.lane.queue.name, delivery.lane.queue.title] : nil,
                 accept: accept,
-                limits: limits
+                limits: limits.exact
             )
         }
         return try TaskMessage.decode(
@@ -53,7 +53,7 @@ package final class WorkerContext: Sendable {
             in: delivery.batch.bytes,
             deliveryInfo: delivery.info,
             accept: accept,
-            limits: limits,
+            limits: limits.exact,
             decompress: Self.decompress
         )
     }

@@ -10,7 +10,7 @@ final class MemoryWorker: Sendable {
 
     init(_ configuration: WorkerConfiguration, logger: Logger, flowControl: Bool) throws {
         let accept = try AcceptContent(configuration.worker.acceptContent)
-        let limits = DecodingLimits(maxBodyBytes: configuration.worker.maxBodySize)
+        let limits = DecodingLimits(maxBodyBytes: configuration.worker.maxBodySize).exact
         let envelopes = Envelopes(configuration)
         let broker = MemoryQueues { (message) throws(BrokerError) in try Self.decode(message, envelopes, accept, limits)
         }

@@ -21,6 +21,7 @@ public enum ArgumentsDecoder {
         taskName: String,
         limits: DecodingLimits = .init()
     ) throws -> T {
+        let limits = limits.exact
         switch body {
         case .json(let bytes, let args, let kwargs, _):
             do {

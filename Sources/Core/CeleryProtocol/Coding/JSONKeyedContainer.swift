@@ -15,7 +15,11 @@ struct JSONKeyedContainer<Key: CodingKey>: LenientKeyedDecoding {
         var names: [String] = []
         for member in members.members {
             let name = String(decoding: source.bytes[member.key], as: UTF8.self)
-            if !names.contains(name) { names.append(name) }
+            guard let other = names.first(where: { $0 == name }) else {
+                names.append(name)
+                continue
+            }
+            if !other.utf8.elementsEqual(name.utf8) { source.miss() }
         }
         return names.compactMap(Key.init(stringValue:))
     }

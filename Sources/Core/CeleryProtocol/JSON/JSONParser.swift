@@ -6,6 +6,7 @@ import OrderedCollections
 /// as Python reads them. Invalid UTF-8, an unknown `__type__` and too deep a structure are errors.
 public struct JSONParser {
     private var scanner: JSONScanner
+    private let rejectsEquivalentKeys: Bool
 
     /// Reads the one value in `range`, or in all of `bytes`.
     public static func parse(
@@ -20,7 +21,10 @@ public struct JSONParser {
         guard range.count <= limits.maxBodyBytes else {
             throw JSONError("\(range.count) bytes are more than the limit of \(limits.maxBodyBytes)", offset: 0)
         }
-        var parser = JSONParser(scanner: JSONScanner(bytes, range: range, maxDepth: limits.maxDepth))
+        var parser = JSONParser(
+            scanner: JSONScanner(bytes, range: range, maxDepth: limits.maxDepth),
+            rejectsEquivalentKeys: limits.rejectsEquivalentKeys
+        )
         parser.scanner.skipSpace()
         let value = try parser.value(depth: 0)
         try parser.scanner.expectEnd()
@@ -78,7 +82,9 @@ public struct JSONParser {
             scanner.skipSpace()
             try scanner.expect(ASCII.colon, "':'")
             scanner.skipSpace()
-            map[key] = try value(depth: depth)
+            if let conflict = map.insert(try value(depth: depth), forDecodedKey: key), rejectsEquivalentKeys {
+                throw JSONError(conflict, offset: start)
+            }
         } while try scanner.another(before: ASCII.closeBrace)
         guard map.count == 2, let type = map["__type__"], let content = map["__value__"] else { return .map(map) }
         do {

@@ -13,10 +13,12 @@ struct BodyDecoder {
     }
 
     let source: MessageSource
-    let contentType: ContentType
+    private var contentType: ContentType
     let accept: AcceptContent
-    let limits: DecodingLimits
+    private var limits: DecodingLimits
     let decompress: Decompress?
+    /// A Python task gets the message as it came, so only a Swift task can accept what Celery rejects.
+    private var isForSwift = false
 
     init(source: MessageSource, accept: AcceptContent, limits: DecodingLimits, decompress: Decompress?) {
         self.source = source
@@ -31,8 +33,15 @@ struct BodyDecoder {
         guard range.count <= limits.maxBodyBytes else {
             throw MessageError(.undecodable, "its body has \(range.count) bytes, the limit is \(limits.maxBodyBytes)")
         }
-        guard accept.allowsOpaque(contentType, task: headers.task) else { return try read(range, headers) }
-        return (try? read(range, headers)) ?? .opaque
+        var decoder = self
+        decoder.isForSwift = accept.isForSwift(task: headers.task)
+        if decoder.isForSwift {
+            decoder.contentType = contentType.normalized
+        } else {
+            decoder.limits.rejectsEquivalentKeys = false
+        }
+        guard accept.allowsOpaque(contentType, task: headers.task) else { return try decoder.read(range, headers) }
+        return (try? decoder.read(range, headers)) ?? .opaque
     }
 
     private func read(_ range: Range<Int>, _ headers: TaskHeaders) throws(MessageError) -> Decoded {
@@ -80,13 +89,26 @@ struct BodyDecoder {
             }
         }
         let value = try parse(bytes, range)
-        if isTask, case .array(let parts) = value { return .body(try Self.body(parts)) }
-        guard case .map(let map) = value, isTask ? map["args"] != nil : map["task"] != nil else {
+        if isTask, case .array(var parts) = value {
+            if isForSwift, parts.count == 3 {
+                if parts[0].isNull { parts[0] = .array([]) }
+                if Self.meansNoKeywords(parts[1]) { parts[1] = .map([:]) }
+            }
+            return .body(try Self.body(parts))
+        }
+        guard case .map(var map) = value, isTask ? map["args"] != nil : map["task"] != nil else {
             guard isTask else { throw MessageError(.unknownMessage, "it has no task name\(missingType)") }
             throw MessageError(.invalid, "Task message body is not [args, kwargs, embed]\(missingType)")
         }
+        if isForSwift || accept.isForSwift(task: map["task"]?.stringValue) {
+            if map["args"]?.isNull == true { map["args"] = .array([]) }
+            if map["kwargs"].map(Self.meansNoKeywords) == true { map["kwargs"] = .map([:]) }
+        }
         return .legacy(map)
     }
+
+    /// Go writes a nil map as null, and PHP writes an empty one as a list.
+    private static func meansNoKeywords(_ value: CeleryValue) -> Bool { value.isNull || value == .array([]) }
 
     /// Without a type any body is only bytes.
     private var missingType: String {

@@ -47,6 +47,9 @@ public struct AcceptContent: Sendable, Hashable {
         return opaqueTypes.contains(type.mime) && !nativeTasks.contains(task)
     }
 
+    /// False if the Python app may be the one to read the message.
+    func isForSwift(task: String?) -> Bool { opaqueTypes.isEmpty || task.map(nativeTasks.contains) == true }
+
     /// kombu's text of `ContentDisallowed`.
     static func refusal(_ type: ContentType) -> String {
         "Refusing to deserialize untrusted content of type \(type.alias)"

@@ -68,6 +68,14 @@ public enum ContentType: Sendable, Hashable {
         }
     }
 
+    /// Itself, or JSON for a spelling such as `application/json; charset=utf-8`.
+    var normalized: ContentType {
+        guard case .other(let mime) = self else { return self }
+        let plain = mime.lowercased().filter { !$0.isWhitespace && $0 != "\"" }
+        let spellings = ["application/json", "application/json;charset=utf-8", "application/json;charset=utf8"]
+        return spellings.contains(plain) ? .json : self
+    }
+
     /// kombu's words for it in errors: `pickle (application/x-python-serialize)`.
     var alias: String { "\(serializer ?? mime) (\(mime))" }
 }

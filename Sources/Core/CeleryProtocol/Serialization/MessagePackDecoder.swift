@@ -10,6 +10,7 @@ public struct MessagePackDecoder {
     private let bytes: [UInt8]
     private let end: Int
     private let maxDepth: Int
+    private let rejectsEquivalentKeys: Bool
     private var at: Int
 
     /// Reads the one value in `range`, or in all of `bytes`.
@@ -28,6 +29,7 @@ public struct MessagePackDecoder {
             bytes: bytes,
             end: range.upperBound,
             maxDepth: min(limits.maxDepth, deepest),
+            rejectsEquivalentKeys: limits.rejectsEquivalentKeys,
             at: range.lowerBound
         )
         let value = try decoder.value(depth: 0)
@@ -124,7 +126,10 @@ public struct MessagePackDecoder {
         var map = CeleryMap()
         for _ in 0..<count {
             switch try value(depth: depth) {
-            case .string(let key): map[key] = try value(depth: depth)
+            case .string(let key):
+                if let conflict = map.insert(try value(depth: depth), forDecodedKey: key), rejectsEquivalentKeys {
+                    throw error(conflict)
+                }
             case .bytes(let key):
                 guard let key = String(validating: key, as: UTF8.self) else { throw error("a key is not UTF-8") }
                 map[key] = try value(depth: depth)

@@ -9,6 +9,7 @@ struct YAMLConverter {
     var budget: Int
     /// Gives a scalar another meaning than PyYAML does; nil leaves it.
     var reading: (Node.Scalar) -> CeleryValue? = { _ in nil }
+    var rejectsEquivalentKeys = false
 
     private static let prefix = "tag:yaml.org,2002:"
 
@@ -45,8 +46,8 @@ struct YAMLConverter {
             let content = try value(item, depth: depth + 1)
             if scalar.style == .plain, scalar.string == "<<" {
                 merged += try Self.merged(content)
-            } else {
-                map[try Self.key(scalar)] = content
+            } else if let conflict = map.insert(content, forDecodedKey: try Self.key(scalar)), rejectsEquivalentKeys {
+                throw SerializationError("invalid YAML: \(conflict)")
             }
         }
         guard !merged.isEmpty else { return map }

@@ -31,6 +31,7 @@ public enum YAMLDecoder {
             maxDepth: min(limits.maxDepth, 512),
             budget: range.count + aliasAllowance
         )
+        converter.rejectsEquivalentKeys = limits.rejectsEquivalentKeys
         guard let root = try compose(text) else { return .null }
         return try converter.value(root, depth: 0)
     }

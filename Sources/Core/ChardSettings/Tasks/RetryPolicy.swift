@@ -85,6 +85,8 @@ public struct TaskRetry: Error, Sendable {
     public var maxRetries: Int?
     /// Other arguments for the next try; nil for the same.
     public var arguments: CeleryMap?
+    /// The unavailable server that the task waits for. Such a retry does not count against the limit.
+    package var awaitedServer: String?
 
     package init(delay: Duration? = nil, cause: (any Error)? = nil, maxRetries: Int? = nil, arguments: CeleryMap? = nil) {
         self.delay = delay

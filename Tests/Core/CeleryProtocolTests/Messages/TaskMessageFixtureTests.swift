@@ -61,7 +61,11 @@ import Testing
     }
 
     /// What Celery refuses is refused for the same reason; where it fails by accident, more is understood.
-    @Test(arguments: MessageFixture.messages.filter { $0.expect["error"] != nil && $0.name != "bytes header" })
+    @Test(
+        arguments: MessageFixture.messages.filter {
+            $0.expect["error"] != nil && !["bytes header", "v1 kwargs not a map"].contains($0.name)
+        }
+    )
     func refusesAsCelery(_ fixture: MessageFixture) throws {
         let error = try #require(throws: MessageError.self) { try fixture.decode() }
         #expect("\(error.kind)" == fixture.expect["error"]?.stringValue)
