@@ -18,15 +18,25 @@ extension Celery {
         companion: @Sendable (Celery) throws -> (any ProcessCompanion)? = { _ in nil },
         _ register: @Sendable (Celery) throws -> Void
     ) async -> Never {
-        OwnProcess.actAsInitIfFirst()
-        do {
-            let arguments = try PythonApp.resolve(Array(CommandLine.arguments.dropFirst()), isWorkerProgram: true)
-            if arguments == ["--version"] { throw CleanExit.message(ChardVersion.current) }
-            let command = try await WorkerCommand.asyncParse(arguments)
+        await runProgram { command in
             let celery = Celery(configuration: try WorkerConfiguration.load(overrides: command.overrides))
             celery.startTraces()
             try register(celery)
             try await command.run(celery, companion: try companion(celery))
+        }
+    }
+
+    /// Reads the command line of a worker program, runs `body` and ends the process.
+    package static func runProgram(_ body: (WorkerCommand) async throws -> Void) async -> Never {
+        OwnProcess.actAsInitIfFirst()
+        do {
+            // The word is optional, so that the program can replace `chard` in a service's command.
+            var words = Array(CommandLine.arguments.dropFirst())
+            let place = ["-A", "--app"].contains(words.first) ? 2 : 0
+            if words.dropFirst(place).first == "worker" { words.remove(at: place) }
+            let arguments = try PythonApp.resolve(words, isWorkerProgram: true)
+            if arguments == ["--version"] { throw CleanExit.message(ChardVersion.current) }
+            try await body(try await WorkerCommand.asyncParse(arguments))
             exit(0)
         } catch {
             WorkerCommand.end(with: error)

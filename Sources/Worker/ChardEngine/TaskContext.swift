@@ -15,6 +15,8 @@ public struct TaskContext: Sendable {
         substitute = arguments
     }
 
+    package var celery: Celery { services.celery }
+
     /// The arguments of the body.
     var arguments: TaskBody { substitute ?? run.message.body }
 
@@ -22,8 +24,8 @@ public struct TaskContext: Sendable {
     public var id: String { run.message.id }
     /// The message: arguments, retries, headers, times.
     public var message: TaskMessage { run.message }
-    /// How often the task was tried before.
-    public var retries: Int { run.message.retries }
+    /// How often the task was tried before. Attempts that ended to wait for a store do not count.
+    public var retries: Int { run.message.countedRetries }
     /// `celery@host`, as the worker is called.
     public var hostname: String { services.nodename }
 

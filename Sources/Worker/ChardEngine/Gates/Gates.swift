@@ -22,7 +22,7 @@ final class Gates: Sendable {
         admission = AdmissionGate(revocations: revocations, clock: clock)
         rate = RateGate(limits: rateLimits, broker: broker, held: held, clock: clock)
         checksReplays = replay != nil
-        let first: [(any Gate)?] = [replay, attempt, admission]
+        let first: [(any Gate)?] = [replay, attempt, admission, ServerGate(celery: services.celery, clock: clock)]
         entry = first.compactMap { $0 } + flow.gates(revocations, broker, clock) + [rate]
         start = [
             LeaseGate(leases: leases),

@@ -149,6 +149,7 @@ package final class Postponement: EngineComponent {
             ignoreResult: run.ignoresResult
         )
         if let step = run.message.header(FlowArguments.stepHeader) { retry.headers[FlowArguments.stepHeader] = step }
+        retry.headers.merge(run.serverWaitHeaders) { $1 }
         let queue = run.delivery.lane.queue.name
         try await SendSpans.during { spans in
             spans?.begin(&retry, routingKey: queue)

@@ -57,9 +57,11 @@ package enum Execution {
 
     private static func outcome(of retry: TaskRetry, _ run: TaskRun) -> Outcome {
         let policy = run.known.rules.retry
-        let retries = run.message.retries
+        let retries = run.message.countedRetries
         let exception = retry.cause.map { ExceptionRecord($0, run) }
-        if let limit = retry.maxRetries ?? policy.maxRetries, retries >= limit {
+        if let server = retry.awaitedServer {
+            run.state.withLock { $0.awaitedServer = server }
+        } else if let limit = retry.maxRetries ?? policy.maxRetries, retries >= limit {
             return failed(exception ?? maxRetriesExceeded(run.message), run)
         }
         if let arguments = retry.arguments { run.state.withLock { $0.retryArguments = arguments } }

@@ -45,6 +45,8 @@ package final class TaskRun: Sendable {
         package var children: [CeleryValue] = []
         /// Other arguments for the next try; nil for the same.
         package var retryArguments: CeleryMap?
+        /// The server that the next attempt waits for.
+        package var awaitedServer: String?
         /// The process that the body runs in, when it is not this one.
         var process: (any RunProcess)?
         /// What a Python task has used, and the process that it ran in.

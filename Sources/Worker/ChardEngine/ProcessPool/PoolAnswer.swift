@@ -10,6 +10,8 @@ package struct PoolAnswer: Sendable {
     var hasStoredState: Bool
     /// Other arguments for the next try.
     package var retryArguments: CeleryMap?
+    /// The server that the next attempt waits for.
+    package var awaitedServer: String?
 
     private enum Kind: UInt8 {
         case succeeded = 1
@@ -36,6 +38,7 @@ package struct PoolAnswer: Sendable {
         frame.add(hasStoredState)
         frame.add(children.isEmpty ? [] : JSONWriter.bytes(.array(children)))
         frame.add(retryArguments.map { JSONWriter.bytes(.map($0)) } ?? [])
+        frame.add(awaitedServer ?? "")
         switch outcome {
         case .succeeded(let value):
             frame.add(Kind.succeeded.rawValue)
@@ -69,13 +72,14 @@ package struct PoolAnswer: Sendable {
         var frame = PoolFrameReader(bytes)
         guard frame.byte() == PoolFrame.Report.answer.rawValue, let job = frame.uint32(),
             let hasStoredState = frame.flag(), let children = frame.content(),
-            let retryArguments = frame.content(),
+            let retryArguments = frame.content(), let awaitedServer = frame.text(),
             let kind = frame.byte().flatMap(Kind.init), let outcome = Self.outcome(kind, &frame)
         else { return nil }
         self.job = job
         self.hasStoredState = hasStoredState
         self.outcome = outcome
         self.retryArguments = retryArguments.isEmpty ? nil : (try? JSONParser.parse(retryArguments))?.mapValue
+        self.awaitedServer = awaitedServer.isEmpty ? nil : awaitedServer
         self.children = children.isEmpty ? [] : (try? JSONParser.parse(children))?.arrayValue ?? []
     }
 

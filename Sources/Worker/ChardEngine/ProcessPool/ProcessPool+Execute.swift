@@ -16,6 +16,7 @@ extension ProcessPool {
                     state.children += answer.children
                     state.hasStoredState = state.hasStoredState || answer.hasStoredState
                     state.retryArguments = answer.retryArguments
+                    state.awaitedServer = answer.awaitedServer
                 }
                 return answer.outcome
             case .lost(let status):

@@ -1,0 +1,18 @@
+import CeleryProtocol
+
+/// Keeps a task that waits for a server from starting while that server is unavailable, so that its code is not repeated.
+///
+/// Such a message has an ETA, so it passes the gates at all.
+struct ServerGate: Gate {
+    let celery: Celery
+    let clock: any EngineClock
+
+    func applies(to run: TaskRun) -> Bool { run.message.retries > 0 && run.message.awaitedServer != nil }
+
+    func check(_ run: TaskRun) async -> Verdict {
+        guard let server = run.message.awaitedServer, let delay = await celery.awaitedServers?.delay(for: server) else {
+            return .pass
+        }
+        return .wait(.until(Timestamp(microsecondsSince1970: clock.wallTime).advanced(by: delay)))
+    }
+}
