@@ -34,10 +34,10 @@ let sources: Layers = [
         ServiceLifecycle
         """,
         "ChardCLI": """
-        CeleryMonitor CeleryProtocol CeleryWorker ChardAdmin ChardBuiltinTasks ChardChildProcesses ChardCommit
-        ChardConsul ChardCrypto ChardDeadLetters ChardDependencyChecks ChardDurableProcesses ChardGateway ChardHistory
-        ChardHTTP ChardIO ChardKubernetes ChardMonitorModel ChardNIOTLS ChardOutbox ChardPostgres ChardPython
-        ChardRabbitMQ ChardRabbitMQManagement ChardRedis ChardReencryption ChardSecurityAudit ChardServices
+        CeleryMonitor CeleryProtocol CeleryWorker ChardAdmin ChardAlerts ChardBuiltinTasks ChardChildProcesses
+        ChardCommit ChardConsul ChardCrypto ChardDeadLetters ChardDependencyChecks ChardDurableProcesses ChardGateway
+        ChardHistory ChardHTTP ChardIO ChardKubernetes ChardMonitorModel ChardNIOTLS ChardOutbox ChardPostgres
+        ChardPython ChardRabbitMQ ChardRabbitMQManagement ChardRedis ChardReencryption ChardSecurityAudit ChardServices
         ChardSettingsSchema ChardSharding ChardState ChardStores ChardTenantStore Cluster ProcessEngine ArgumentParser
         Logging OrderedCollections ServiceLifecycle UnixSignals
         """,
@@ -52,7 +52,12 @@ let sources: Layers = [
         """,
     ],
     "AI": [
+        "ChardAI": """
+        CeleryWorker ChardAIClients ChardBuiltinTasks ChardChildProcesses ChardHTTP ChardIO ChardTenantStore
+        ProcessEngine
+        """,
         "ChardAIClients": "CeleryProtocol ChardHTTP ChardIO OrderedCollections",
+        "ChardAITesting": "ChardAI ChardAIClients ChardBuiltinTasks ChardTenantStore ChardTesting",
         "ChardBuiltinTasks": """
         CeleryWorker ChardAIClients ChardChildProcesses ChardCrypto ChardHTTP ChardInference ChardIO ChardPostgres
         ChardRedis ChardServices ChardSharding ChardState ChardTenantStore Cluster ProcessEngine Logging
@@ -60,7 +65,9 @@ let sources: Layers = [
         """,
         "ChardInference": "CeleryProtocol ChardAIClients ChardHTTP ChardIO ChardRedis Logging OrderedCollections",
         "ChardSharding": "CChardOpenSSL",
-        "ChardTenantStore": "ChardAIClients ChardHTTP ChardIO ChardPostgres ChardRedis ChardSharding Logging",
+        "ChardTenantStore": """
+        CeleryProtocol ChardAIClients ChardHTTP ChardIO ChardPostgres ChardRedis ChardSharding Logging
+        """,
     ],
     "Features": [
         "ChardAdmin": """
@@ -185,6 +192,7 @@ let tests: Layers = [
     ],
     "AI": [
         "ChardAIClientsTests": "CeleryProtocol ChardAIClients ChardHTTP ChardIO ChardTestServers",
+        "ChardAITests": "ChardAI ChardAITesting",
         "ChardBuiltinTasksTests": """
         CeleryProtocol ChardAIClients ChardBuiltinTasks ChardInference ChardIO ChardTenantStore OrderedCollections
         """,
@@ -194,10 +202,10 @@ let tests: Layers = [
         """,
         "ChardShardingTests": "ChardSharding",
         "ChardTenantStoreIntegrationTests": """
-        ChardAIClients ChardPostgres ChardRedis ChardSharding ChardTenantStore ChardTestPorts ChardTestPrograms
-        ChardTestWaiting Logging
+        CeleryProtocol ChardAIClients ChardPostgres ChardRedis ChardSharding ChardTenantStore ChardTestPorts
+        ChardTestPrograms ChardTestWaiting Logging
         """,
-        "ChardTenantStoreTests": "ChardAIClients ChardPostgres ChardSharding ChardTenantStore Logging",
+        "ChardTenantStoreTests": "CeleryProtocol ChardAIClients ChardPostgres ChardSharding ChardTenantStore Logging",
     ],
     "Features": [
         "ChardAdminTests": """
@@ -332,6 +340,12 @@ let systemLibraries = [
 
 let programs = [
     program("example-worker", in: "Examples/example-worker", uses: "CeleryWorker Cluster"),
+    program("helpdesk-worker", in: "Examples/helpdesk/Sources/helpdesk-worker", uses: "ChardAI"),
+    .testTarget(
+        name: "HelpdeskTests",
+        dependencies: imports("helpdesk-worker ChardAITesting"),
+        path: "Examples/helpdesk/Tests/HelpdeskTests"
+    ),
     program("conformance-worker", in: "Tests/Conformance/worker", uses: "CeleryWorker ChardRedis"),
     program(
         "store-bench",
@@ -345,7 +359,7 @@ let programs = [
 
 let package = Package(
     name: "chard",
-    products: ["CeleryWorker", "ChardClient", "ChardTesting", "Cluster", "ProcessEngine"].map {
+    products: ["CeleryWorker", "ChardAI", "ChardAITesting", "ChardClient", "ChardTesting", "Cluster", "ProcessEngine"].map {
         .library(name: $0, targets: [$0])
     } + [.executable(name: "chard", targets: ["ChardCLI"])],
     dependencies: libraries.map { repository, version, _ in

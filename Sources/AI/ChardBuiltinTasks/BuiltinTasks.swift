@@ -11,7 +11,11 @@ package struct BuiltinTasks: Sendable {
     private let celery: Celery
     private let stores: Stores
 
-    package init(_ celery: Celery) { (self.celery, stores) = (celery, Stores(celery)) }
+    package init(_ celery: Celery) {
+        (self.celery, stores) = (celery, Stores(celery))
+        celery.use(stores)
+        celery.use(stores.availability)
+    }
 
     /// Their servers that Consul discovers.
     package var discoveryTargets: [ServiceTarget] { stores.targets(celery.configuration) }

@@ -9,11 +9,15 @@ package enum MonitoredDependencies {
         Array(
             [
                 Dependency.state(configuration, writes: writes),
-                Dependency.shards(configuration, writes: writes),
-                Dependency.vectorStores(configuration),
-                Dependency.modelServers(configuration),
+                stores(configuration, writes: writes),
                 Dependency.outbox(configuration, writes: writes),
             ].joined()
         )
+    }
+
+    /// The shards, vector stores and model servers.
+    package static func stores(_ configuration: WorkerConfiguration, writes: Bool) -> [Dependency] {
+        Dependency.shards(configuration, writes: writes) + Dependency.vectorStores(configuration)
+            + Dependency.modelServers(configuration)
     }
 }

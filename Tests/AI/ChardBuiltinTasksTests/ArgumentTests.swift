@@ -45,7 +45,7 @@ struct ArgumentTests {
     }
 
     @Test func timesWithoutAZoneAreUTC() throws {
-        #expect(try Moment.argument("1970-01-01T00:01:00", "since") == Date(timeIntervalSince1970: 60))
+        #expect(try Moment.argument("1970-01-01T00:01:00", "since") == Timestamp(microsecondsSince1970: 60_000_000))
         #expect(throws: ExceptionRecord.self) { try Moment.argument("yesterday", "since") }
     }
 

@@ -1,3 +1,4 @@
+import CeleryProtocol
 import ChardPostgres
 import ChardSharding
 import ChardTenantStore
@@ -10,7 +11,7 @@ struct TenantRowsTests {
         try await TestShards.with { shards in
             try await shards.rows { rows in
                 let agent = UUID()
-                let moment = Date(timeIntervalSince1970: 1_700_000_000.25)
+                let moment = Timestamp(Date(timeIntervalSince1970: 1_700_000_000.25))
                 var new = [NewTenantRow].numbered(0..<count, agent: agent)
                 new[1].createdAt = moment
                 #expect(try await rows.insert(new, tenant: 7, task: "t") == count)
@@ -27,7 +28,7 @@ struct TenantRowsTests {
                 #expect(seen.map(\.data) == (0..<count).map { "{\"n\": \($0)}" })
                 #expect(seen.map(\.id) == seen.map(\.id).sorted())
                 #expect(seen[1].createdAt == moment)
-                #expect(abs(seen[0].createdAt.timeIntervalSinceNow) < 60)
+                #expect(abs(seen[0].createdAt.secondsSince1970 - Date().timeIntervalSince1970) < 60)
                 #expect(seen.allSatisfy { $0.agentID == agent && $0.tenantID == 7 })
             }
         }
@@ -41,14 +42,14 @@ struct TenantRowsTests {
                     NewTenantRow(
                         agentID: agents[$0 % 2],
                         data: "{\"n\":\($0),\"tags\":[\"x\",\"t\($0)\"]}",
-                        createdAt: Date(timeIntervalSince1970: 1_000_000 + Double($0))
+                        createdAt: Timestamp(Date(timeIntervalSince1970: 1_000_000 + Double($0)))
                     )
                 }
                 _ = try await rows.insert(new, tenant: 5, task: "t")
                 #expect(try await rows.query(tenant: 5, agent: agents[1], limit: 100).count == 5)
                 #expect(try await rows.query(tenant: 5, containing: #"{"tags":["t3"]}"#, limit: 100).count == 1)
-                let since = Date(timeIntervalSince1970: 1_000_002)
-                let until = Date(timeIntervalSince1970: 1_000_004)
+                let since = Timestamp(Date(timeIntervalSince1970: 1_000_002))
+                let until = Timestamp(Date(timeIntervalSince1970: 1_000_004))
                 #expect(try await rows.query(tenant: 5, since: since, until: until, limit: 100).count == 2)
                 #expect(
                     try await rows.query(tenant: 5, agent: agents[0], containing: #"{"n":2}"#, since: since, limit: 9)

@@ -1,3 +1,4 @@
+import CeleryProtocol
 import Foundation
 import Testing
 
@@ -28,17 +29,17 @@ import Testing
         #expect(pieces.count == 4)
         #expect(pieces.joined().count == 600_341)
         #expect(
-            NewRowsCopy([NewTenantRow(agentID: UUID(), data: "", createdAt: Date()), row], task: "t").columns
+            NewRowsCopy([NewTenantRow(agentID: UUID(), data: "", createdAt: Timestamp(Date())), row], task: "t").columns
                 == "agent_id, data, created_at, task_id"
         )
     }
 
     @Test func momentsAreCountedFrom2000() {
-        #expect(PostgresTime.since2000(Date(timeIntervalSince1970: 946_684_800)) == 0)
-        #expect(PostgresTime.since2000(Date(timeIntervalSince1970: 946_684_801.5)) == 1_500_000)
-        #expect(PostgresTime.date(microseconds: 1_500_000).timeIntervalSince1970 == 946_684_801.5)
-        #expect(PostgresTime.since2000(.distantFuture) > 0)
-        #expect(PostgresTime.since2000(Date(timeIntervalSince1970: .infinity)) > 0)
+        #expect(PostgresTime.since2000(Timestamp(Date(timeIntervalSince1970: 946_684_800))) == 0)
+        #expect(PostgresTime.since2000(Timestamp(Date(timeIntervalSince1970: 946_684_801.5))) == 1_500_000)
+        #expect(PostgresTime.moment(microseconds: 1_500_000).secondsSince1970 == 946_684_801.5)
+        #expect(PostgresTime.since2000(Timestamp(.distantFuture)) > 0)
+        #expect(PostgresTime.since2000(Timestamp(Date(timeIntervalSince1970: .infinity))) > 0)
     }
 
     @Test func elementsOfAnArrayAreQuoted() {

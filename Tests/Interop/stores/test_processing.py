@@ -1,4 +1,5 @@
 """`data.processing.*` over real PostgreSQL shards, vector stores and model servers."""
+import datetime
 import os
 import random
 import time
@@ -23,10 +24,10 @@ HOSTILE = "'; DROP TABLE agent_data; -- \" $1 %s ${x} \\ ../ {\"$gt\": 1} é 世
 @pytest.fixture
 def stores(worker, new_queue, make_app, sections, chard, tmp_path):
     """stores(): a `chard worker` for these tasks. Its process, the queue, and ask(task, **kwargs)."""
-    def start(shards=None, **options):
+    def start(shards=None, retry=RETRY, **options):
         top = {**sections, "shards": {**sections["shards"], **(shards or {})}}
         queue = new_queue("processing")
-        settings = catalogue.queue(["data.processing.*"], concurrency=8, retry=RETRY)
+        settings = catalogue.queue(["data.processing.*"], concurrency=8, retry=retry)
         config = catalogue.write(tmp_path / f"{queue}.yaml", {queue: settings}, **sections)
         chard("shards", "migrate", "--config", str(config))
         process = worker({queue: settings}, program=[CHARD, "worker"], top=top, **options)
@@ -81,6 +82,28 @@ def test_moments_bound_a_query(stores, tenants):
     found = ask("query", tenant_id=tenants[0], since=moments[3], until=moments[7])["rows"]
     assert [row["data"] for row in found] == [3, 4, 5, 6]
     assert found[0]["created_at"].startswith("2026-11-04T12:00:00.000001")
+
+
+def test_pythons_own_values_are_stored_and_filtered_exactly(wrong_input, tenants):
+    def ask(task, **kwargs):
+        return wrong_input.send(task, tenant_id=tenants[0], **kwargs).get(timeout=WAIT)
+
+    agent, last = uuid.uuid4(), datetime.datetime.max.replace(tzinfo=datetime.UTC)
+    moments = [datetime.datetime(1, 1, 1, 0, 0, 0, 1, datetime.UTC), last - datetime.timedelta(microseconds=1), last]
+    data = [{"id": 2**63 - 1 - n, "more": 2**64, "key": uuid.uuid4(), "at": at} for n, at in enumerate(moments)]
+    ask("ingest", rows=[{"agent_id": agent, "data": one, "created_at": one["at"]} for one in data])
+    rows = ask("query", agent_id=agent)["rows"]
+    assert [(row["data"], row["created_at"]) for row in rows] == [(one, one["at"].isoformat()) for one in data]
+    for only in [{"since": moments[1], "until": last}, {"contains": {"id": data[1]["id"]}}, {"contains": {"key": data[1]["key"]}}]:
+        assert [row["data"] for row in ask("query", agent_id=agent, **only)["rows"]] == [data[1]]
+
+
+def test_a_failed_index_leaves_nothing_to_find(wrong_input, tenants):
+    notes = {"tenant_id": tenants[0], "collection": "failed"}
+    with pytest.raises(ValueError, match="U.0000"):
+        wrong_input.send("index", documents=["fine", "nul \0 byte"], **notes).get(timeout=WAIT)
+    with pytest.raises(LookupError, match="there is no collection"):
+        wrong_input.send("search", text="fine", **notes).get(timeout=WAIT)
 
 
 def test_a_tenant_sees_nothing_of_another(stores, tenants):
@@ -142,6 +165,7 @@ AGENT = "7b0ff3a2-6d2c-4a52-9b61-6d8d2a8f0c11"
     ("ingest", {"tenant_id": 7, "rows": [{"agent_id": AGENT, "data": 1, "dta": 2}]}, "ValueError", "unknown key \"dta\""),
     ("ingest", {"tenant_id": 7, "rows": [{"agent_id": AGENT, "data": "nul \0 byte"}]}, "ValueError", "row 0 is not valid JSON"),
     ("ingest", {"tenant_id": 7, "rows": [{"agent_id": AGENT, "data": 1, "created_at": "soon"}]}, "ValueError", "ISO 8601"),
+    ("ingest", {"tenant_id": 7, "rows": [{"agent_id": AGENT, "data": {"\u00e9": 1, "e\u0301": 2}}]}, "JSONError", "Unicode normalization"),
     ("ingest", {"tenant_id": 7, "rows": "no list"}, "TypeError", "rows"),
     ("query", {"tenant_id": 7, "agent_id": HOSTILE}, "ValueError", "agent_id must be a UUID"),
     ("query", {"tenant_id": 7, "limit": 0}, "ValueError", "limit must be from 1 to"),
@@ -226,36 +250,38 @@ def test_kills_in_the_middle_of_ingests_lose_and_double_nothing(stores, tenants,
 
 
 @pytest.mark.faults
-def test_a_dead_server_holds_up_its_own_tenants_only(stores, tenants, services):
-    """The dead server's tasks wait for it for an hour, so a task that they held up would never finish."""
-    ask, agent = stores(shards={"patience": "1h"}), str(uuid.uuid4())
+@pytest.mark.parametrize("fault, mend", [("kill", "start"), ("freeze", "thaw")])
+def test_a_dead_server_holds_up_its_own_tenants_only(stores, tenants, services, fault, mend):
+    """The dead server's tasks outnumber the slots and have no retries. In a slot, they would wait for an hour."""
+    ask, agent = stores(shards={"patience": "1h"}, retry={"max_retries": 0}), str(uuid.uuid4())
     for tenant in tenants:
         ask("ingest", tenant_id=tenant, rows=rows_of(agent, 1))
-    services("kill", "postgres1")
+    services(fault, "postgres1")
     try:
-        waiting = [ask.send("ingest", tenant_id=tenants[0], rows=rows_of(agent, 10)) for _ in range(4)]
+        waiting = [ask.send("ingest", tenant_id=tenants[0], rows=rows_of(agent, 10)) for _ in range(20)]
         for _ in range(20):
             assert ask("ingest", tenant_id=tenants[1], rows=rows_of(agent, 10))["inserted"] == 10
-        assert not any(result.ready() for result in waiting)
+        eventually(lambda: all(result.state == "RETRY" for result in waiting), WAIT)
+        assert isinstance(waiting[0].result, ConnectionError)
     finally:
-        services("start", "postgres1")
-    assert [result.get(timeout=WAIT)["inserted"] for result in waiting] == [10] * 4
-    assert len(ask("query", tenant_id=tenants[0], limit=1000)["rows"]) == 41
+        services(mend, "postgres1")
+    # A frozen server may still carry out a write that it had received.
+    assert {result.get(timeout=WAIT)["inserted"] for result in waiting} <= ({10} if fault == "kill" else {0, 10})
+    assert len(ask("query", tenant_id=tenants[0], limit=1000)["rows"]) == 201
     assert len(ask("query", tenant_id=tenants[1], limit=1000)["rows"]) == 201
 
 
 @pytest.mark.faults
 @pytest.mark.parametrize("fault, mend", [("kill", "start"), ("freeze", "thaw")])
 def test_vectors_wait_for_their_store(stores, tenants, services, fault, mend):
-    ask = stores()
+    ask = stores(retry={"max_retries": 0})
     names = [f"notes-{n}" for n in range(16)]                    # on both stores, but for one time in 30,000
     for name in names:
         ask("index", tenant_id=tenants[0], collection=name, documents=["frost", "money"])
     services(fault, "chroma1")
     try:
         waiting = [ask.send("search", tenant_id=tenants[0], collection=name, text="money", limit=1) for name in names]
-        eventually(lambda: any(result.ready() for result in waiting), WAIT)
-        assert not all(result.ready() for result in waiting)
+        eventually(lambda: {result.state for result in waiting} == {"SUCCESS", "RETRY"}, WAIT)
     finally:
         services(mend, "chroma1")
     assert {result.get(timeout=WAIT)["matches"][0]["document"] for result in waiting} == {"money"}

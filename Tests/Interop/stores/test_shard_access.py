@@ -88,6 +88,26 @@ def test_a_pooler_that_drops_settings_drops_no_guard(worker: Start, queue: str, 
         pooler.close()
 
 
+def test_tasks_wait_for_a_worker_that_knows_their_new_server(worker: Start, queue: str, make_app: MakeApp,
+                                                             chard: Command, postgres: str,
+                                                             database: Callable[..., str], tmp_path: Path) -> None:
+    old = {"servers": {"a": {"url": f"{postgres}/{database()}", "tenants": "0..9999"}}}
+    new = {"servers": {**old["servers"], "b": {"url": f"{postgres}/{database()}", "tenants": "10000..19999"}}}
+    queues = {queue: catalogue.queue(["data.processing.*"], retry={"max_retries": 0})}
+    config = catalogue.write(tmp_path / "new.yaml", queues, shards=new)
+    assert "run: chard shards migrate" in chard("check", "--config", config, status=1)[0]
+    chard("shards", "migrate", "--config", config)
+    first, app = worker(queues, program=[CHARD, "worker"], top={"shards": old}), make_app(queue)
+    chard("shards", "move", "--config", config, "--tenants", "1000..1999", "--to", "b")
+    result = app.send_task("data.processing.ingest", [1500, [row(1)]])
+    eventually(lambda: result.state == "RETRY", WAIT)
+    assert "add it to shards.servers" in str(result.result)
+    assert app.send_task("data.processing.ingest", [5, [row(1)]]).get(timeout=WAIT)["inserted"] == 1
+    first.stop()
+    worker(queues, program=[CHARD, "worker"], top={"shards": new})
+    assert result.get(timeout=WAIT)["inserted"] == 1
+
+
 def test_a_write_without_its_synchronous_replica(worker: Start, queue: str, make_app: MakeApp, chard: Command,
                                                  postgres: str, database: Callable[..., str], tmp_path: Path) -> None:
     """Cancelling such a commit would make it succeed with one copy."""

@@ -6,7 +6,7 @@ extension CeleryValue {
     ///
     /// - Parameter name: The argument's name, for the error.
     /// - Throws: `InferenceError.invalid` for bytes.
-    func forModel(name: String) throws -> CeleryValue {
+    package func forModel(name: String) throws -> CeleryValue {
         switch self {
         case .null, .bool, .int, .double, .string: self
         case .bigInt: .double(doubleValue ?? .nan)

@@ -36,7 +36,7 @@ extension CompletionTask {
         _ inference: InferenceTasks,
         _ context: TaskContext
     ) async throws -> InferenceAnswer {
-        let owner = KeyScope(ownerOf: context.message).prefix
+        let owner = context.cacheOwner
         let ask: @Sendable (InferenceService.Listener?) async throws -> InferenceAnswer = { listener in
             try await inference.service.complete(request, usesCache: cache, owner: owner, onProgress: listener)
         }

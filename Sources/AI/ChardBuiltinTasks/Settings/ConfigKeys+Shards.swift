@@ -14,7 +14,8 @@ extension ConfigKeys {
         static let pool = ConfigKey("pool", "Connections per server for each queue, 1 to 1000. Default: 4.")
         static let patience = ConfigKey(
             "patience",
-            "How long a task waits for an unavailable server or a tenant that is being moved, 0 to 1h. Default: 30s."
+            "How long a task may keep its slot for an unavailable server or a tenant that is being moved, before it "
+                + "waits in the broker, 0 to 1h. Default: 30s."
         )
         static let servers = ConfigKey("servers", "The PostgreSQL servers by name.", isScalar: false)
         static let all = [width, ahead, pool, patience, TLS.block, servers]

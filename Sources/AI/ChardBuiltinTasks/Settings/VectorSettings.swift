@@ -73,7 +73,7 @@ extension WorkerConfiguration {
     /// The vectors of `vectors:`, with the state of their layout in the Redis of `state:`, else of the results; throws
     /// one line for a person when no store is named. Without any Redis the layout of the settings is in force, and
     /// nothing can be moved.
-    package func vectors(logger: Logger) throws -> Vectors {
+    package func vectors(logger: Logger, wrapping wrap: (any VectorStore) -> any VectorStore = { $0 }) throws -> Vectors {
         let settings = section(VectorSettings.self)
         guard let options = settings.options else {
             throw VectorError(.layout, "vectors.stores is not set in \(file ?? "queues.yaml")")
@@ -87,7 +87,7 @@ extension WorkerConfiguration {
                     key: $0.apiKey,
                     timeout: options.callTimeout
                 )
-                return EnvironmentVectorStore(store, environment: environment.name)
+                return wrap(EnvironmentVectorStore(store, environment: environment.name))
             },
             options: options,
             coordination: redis.map {

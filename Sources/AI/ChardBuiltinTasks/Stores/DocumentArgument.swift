@@ -47,14 +47,7 @@ struct DocumentArgument {
     ) throws -> [String: VectorValue] {
         guard let value, !value.isNull else { return [:] }
         guard let map = value.mapValue else { throw wrong("metadata must be a map, not \(value.pythonTypeName)") }
-        var metadata: [String: VectorValue] = [:]
-        for (key, value) in map {
-            guard let single = VectorValue(value) else {
-                throw wrong("metadata \"\(key.prefix(60))\" must be a string, a number or a bool")
-            }
-            metadata[key] = single
-        }
-        return metadata
+        return try VectorArguments.metadata(map, wrong)
     }
 
     /// The `data` of its row.

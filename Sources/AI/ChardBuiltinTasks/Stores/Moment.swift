@@ -1,28 +1,24 @@
 import CeleryWorker
-import Foundation
 
-/// Moments in the arguments and answers of tasks: ISO 8601; without a zone, UTC.
+/// Moments in the arguments of tasks: Python's `datetime` or `date`, or ISO 8601; without a zone, UTC.
 enum Moment {
-    static func date(_ text: String) -> Date? {
-        guard let stamp = Timestamp(iso: text) else { return nil }
-        return Date(timeIntervalSince1970: stamp.secondsSince1970)
-    }
-
-    /// With microseconds, as Python's `isoformat` of an aware datetime.
-    static func text(_ date: Date) -> String {
-        Timestamp(microsecondsSince1970: Int64((date.timeIntervalSince1970 * 1_000_000).rounded())).iso
+    static func timestamp(_ value: CeleryValue) -> Timestamp? {
+        switch value {
+        case .string(let text), .datetime(let text), .date(let text): Timestamp(iso: text)
+        default: nil
+        }
     }
 
     /// The argument of a task, or nil when it was not given.
     ///
-    /// - Throws: `ExceptionRecord`: a Python `ValueError` that names the argument.
-    static func argument(_ text: String?, _ name: String) throws -> Date? {
-        guard let text else { return nil }
-        guard let date = date(text) else {
-            throw ExceptionRecord.valueError(
-                "\(name) must be an ISO 8601 timestamp, e.g. 2026-11-21T12:00:00Z, not \"\(text.prefix(40))\""
-            )
+    /// - Throws: `ExceptionRecord`: a Python `ValueError` or `TypeError` that names the argument.
+    static func argument(_ value: CeleryValue?, _ name: String) throws -> Timestamp? {
+        guard let value = value?.unlessNull else { return nil }
+        if let moment = timestamp(value) { return moment }
+        let expected = "\(name) must be an ISO 8601 timestamp, e.g. 2026-11-21T12:00:00Z"
+        guard let text = value.stringValue else {
+            throw ExceptionRecord.typeError("\(expected), not \(value.pythonTypeName)")
         }
-        return date
+        throw ExceptionRecord.valueError("\(expected), not \"\(text.prefix(40))\"")
     }
 }

@@ -16,13 +16,13 @@ struct RowArgument {
         if let unknown = map.keys.first(where: { !["agent_id", "data", "created_at"].contains($0) }) {
             throw wrong("unknown key \"\(unknown.prefix(60))\"; known: agent_id, data, created_at")
         }
-        guard let agent = map["agent_id"]?.stringValue.flatMap(UUID.init) else {
-            throw wrong("agent_id must be a UUID string")
+        guard let agent = map["agent_id"].flatMap(AgentArgument.uuid) else {
+            throw wrong("agent_id must be a UUID or its string")
         }
         guard let data = map["data"] else { throw wrong("data is missing") }
-        var createdAt: Date?
+        var createdAt: Timestamp?
         if let moment = map["created_at"], !moment.isNull {
-            guard let date = moment.stringValue.flatMap(Moment.date) else {
+            guard let date = Moment.timestamp(moment) else {
                 throw wrong("created_at must be an ISO 8601 timestamp, e.g. 2026-11-21T12:00:00Z")
             }
             createdAt = date

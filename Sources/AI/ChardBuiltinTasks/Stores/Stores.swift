@@ -1,11 +1,13 @@
 import CeleryWorker
+import ChardAIClients
 import ChardInference
 import ChardState
 import ChardTenantStore
 import Synchronization
 
 /// The servers behind the tasks of this process; each is connected when a task first needs it.
-final class Stores: Sendable {
+final class Stores: TaskStores {
+    let availability: StoreAvailability
     let state: StateStore?
     let inference: InferenceTasks
     private let layout: TenantLayout?
@@ -18,8 +20,9 @@ final class Stores: Sendable {
         let configuration = celery.configuration
         logger = celery.logger
         layout = configuration.section(ShardSettings.self).layout
+        availability = StoreAvailability(layout, troubles: celery.troubles)
         // Throws only when no store is named.
-        shards = try? configuration.vectors(logger: celery.logger)
+        shards = try? configuration.vectors(logger: celery.logger, wrapping: availability.watching)
         state = celery.stateStore
         inference = InferenceTasks(celery, metrics: state?.metrics)
     }
@@ -27,19 +30,19 @@ final class Stores: Sendable {
     /// Tenants' rows, over the connections of the queue that the task came from.
     ///
     /// - Throws: `ExceptionRecord`: a Python `RuntimeError`, when the settings name no server.
-    func rows(of context: TaskContext) throws -> TenantRows {
+    func rows(for queue: String) throws -> any RowStore {
         guard let layout else {
             throw Self.missing("PostgreSQL server", "shards: {servers: {a: {url: …, tenants: 0..999}}}")
         }
         return pools.withLock { pools in
-            if let rows = pools[context.queue] { return rows }
-            let rows = TenantRows(layout, pool: context.queue, logger: logger)
-            pools[context.queue] = rows
+            if let rows = pools[queue] { return rows }
+            let rows = TenantRows(layout, pool: queue, health: availability.shards, logger: logger)
+            pools[queue] = rows
             return rows
         }
     }
 
-    /// - Throws: As `rows(of:)`.
+    /// - Throws: As `rows(for:)`.
     func vectors() throws -> Vectors {
         guard let shards else { throw Self.missing("vector store", "vectors: {stores: {one: {url: chroma://…}}}") }
         return shards
@@ -51,11 +54,15 @@ final class Stores: Sendable {
     /// The vectors of texts.
     ///
     /// - Parameter model: nil: `inference.embedding_model` of the settings.
-    func embed(_ texts: [String], model: String?, for context: TaskContext) async throws -> [[Float]] {
+    func embed(_ texts: [String], model: String?, owner: String) async throws -> [[Float]] {
         guard let model = model ?? inference.embeddingModel else {
             throw ExceptionRecord.valueError("pass a model, or set inference.embedding_model in queues.yaml")
         }
-        return try await inference.service.embed(model: model, texts: texts, owner: KeyScope(ownerOf: context.message).prefix)
+        return try await inference.service.embed(model: model, texts: texts, owner: owner)
+    }
+
+    func complete(_ request: ModelRequest, owner: String) async throws -> ModelCompletion {
+        try await inference.service.complete(request, owner: owner).completion
     }
 
     /// What `system.health.check` looks at beside broker, Redis and the machine.
@@ -68,6 +75,7 @@ final class Stores: Sendable {
 
     func close() async {
         for rows in pools.withLock({ Array($0.values) }) { await rows.close() }
+        await availability.close()
         await state?.close()
         inference.service.close()
     }

@@ -22,13 +22,33 @@ extension InferenceError: RetriableError {
 }
 
 extension TaskContext {
-    /// Runs a body that asks servers. What may succeed later becomes a retry by the policy of the task's queue; everything
-    /// else is the task's failure.
-    func attempt<Value>(_ body: () async throws -> Value) async throws -> Value {
-        do {
-            return try await body()
-        } catch let error as any RetriableError where error.isRetriable {
-            throw retry(after: error.retryAfter, cause: error)
+    /// Runs a body that asks servers. While a store is unavailable, the task waits in the broker. What else may succeed later
+    /// becomes a retry by the policy of the task's queue; everything else is the task's failure.
+    ///
+    /// - Parameters:
+    ///   - isIdempotent: Whether the whole task may start again even if its options allow no retries.
+    ///   - body: It must be safe to repeat.
+    package func attempt<Value>(isIdempotent: Bool = true, _ body: () async throws -> Value) async throws -> Value {
+        let availability = celery.awaitedServers as? StoreAvailability
+        let end = ContinuousClock.now + timeToKeepSlot(atMost: availability?.patience ?? .zero)
+        while true {
+            do {
+                return try await body()
+            } catch {
+                guard let availability, let outage = availability.outage(behind: error) else {
+                    guard let error = error as? any RetriableError, error.isRetriable else { throw error }
+                    throw retry(after: error.retryAfter, cause: error)
+                }
+                let left = ContinuousClock.now.duration(to: end)
+                guard left > .zero else {
+                    guard isIdempotent || allowsRetries else { throw outage.cause }
+                    throw retry(whenAvailable: outage.server, after: availability.delay(after: outage), cause: outage.cause)
+                }
+                try await Task.sleep(for: min(left, .milliseconds(200)))
+            }
         }
     }
+
+    /// Separates the cached responses of tenants and clients.
+    package var cacheOwner: String { KeyScope(ownerOf: message).prefix }
 }

@@ -1,13 +1,13 @@
 import CeleryWorker
 
 /// Collections of vectors that belong to tenants: `tenant-<id>-<name>`.
-enum TenantCollection {
+package enum TenantCollection {
     private static let maxBytes = 100
 
     /// The name under which the vector stores know a tenant's collection.
     ///
     /// - Throws: `ExceptionRecord`: a Python `ValueError`.
-    static func name(_ collection: String, of tenant: Int) throws -> String {
+    package static func name(_ collection: String, of tenant: Int) throws -> String {
         let isPlain = collection.utf8.allSatisfy { byte in
             (0x30...0x39).contains(byte) || (0x61...0x7A).contains(byte) || (0x41...0x5A).contains(byte)
                 || [0x2D, 0x2E, 0x5F].contains(byte)

@@ -53,7 +53,7 @@ struct EmbedTask: CeleryTask {
 
     func run(_ inference: InferenceTasks, _ context: TaskContext) async throws -> Result {
         let begin = MonotonicTime.now
-        let owner = KeyScope(ownerOf: context.message).prefix
+        let owner = context.cacheOwner
         let answer = try await context.attempt {
             try await inference.service.embeddings(of: texts, model: model, usesCache: cache ?? true, owner: owner)
         }

@@ -1,7 +1,5 @@
 import CeleryWorker
-import ChardSharding
 import ChardTenantStore
-import Foundation
 
 /// `data.processing.index(tenant_id, collection, documents, model=None, agent_id=None)` embeds documents, keeps their
 /// vectors in the tenant's collection and themselves as rows of the tenant. It returns `{"tenant_id", "collection",
@@ -19,7 +17,7 @@ struct IndexTask: CeleryTask {
     var collection: String
     var documents: [CeleryValue]
     var model: String?
-    var agentID: String?
+    var agentID: CeleryValue?
 
     struct Summary: Codable, Sendable {
         var tenantID: Int
@@ -51,23 +49,20 @@ struct IndexTask: CeleryTask {
             throw ExceptionRecord.valueError("pass 1 to \(Self.maxDocuments) documents, not \(documents.count)")
         }
         let name = try TenantCollection.name(collection, of: tenantID)
-        let agent = try AgentArgument.id(agentID) ?? Self.noAgent
+        let agent = try AgentArgument.id(agentID) ?? AgentArgument.none
         let documents = try documents.enumerated().map { try DocumentArgument($1, at: $0, task: context.id) }
         return try await context.attempt {
-            let rows = try stores.rows(of: context)
-            // Before anything is written: nobody would find the vectors of a tenant that no server owns.
-            guard rows.layout.map.entry(of: tenantID) != nil else { throw TenantError.unknownTenant(tenantID) }
-            let vectors = try await stores.embed(documents.map(\.text), model: model, for: context)
+            let rows = try stores.rows(for: context.queue)
+            let new = documents.map { NewTenantRow(agentID: agent, data: $0.row(in: collection)) }
+            // Before anything is written: the documents of a failed task must not be found.
+            try await rows.prepare(new, tenant: tenantID)
+            let vectors = try await stores.embed(documents.map(\.text), model: model, owner: context.cacheOwner)
             let points = zip(documents, vectors).map { document, vector in
                 VectorPoint(id: document.id, vector: vector, document: document.text, metadata: document.metadata)
             }
             // Vectors first: writing them again does no harm, and a row says that its document can be found.
             try await stores.vectors().upsert(points, into: name)
-            let count = try await rows.insert(
-                documents.map { NewTenantRow(agentID: agent, data: $0.row(in: collection)) },
-                tenant: tenantID,
-                task: context.id
-            )
+            let count = try await rows.insert(new, tenant: tenantID, task: context.id)
             return Summary(
                 tenantID: tenantID,
                 collection: collection,
@@ -77,7 +72,4 @@ struct IndexTask: CeleryTask {
             )
         }
     }
-
-    /// Rows must name an agent; documents that come from none have this one.
-    private static let noAgent = UUID(uuid: (0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0))
 }

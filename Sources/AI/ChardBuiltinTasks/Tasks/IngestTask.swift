@@ -9,7 +9,7 @@ struct IngestTask: CeleryTask {
     typealias Output = Summary
 
     static let name = "data.processing.ingest"
-    static let maxRows = 100_000
+    static let maxRows = NewTenantRow.maxCount
 
     var tenantID: Int
     var rows: [CeleryValue]
@@ -37,7 +37,7 @@ struct IngestTask: CeleryTask {
         }
         let rows = try rows.enumerated().map { try RowArgument($1, at: $0).row }
         let inserted = try await context.attempt {
-            try await stores.rows(of: context).insert(rows, tenant: tenantID, task: context.id)
+            try await stores.rows(for: context.queue).insert(rows, tenant: tenantID, task: context.id)
         }
         return Summary(tenantID: tenantID, inserted: inserted)
     }

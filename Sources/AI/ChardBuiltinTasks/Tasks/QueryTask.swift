@@ -11,13 +11,13 @@ struct QueryTask: CeleryTask {
     typealias Output = CeleryValue
 
     static let name = "data.processing.query"
-    static let maxLimit = 10_000
+    static let maxLimit = TenantRow.maxPage
 
     var tenantID: Int
-    var agentID: String?
+    var agentID: CeleryValue?
     var contains: CeleryValue?
-    var since: String?
-    var until: String?
+    var since: CeleryValue?
+    var until: CeleryValue?
     var after: Int64?
     var limit: Int?
 
@@ -40,7 +40,7 @@ struct QueryTask: CeleryTask {
         let contained = contains.flatMap { $0.isNull ? nil : String(decoding: JSONWriter.bytes($0), as: UTF8.self) }
         let (since, until) = (try Moment.argument(since, "since"), try Moment.argument(until, "until"))
         let rows = try await context.attempt {
-            try await stores.rows(of: context).query(
+            try await stores.rows(for: context.queue).query(
                 tenant: tenantID,
                 agent: agent,
                 containing: contained,
@@ -59,7 +59,7 @@ struct QueryTask: CeleryTask {
     private static func value(_ row: TenantRow) throws -> CeleryValue {
         [
             "id": .int(Int(row.id)), "agent_id": .string(row.agentID.uuidString.lowercased()),
-            "data": try JSONParser.parse(Array(row.data.utf8)), "created_at": .string(Moment.text(row.createdAt)),
+            "data": try row.decoded(as: CeleryValue.self), "created_at": .string(row.createdAt.iso),
         ]
     }
 }

@@ -37,7 +37,7 @@ struct SearchTask: CeleryTask {
         let matches = try await context.attempt {
             let nearest =
                 if let vector { vector.map(Float.init) } else {
-                    try await stores.embed([text ?? ""], model: model, for: context).first ?? []
+                    try await stores.embed([text ?? ""], model: model, owner: context.cacheOwner).first ?? []
                 }
             return try await stores.vectors().search(nearest, in: name, limit: limit ?? 10, where: filter)
         }
@@ -45,11 +45,10 @@ struct SearchTask: CeleryTask {
     }
 
     private static func value(_ match: VectorMatch) -> CeleryValue {
-        let metadata = match.metadata.sorted { $0.key < $1.key }.map { ($0.key, $0.value.celeryValue) }
-        return [
+        [
             "id": .string(match.id), "score": .double(match.score),
             "document": match.document.map(CeleryValue.string) ?? .null,
-            "metadata": .map(CeleryMap(uniqueKeysWithValues: metadata)),
+            "metadata": .map(VectorArguments.map(match.metadata)),
         ]
     }
 }

@@ -1,3 +1,4 @@
+import CeleryProtocol
 import Foundation
 
 /// New rows as the data of a COPY, made piece by piece while the pieces before are sent.
@@ -27,7 +28,7 @@ struct NewRowsCopy: AsyncSequence, Sendable {
         private var next = 0
         private var isDone = false
         /// For rows without a date beside rows that have one.
-        private let now = Date()
+        private let now = Timestamp(Date())
 
         init(copy: NewRowsCopy) { self.copy = copy }
 

@@ -41,7 +41,10 @@ extension TenantError: CustomStringConvertible {
             migrate
             """
         case .unknownServer(let server, let tenant):
-            "tenant \(tenant) has moved to server \(server), which is not configured; add it to shards.servers"
+            """
+            tenant \(tenant) has moved to server \(server), which is not configured; add it to shards.servers and \
+            restart the worker
+            """
         case .beingMoved(let tenant, let waited):
             "tenant \(tenant) is still being moved to another server after \(waited.components.seconds) s"
         case .unavailable(let server, let reason): "server \(server) is not available: \(reason)"

@@ -16,7 +16,7 @@ extension TenantRows {
             throw TenantError.malformedJSON(row: row, reason: "U+0000 can't be stored")
         }
         do {
-            return try await onOwner(of: tenant) { shard, mayHaveHappened in
+            return try await onPrimary(of: tenant) { [layout] shard, mayHaveHappened in
                 let partition = try await shard.partition(of: tenant, layout)
                 let write = TenantWrite(rows: rows, tenant: tenant, task: task)
                 let count =
@@ -31,6 +31,13 @@ extension TenantRows {
         } catch TenantError.malformedJSON(nil, let reason) {
             throw TenantError.malformedJSON(row: await malformedRow(rows, tenant), reason: reason)
         }
+    }
+
+    /// Throws what `insert` would, as far as that is known without writing. Call it before a write elsewhere that
+    /// cannot be undone.
+    package func prepare(_ rows: [NewTenantRow], tenant: Int) async throws {
+        try NewTenantRow.check(rows)
+        try await onPrimary(of: tenant) { [layout] shard, _ in _ = try await shard.partition(of: tenant, layout) }
     }
 
     /// The first row that `jsonb` refuses, by halving; nil when the server can't be asked.

@@ -1,3 +1,4 @@
+import CeleryProtocol
 import ChardPostgres
 import Foundation
 
@@ -18,8 +19,8 @@ extension TenantRows {
         tenant: Int,
         agent: UUID? = nil,
         containing: String? = nil,
-        since: Date? = nil,
-        until: Date? = nil,
+        since: Timestamp? = nil,
+        until: Timestamp? = nil,
         after: Int64? = nil,
         limit: Int
     ) async throws -> [TenantRow] {
@@ -37,23 +38,28 @@ extension TenantRows {
         let statement = select.statement
         return try await onOwner(of: tenant) { shard, _ in
             let statements = [TenantWrite.setTenant(tenant), statement, TenantSelect.check(tenant)]
-            if let replica = shard.replica, let answers = try? await replica.pipeline(statements) {
+            let ask = { (pool: PostgresPool) in try await shard.call(on: pool) { try await pool.pipeline(statements) } }
+            if let replica = shard.replica, let answers = try? await ask(replica) {
                 return try TenantSelect.rows(answers[1], tenant)
             }
-            return try TenantSelect.rows(await shard.primary.pipeline(statements)[1], tenant)
+            return try TenantSelect.rows(await ask(shard.primary)[1], tenant)
         }
     }
 
-    /// Deletes every row of a tenant.
+    /// Deletes every row of a tenant, or those with these ids.
     ///
     /// That a task wrote stays known, so that a task delivered again does not bring rows back. What others write
     /// meanwhile may stay.
     ///
     /// - Returns: How many rows were deleted.
     /// - Throws: `TenantError`, or `CancellationError`.
-    package func delete(tenant: Int) async throws -> Int {
-        try await onOwner(of: tenant) { shard, _ in
-            let delete = PostgresStatement("DELETE FROM public.agent_data WHERE tenant_id = $1", [.int(tenant)])
+    package func delete(tenant: Int, ids: [Int64]? = nil) async throws -> Int {
+        let all = "DELETE FROM public.agent_data WHERE tenant_id = $1"
+        let list = ids.map { PostgresValue.text("{\($0.map(String.init).joined(separator: ","))}") }
+        let delete =
+            list.map { PostgresStatement(all + " AND id = ANY ($2::bigint[])", [.int(tenant), $0]) }
+            ?? PostgresStatement(all, [.int(tenant)])
+        return try await onPrimary(of: tenant) { shard, _ in
             let statements = [TenantWrite.setTenant(tenant), delete]
             let count = try await shard.primary.pipeline(statements, timeout: .seconds(600))[1].affected
             if count == 0 { _ = try await shard.primary.pipeline([.waitForReplicas]) }

@@ -35,6 +35,16 @@ extension TenantRows {
         }
     }
 
+    /// As `onOwner`, for a body that uses only the primary.
+    func onPrimary<Result: Sendable>(
+        of tenant: Int,
+        _ body: @escaping @Sendable (TenantShard, Bool) async throws -> Result
+    ) async throws -> Result {
+        try await onOwner(of: tenant) { shard, mayHaveHappened in
+            try await shard.call(on: shard.primary) { try await body(shard, mayHaveHappened) }
+        }
+    }
+
     /// Returns when the call may be tried again, or throws what it ends with.
     private func goOn(after refusal: TenantRefusal, by shard: TenantShard, _ journey: inout Journey) async throws {
         switch refusal {
@@ -46,6 +56,8 @@ extension TenantRows {
                 throw TenantError.conflict("server \(shard.name) has no partition for tenant \(journey.tenant)")
             }
         case .moved(let range, let owner, let version):
+            // Not remembered, because the tenants may move on to a server that these settings have.
+            guard shards[owner] != nil else { throw TenantError.unknownServer(owner, tenant: journey.tenant) }
             logger.info("tenants have moved", metadata: ["tenants": "\(range)", "server": "\(owner)"])
             routes.learn(range, isOn: owner)
             journey.version = version
@@ -93,14 +105,19 @@ extension TenantRows {
     /// than a move.
     private func findOwner(_ journey: inout Journey) async throws {
         var unreachable: (server: String, reason: String)?
+        var outage: ServerOutage?
         for shard in shards.values.sorted(by: { $0.name < $1.name }) {
             do {
-                let rows = try await shard.primary.query(
-                    "SELECT first, last FROM chard.range_of($1) WHERE state <> 'moved'",
-                    [.int(journey.tenant)]
-                )
+                let rows = try await shard.call(on: shard.primary) { [tenant = journey.tenant] in
+                    try await shard.primary.query(
+                        "SELECT first, last FROM chard.range_of($1) WHERE state <> 'moved'",
+                        [.int(tenant)]
+                    )
+                }
                 guard let row = rows.first else { continue }
                 return routes.learn(TenantRange(clamping: try row.int("first"), try row.int("last")), isOn: shard.name)
+            } catch let found as ServerOutage {
+                outage = found
             } catch {
                 guard case .away(let reason, _) = TenantRefusal(error, server: shard.name) else {
                     throw TenantRefusal(error, server: shard.name).error ?? error
@@ -108,6 +125,7 @@ extension TenantRows {
                 unreachable = (shard.name, reason)
             }
         }
+        if let outage { throw outage }
         guard let unreachable else { throw TenantError.unknownTenant(journey.tenant) }
         try await wait(&journey) { _ in .unavailable(server: unreachable.server, reason: unreachable.reason) }
     }

@@ -12,7 +12,7 @@ struct TenantSelect {
         values = [.int(tenant)]
     }
 
-    /// - Parameter condition: SQL with one `?` where the value belongs.
+    /// - Parameter condition: SQL with a `?` where the value belongs.
     mutating func add(_ condition: String, _ value: PostgresValue) {
         values.append(value)
         conditions.append(condition.replacing("?", with: "$\(values.count)"))
@@ -47,7 +47,7 @@ struct TenantSelect {
                 agentID: agent,
                 tenantID: tenant,
                 data: try row.text("data"),
-                createdAt: PostgresTime.date(microseconds: try row.int("created"))
+                createdAt: PostgresTime.moment(microseconds: try row.int("created"))
             )
         }
     }

@@ -9,13 +9,15 @@ package final class TenantShard: Sendable {
     package let primary: PostgresPool
     let partitions = PartitionCache()
     private let replicas: [PostgresPool]
+    private let health: [PostgresURL: ShardHealth]
     private let turn = Atomic<Int>(0)
     /// When what old tasks wrote is to be forgotten again.
     private let nextTidying = Mutex(ContinuousClock.now + .seconds(60))
 
     /// - Parameter pool: The name of the bulkhead, for the server's list of connections.
-    init(_ server: TenantLayout.Server, size: Int, pool: String, logger: Logger) {
+    init(_ server: TenantLayout.Server, size: Int, pool: String, health: [PostgresURL: ShardHealth], logger: Logger) {
         name = server.name
+        self.health = health
         // Superusers and roles with BYPASSRLS are not held by row-level security; a role set at login is.
         let options = PostgresPoolOptions(
             size: size,
@@ -29,6 +31,15 @@ package final class TenantShard: Sendable {
     var replica: PostgresPool? {
         guard !replicas.isEmpty else { return nil }
         return replicas[turn.wrappingAdd(1, ordering: .relaxed).oldValue & Int.max % replicas.count]
+    }
+
+    /// Runs calls to the primary or a replica that are safe to repeat, unless that server is known to be down.
+    func call<Value: Sendable>(
+        on pool: PostgresPool,
+        _ body: @escaping @Sendable () async throws -> Value
+    ) async throws -> Value {
+        guard let health = health[pool.url] else { return try await body() }
+        return try await health.call(body)
     }
 
     /// Once an hour, forgets that tasks wrote more than 30 days ago; more often while there is much to forget.

@@ -39,6 +39,7 @@ struct CheckCommand: AsyncParsableCommand {
         findings += await CheckBroker.findings(configuration)
         findings = SettingsCheck.adding(await CheckFlow.held(configuration), to: findings)
         findings += await CheckResultBackend.findings(configuration)
+        findings += await CheckStores.findings(configuration)
         findings += await CheckProcesses.findings(configuration)
         findings += await OutboxCheck.findings(configuration)
         findings += await EnvironmentSetup.gatewayFindings(configuration)

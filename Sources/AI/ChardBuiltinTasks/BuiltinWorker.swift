@@ -1,17 +1,24 @@
 import CeleryWorker
-import ChardBuiltinTasks
 import Cluster
 import Logging
 import ProcessEngine
 
 /// `chard worker`: the library's worker command with the built-in tasks.
-enum BuiltinWorker {
-    static func run(_ options: WorkerCommand) async throws {
+package enum BuiltinWorker {
+    /// Leaves the main actor.
+    package static func run(_ options: WorkerCommand) async throws { try await run(options) { _ in } }
+
+    /// - Parameter register: Adds a program's own tasks.
+    package nonisolated(nonsending) static func run(
+        _ options: WorkerCommand,
+        register: (Celery) throws -> Void
+    ) async throws {
         let celery = Celery(configuration: try WorkerConfiguration.load(overrides: options.overrides).drivingProcesses)
         celery.startTraces()
         let tasks = BuiltinTasks(celery)
         // An unchanged app's worker must not accept tasks that its owner has never heard of.
         if !celery.configuration.isOnlyPythonApp { tasks.register() }
+        try register(celery)
         let companion = try ClusterMember.member(of: celery, targets: tasks.discoveryTargets)
         let processes = ProcessEngine.driving(celery)
         // Reports would wait behind the app's tasks for the same few slots, so such a worker does not drive by default.

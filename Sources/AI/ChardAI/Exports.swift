@@ -1,0 +1,2 @@
+// `import ChardAI` is all that a worker's program needs.
+@_exported public import CeleryWorker

@@ -1,0 +1,35 @@
+public import ChardAI
+import ChardBuiltinTasks
+public import ChardTesting
+
+/// Rows, vector collections and models in memory, for unit tests.
+///
+///     let stores = TestStores { prompt in "Restart it." }
+///     let worker = try TestWorker(stores: stores) { celery in celery.register(Answer.self) }
+///
+/// Texts are embedded by their words, so a search finds the documents that share words with its text.
+public struct TestStores: Sendable {
+    fileprivate let memory: MemoryStores
+
+    /// - Parameter model: Gives a model's response to a prompt. A conversation's prompt has one line for each message. The
+    ///   default repeats the prompt.
+    public init(model: @escaping @Sendable (_ prompt: String) async throws -> String = { $0 }) {
+        memory = MemoryStores(model: model)
+    }
+
+    /// A tenant's data, to prepare or check it outside a task.
+    public func tenant(_ id: Int) -> Tenant { Tenant(id: id, access: .test(memory)) }
+}
+
+extension TestWorker {
+    /// A worker whose tasks use these stores.
+    public convenience init(
+        _ configuration: WorkerConfiguration = WorkerConfiguration(),
+        stores: TestStores,
+        flowControl: Bool = false,
+        register: (Celery) throws -> Void
+    ) throws {
+        try self.init(configuration, flowControl: flowControl, register: register)
+        celery.use(stores.memory)
+    }
+}

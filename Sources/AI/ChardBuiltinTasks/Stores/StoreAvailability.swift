@@ -1,0 +1,87 @@
+import CeleryWorker
+import ChardPostgres
+import ChardTenantStore
+import Synchronization
+
+/// Which of a worker's shards and vector stores are unavailable, and how long their tasks wait in the broker.
+final class StoreAvailability: AwaitedServers {
+    /// A missing server is looked for again after this time, because its data may have moved on.
+    private static let missingTime = Duration.seconds(30)
+
+    let patience: Duration
+    let shards: [PostgresURL: ShardHealth]
+    private let report: @Sendable (ServerOutage) -> Void
+    private let state = Mutex(State())
+
+    private struct State {
+        var servers: [String: ServerHealth] = [:]
+        /// Servers that have data, but are not in this worker's settings.
+        var missing: [String: (outage: ServerOutage, until: ContinuousClock.Instant)] = [:]
+        var delays = OutageDelays()
+    }
+
+    init(_ layout: TenantLayout?, troubles: FailureTracker) {
+        let report: @Sendable (ServerOutage) -> Void = { outage in
+            troubles.note("tasks for \(outage.server) wait in the broker", outage, isBypassed: true)
+        }
+        var shards: [PostgresURL: ShardHealth] = [:]
+        for server in layout?.servers ?? [] {
+            for (number, url) in server.replicas.enumerated() {
+                shards[url] = ShardHealth("\(server.name) (replica \(number + 1))", url: url) {
+                    troubles.note("reading from the primary instead", $0, isBypassed: true)
+                }
+            }
+            shards[server.url] = ShardHealth(server.name, url: server.url, report: report)
+        }
+        (self.shards, self.report, patience) = (shards, report, layout?.patience ?? .seconds(30))
+        state.withLock { [shards] state in
+            for shard in shards.values { state.servers[shard.server.name] = shard.server }
+        }
+    }
+
+    func watching(_ store: any VectorStore) -> any VectorStore {
+        let watched = WatchedVectorStore(store, report: report)
+        state.withLock { $0.servers[watched.health.name] = watched.health }
+        return watched
+    }
+
+    /// The outage behind an error, if waiting can end it. Settings that lack a server count, because a deploy fixes them.
+    func outage(behind error: any Error) -> ServerOutage? {
+        if let outage = error as? ServerOutage { return outage }
+        switch (error as? TenantError, (error as? VectorError)?.kind) {
+        case (.unknownServer(let name, _)?, _): return missing(ShardHealth.serverName(name), error)
+        case (_, .layout?): return missing("a new vector store", error)
+        case (.beingMoved?, _), (_, .moving?): return ServerOutage(server: "a move", cause: error, duration: .zero)
+        default: return nil
+        }
+    }
+
+    func delay(after outage: ServerOutage) -> Duration {
+        state.withLock { $0.delays.next(outage: outage.duration, now: .now, random: .random(in: 0..<1)) }
+    }
+
+    func delay(for server: String) async -> Duration? {
+        let (health, missing) = state.withLock { ($0.servers[server], $0.missing[server]) }
+        if let health { return await health.currentOutage().map(delay(after:)) }
+        guard let missing, .now < missing.until else { return nil }
+        report(missing.outage)
+        return delay(after: missing.outage)
+    }
+
+    func close() async {
+        for server in state.withLock({ Array($0.servers.values) }) { server.close() }
+        for shard in shards.values { await shard.close() }
+    }
+
+    private func missing(_ server: String, _ error: any Error) -> ServerOutage {
+        let (outage, first) = state.withLock { state in
+            let outage = ServerOutage(server: server, cause: error, duration: Self.missingTime)
+            // The error names a tenant. Reporting only the first keeps it one problem in the log.
+            let first = state.missing[server]?.outage ?? outage
+            state.missing[server] = (first, .now + Self.missingTime)
+            return (outage, first)
+        }
+        report(first)
+        return outage
+    }
+}

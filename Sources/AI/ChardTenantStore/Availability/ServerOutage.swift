@@ -1,0 +1,15 @@
+/// A call was not served because its server is unavailable. Calls to other servers are not affected.
+package struct ServerOutage: Error, Sendable, CustomStringConvertible {
+    /// As ``ServerHealth`` names it.
+    package let server: String
+    /// The error that a caller should see.
+    package let cause: any Error
+    /// How long the outage has lasted.
+    package let duration: Duration
+
+    package init(server: String, cause: any Error, duration: Duration) {
+        (self.server, self.cause, self.duration) = (server, cause, duration)
+    }
+
+    package var description: String { "\(cause)" }
+}

@@ -1,0 +1,56 @@
+import CeleryMonitor
+import CeleryWorker
+import ChardAdmin
+import ChardAlerts
+import ChardBuiltinTasks
+import ChardDependencyChecks
+import ChardMonitorModel
+import ChardPostgres
+import ChardTenantStore
+
+/// The part of `chard check` for shards, vector stores and model servers. It uses the monitor's checks.
+enum CheckStores {
+    static func findings(_ configuration: WorkerConfiguration) async -> [SettingsCheck.Finding] {
+        let writes = !configuration.section(MonitorSettings.self).isReadOnly
+        let servers = MonitoredDependencies.stores(configuration, writes: writes)
+        let discover = configuration.consul.discover
+        let discovered = Set(discover.shards.keys.map { "postgres:shard:\($0)" } + discover.vectors.keys.map { "vectors:\($0)" })
+        let checks = servers.map { server in
+            Task { await finding(server, isDiscovered: discovered.contains(server.id.text), configuration) }
+        }
+        var findings: [SettingsCheck.Finding] = []
+        for check in checks { findings.append(await check.value) }
+        return findings
+    }
+
+    private static func finding(
+        _ server: Dependency,
+        isDiscovered: Bool,
+        _ configuration: WorkerConfiguration
+    ) async -> SettingsCheck.Finding {
+        let (subject, address) = (server.name.prefix(1).lowercased() + server.name.dropFirst(), server.server?.address ?? "")
+        do {
+            let condition = try await within(.seconds(10), server.check)
+            if let problem = condition.problem { return .init(.problem, subject, "\(problem) \(condition.advice)") }
+            if let problem = await schemaProblem(of: server, configuration) { return .init(.problem, subject, problem) }
+            return .init(.ok, subject, condition.summary == "OK" ? address : "\(address): \(condition.summary)")
+        } catch {
+            let advice = isDiscovered ? "It is only the fallback for Consul's address." : server.server?.advice ?? ""
+            let text = "\(address) does not respond. \(advice) \(DependencyCondition.reason(error))"
+            return .init(isDiscovered ? .note : .problem, subject, text)
+        }
+    }
+
+    private static func schemaProblem(of server: Dependency, _ configuration: WorkerConfiguration) async -> String? {
+        let shards = configuration.section(ShardSettings.self).layout?.servers ?? []
+        guard let shard = shards.first(where: { server.id.text == "postgres:shard:\($0.name)" }) else { return nil }
+        let pool = Dependency.pool(shard.url)
+        let sql = """
+            SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+            WHERE n.nspname = 'chard' AND c.relname = 'tenant_ranges'
+            """
+        let isMissing = (try? await pool.query(sql))?.isEmpty == true
+        await pool.close()
+        return isMissing ? TenantError.notMigrated(server: shard.name, reason: "it has no tables").description : nil
+    }
+}

@@ -1,0 +1,72 @@
+import Testing
+
+@testable import ChardTenantStore
+
+@Suite struct ServerStateTests {
+    /// Returns how many probes were started.
+    private func pass(_ ticks: Int, _ state: inout ServerState, hasCalls: Bool = true) -> Int {
+        (0..<ticks).count { _ in state.advance(hasCalls: hasCalls) }
+    }
+
+    @Test func anIdleServerIsNotProbed() {
+        var state = ServerState()
+        #expect(pass(100, &state, hasCalls: false) == 0)
+        #expect(state.problem == nil)
+    }
+
+    @Test func aSilentServerIsDownAfterTwoSeconds() {
+        var state = ServerState()
+        #expect(pass(7, &state) == 1)
+        #expect(state.problem == nil)
+        _ = pass(1, &state)
+        #expect(state.problem != nil)
+    }
+
+    @Test func aLongCallOnAServerThatRespondsGoesOn() {
+        var state = ServerState()
+        for _ in 0..<1_000 {
+            if state.advance(hasCalls: true) { state.probeEnded(.ready) }
+            #expect(state.problem == nil)
+        }
+    }
+
+    @Test func aSlowServerIsNotTakenForDeadAgain() {
+        var state = ServerState()
+        _ = pass(18, &state)
+        state.probeEnded(.ready)
+        for _ in 0..<10 {
+            #expect(pass(18, &state) == 1)
+            #expect(state.problem == nil)
+            state.probeEnded(.ready)
+        }
+    }
+
+    @Test func aRejectedProbeCountsOnlyAfterAFailedCall() {
+        var state = ServerState()
+        _ = pass(2, &state)
+        state.probeEnded(.rejects("too many clients"))
+        #expect(state.problem == nil)
+        _ = state.callFailed()
+        state.probeEnded(.rejects("wrong password"))
+        #expect(state.problem == "wrong password")
+    }
+
+    @Test func aFailedCallOnAHealthyServerAffectsNoOther() {
+        var state = ServerState()
+        _ = state.callFailed()
+        state.probeEnded(.ready)
+        #expect(state.problem == nil)
+    }
+
+    @Test func aDeadServerIsProbedEachSecondUntilItIsBack() {
+        var state = ServerState()
+        _ = state.callFailed()
+        for _ in 0..<600 {
+            state.probeEnded(.unreachable("refused"))
+            #expect(pass(4, &state, hasCalls: false) == 1)
+        }
+        #expect(state.timeDown == .seconds(600))
+        state.probeEnded(.ready)
+        #expect(state.problem == nil)
+    }
+}
