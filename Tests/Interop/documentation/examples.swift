@@ -9,6 +9,13 @@ struct Add: RunnableTask {
 }
 
 struct Step: Codable { var current: Int, total: Int }
+struct Note: Codable { var text: String }
+struct Remember: RunnableTask {
+    static let name = "data.processing.remember"
+    var tenantID: Int
+    var text: String
+    func run(_ context: TaskContext) async throws {}
+}
 struct StorageTimeout: Error {}
 
 struct Append: CeleryTask {

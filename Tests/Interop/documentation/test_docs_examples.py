@@ -73,15 +73,16 @@ def in_its_place(example: Example, number: int) -> str:
     else:
         before, after = f"enum Example{number} {{", "}"
     where = f'#sourceLocation(file: "{example.page}", line: {example.line})'
-    return f"{imports or 'import CeleryWorker'}\n{before}\n{where}\n{text}\n#sourceLocation()\n{after}\n"
+    return f"{imports or 'import ChardAI'}\n{before}\n{where}\n{text}\n#sourceLocation()\n{after}\n"
 
 
 @pytest.mark.skipif(not BUILD.exists(), reason="nothing was built here")
 def test_swift_is_compiled(tmp_path: Path) -> None:
     """All but manifests: Tests/Deployment/test_dependency.py builds the package that they make."""
-    swiftc(ROOT.name.lower(), "-emit-module", "-module-name", "ChardTesting", "-emit-module-path",
-           tmp_path / "ChardTesting.swiftmodule", "-enable-upcoming-feature", "NonisolatedNonsendingByDefault",
-           *(ROOT / "Sources/Worker/ChardTesting").rglob("*.swift"))
+    for folder in (ROOT / "Sources/Worker/ChardTesting", ROOT / "Sources/AI/ChardAITesting"):
+        swiftc(ROOT.name.lower(), "-emit-module", "-module-name", folder.name, "-I", tmp_path, "-emit-module-path",
+               tmp_path / f"{folder.name}.swiftmodule", "-enable-upcoming-feature", "NonisolatedNonsendingByDefault",
+               *folder.rglob("*.swift"))
     files = []
     for number, example in enumerate(blocks("swift")):
         if "import PackageDescription" not in example.text and not example.text.lstrip().startswith(".testTarget("):
@@ -93,7 +94,8 @@ def test_swift_is_compiled(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("module",
-                         ["CeleryWorker", "ChardTesting", "Cluster", "ProcessEngine", "ChardDurableProcesses"])
+                         ["CeleryWorker", "ChardAI", "ChardTesting", "Cluster", "ProcessEngine",
+                          "ChardDurableProcesses"])
 def test_documentation_has_no_warning(module: str, tmp_path: Path) -> None:
     """Builds the public products' documentation as `swift package generate-documentation` does."""
     if not (ROOT / ".build" / "debug" / "Modules" / f"{module}.swiftmodule").exists():
@@ -112,7 +114,7 @@ OTHER_TEXT = re.compile(r"(ACL|CREATE|GRANT|\w+_prefix|quorum_queue\.|minute) ?"
 #: Other programs. Their arguments are checked only if they name files of this repository.
 OTHERS = {"apt", "cd", "curl", "docker", "eval", "git", "install", "rabbitmqctl", "set", "sudoedit", ".", "swift",
           "systemctl", "pip", "celery", "python", ".run/venv/bin/python", "kill", "cat", "mkdir", "export", "helm",
-          "journalctl", "kubectl", "redis-cli", "sleep", "ls", "ollama", "./renew-certificate"}
+          "journalctl", "kubectl", "redis-cli", "sleep", "ls", "ollama", "./renew-certificate", "cp", "npm", "node"}
 PUNCTUATION = set("();<>|&")
 
 
