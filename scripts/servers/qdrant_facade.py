@@ -3,7 +3,7 @@
 The engine is real: qdrant-edge-py is one shard of Qdrant (storage, write-ahead log, HNSW, filters). The HTTP around it is
 ours, and is therefore held to Qdrant's published OpenAPI document (qdrant-openapi.json, cut down to what is served here;
 Apache-2.0): every request is checked against it, 400 on any departure, and so is every answer, 500 on any departure. What
-is not served answers 501. A collection is one shard of dense vectors; it survives a kill.
+is not served answers 501. A collection is one shard; it survives a kill. Tuning settings are kept, but have no effect.
 
     qdrant_facade.py PORT FOLDER OPENAPI
 """
@@ -128,31 +128,58 @@ def payload(value):
     return value if value is None or isinstance(value, (bool, list)) else not_served("payload selector")
 
 
+def engine_vector(rest):
+    if not isinstance(rest, dict):
+        return rest
+    return {name: edge.SparseVector(**one) if isinstance(one, dict) else one for name, one in rest.items()}
+
+
+def rest_vector(found):
+    if isinstance(found, edge.SparseVector):
+        return {"indices": found.indices, "values": found.values}
+    return {name: rest_vector(one) for name, one in found.items()} if isinstance(found, dict) else found
+
+
+def vector_parameters(rest):
+    allow(rest, "size", "distance", "on_disk", "hnsw_config", "datatype", "multivector_config")
+    several = edge.MultiVectorConfig(edge.MultiVectorComparator.MaxSim) if rest.get("multivector_config") else None
+    datatype = getattr(edge.VectorStorageDatatype, (rest.get("datatype") or "float32").capitalize())
+    return edge.EdgeVectorParams(rest["size"], getattr(edge.Distance, rest["distance"]), multivector_config=several,
+                                 datatype=datatype)
+
+
 def rest_record(found):
-    return {"id": rest_id(found.id), "payload": found.payload, "vector": found.vector}
+    return {"id": rest_id(found.id), "payload": found.payload, "vector": rest_vector(found.vector)}
 
 
 # --- collections ---------------------------------------------------------------------------------------------------------
 
 class Collection:
-    """One shard, and beside it the body it was created with."""
+    """One shard, and beside it the body it was created with, its payload indexes and its aliases."""
+
+    PARAMETERS = ("vectors", "sparse_vectors", "shard_number", "replication_factor", "write_consistency_factor",
+                  "on_disk_payload")
+    SECTIONS = ("quantization_config", "metadata")
 
     def __init__(self, folder, body=None):
         self.folder, self.operations = folder, 0
         if body is None:
-            self.body = json.loads((folder / "created.json").read_text())
+            self.body = {"indexes": {}, "aliases": [], **json.loads((folder / "created.json").read_text())}
             self.shard = edge.EdgeShard.load(str(folder / "shard"))
             return
-        allow(body, "vectors", "hnsw_config", "shard_number", "replication_factor", "write_consistency_factor")
-        vectors = body["vectors"]
-        if "size" not in vectors:
-            not_served("named vectors")
-        allow(vectors, "size", "distance", "on_disk")
-        self.body = body
+        allow(body, *self.PARAMETERS, *self.SECTIONS, "hnsw_config", "optimizers_config")
+        vectors = body.get("vectors") or {}
+        dense = vector_parameters(vectors) if "size" in vectors else {
+            name: vector_parameters(one) for name, one in vectors.items()}
+        sparse = {name: edge.EdgeSparseVectorParams() for name in body.get("sparse_vectors") or {}}
+        self.body = {**body, "indexes": {}, "aliases": []}
         (folder / "shard").mkdir(parents=True)
-        parameters = edge.EdgeVectorParams(vectors["size"], getattr(edge.Distance, vectors["distance"]))
-        self.shard = edge.EdgeShard.create(str(folder / "shard"), edge.EdgeConfig(vectors=parameters))
-        (folder / "created.json").write_text(json.dumps(body))         # last: without it the folder is no collection
+        self.shard = edge.EdgeShard.create(str(folder / "shard"), edge.EdgeConfig(vectors=dense, sparse_vectors=sparse))
+        self.save()                                                    # last: without it the folder is no collection
+
+    def save(self):
+        (self.folder / "created.new").write_text(json.dumps(self.body))
+        (self.folder / "created.new").replace(self.folder / "created.json")
 
     def update(self, operation):
         self.shard.update(operation)
@@ -165,12 +192,14 @@ class Collection:
             "status": "green", "optimizer_status": "ok", "segments_count": info.segments_count,
             "points_count": self.shard.count(edge.CountRequest()), "indexed_vectors_count": info.indexed_vectors_count,
             "config": {
-                "params": {"vectors": self.body["vectors"]},
-                "hnsw_config": {"m": 16, "ef_construct": 100, "full_scan_threshold": 10000},
+                "params": {key: self.body[key] for key in self.PARAMETERS if key in self.body},
+                **{key: self.body.get(key) for key in self.SECTIONS},
+                "hnsw_config": {"m": 16, "ef_construct": 100, "full_scan_threshold": 10000, **self.body.get("hnsw_config", {})},
                 "optimizer_config": {"deleted_threshold": 0.2, "vacuum_min_vector_number": 1000,
-                                     "default_segment_number": 0, "flush_interval_sec": 5},
+                                     "default_segment_number": 0, "flush_interval_sec": 5,
+                                     **self.body.get("optimizers_config", {})},
             },
-            "payload_schema": {},
+            "payload_schema": self.body["indexes"],
         }
 
 
@@ -197,7 +226,8 @@ class Collections:
             ("put", one + "/points"): self.upsert, ("post", one + "/points"): self.retrieve,
             ("get", one + "/points/{id}"): self.one_point, ("post", one + "/points/query"): self.query,
             ("post", one + "/points/scroll"): self.scroll, ("post", one + "/points/count"): self.count,
-            ("post", one + "/points/delete"): self.delete,
+            ("post", one + "/points/delete"): self.delete, ("put", one + "/index"): self.index,
+            ("get", "/aliases"): self.aliases, ("post", "/collections/aliases"): self.add_aliases,
         }
 
     def find(self, names):
@@ -220,10 +250,37 @@ class Collections:
             shutil.rmtree(found.folder)
         return bool(found)
 
+    def index(self, names, body):
+        found, field, schema = self.find(names), body["field_name"], body["field_schema"]
+        entry = {"data_type": schema} if isinstance(schema, str) else {"data_type": schema["type"], "params": schema}
+        kind = getattr(edge.PayloadSchemaType, entry["data_type"].capitalize())
+        result = found.update(edge.UpdateOperation.create_field_index(field, kind))
+        found.body["indexes"][field] = {**entry, "points": 0}
+        found.save()
+        return result
+
+    def aliases(self, names, body):
+        return {"aliases": [{"alias_name": alias, "collection_name": name}
+                            for name, found in self.all.items() for alias in found.body["aliases"]]}
+
+    def add_aliases(self, names, body):
+        """As in Qdrant, an alias that exists is taken from its collection."""
+        for action in body["actions"]:
+            allow(action, "create_alias")
+            alias, owner = action["create_alias"]["alias_name"], self.find(action["create_alias"])
+            for found in self.all.values():
+                found.body["aliases"] = [other for other in found.body["aliases"] if other != alias]
+                if found is owner:
+                    found.body["aliases"].append(alias)
+                found.save()
+        return True
+
     def upsert(self, names, body):
-        allow(body, "points")
-        points = [edge.Point(engine_id(point["id"]), point["vector"], point.get("payload")) for point in body["points"]]
-        return self.find(names).update(edge.UpdateOperation.upsert_points(points))
+        allow(body, "points", "update_mode")
+        mode = getattr(edge.UpdateMode, (body.get("update_mode") or "upsert").title().replace("_", ""))
+        points = [edge.Point(engine_id(point["id"]), engine_vector(point["vector"]), point.get("payload"))
+                  for point in body["points"]]
+        return self.find(names).update(edge.UpdateOperation.upsert_points(points, update_mode=mode))
 
     def query(self, names, body):
         allow(body, "query", "filter", "limit", "offset", "with_payload", "with_vector", "score_threshold")
