@@ -3,15 +3,16 @@ import ChardAIClients
 /// What the metadata of a match must fulfil; common to all stores.
 ///
 /// Numbers compare by value: 1 and 1.0 are equal. `notEqual` and `notIn` also hold for points that lack the key.
+/// The bound of `less`, `atMost`, `greater` and `atLeast` must be a number.
 package indirect enum VectorFilter: Sendable, Hashable {
     case equal(String, VectorValue)
     case notEqual(String, VectorValue)
     case among(String, [VectorValue])
     case notAmong(String, [VectorValue])
-    case less(String, Double)
-    case atMost(String, Double)
-    case greater(String, Double)
-    case atLeast(String, Double)
+    case less(String, VectorValue)
+    case atMost(String, VectorValue)
+    case greater(String, VectorValue)
+    case atLeast(String, VectorValue)
     /// All of them; the empty list holds for every point.
     case all([VectorFilter])
     /// At least one of them.
@@ -41,7 +42,11 @@ extension VectorFilter {
             for value in values { try VectorRules.check(key: key, value: value) }
         case .less(let key, let bound), .atMost(let key, let bound), .greater(let key, let bound),
             .atLeast(let key, let bound):
-            try VectorRules.check(key: key, value: .double(bound))
+            try VectorRules.check(key: key, value: bound)
+            switch bound {
+            case .int, .double: break
+            case .string, .bool: throw VectorError(.badFilter, "the bound for \"\(key)\" must be a number")
+            }
         case .all(let filters):
             for filter in filters { try filter.validate(depth: depth + 1, conditions: &conditions) }
         case .any(let filters):

@@ -10,6 +10,9 @@ package protocol VectorStore: Sendable {
     /// Its URL, without secrets.
     var address: String { get }
 
+    /// Its records in its own format, which a rebalance needs. A store that wraps another one must pass this on.
+    var recordStore: (any VectorRecordStore)? { get }
+
     /// Throws when it can't serve now.
     func check() async throws
 
@@ -50,4 +53,8 @@ package protocol VectorStore: Sendable {
     func delete(ids: [String], from collection: String) async throws
 
     func count(_ collection: String) async throws -> Int
+}
+
+extension VectorStore {
+    package var recordStore: (any VectorRecordStore)? { nil }
 }

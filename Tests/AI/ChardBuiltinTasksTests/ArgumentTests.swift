@@ -38,6 +38,12 @@ struct ArgumentTests {
         #expect(try WhereArgument.filter(.map([:])) == nil)
     }
 
+    @Test func filtersKeepAllBitsOfAnInteger() throws {
+        #expect(try WhereArgument.filter(["n": ["$gt": .int(.max - 1)]]) == .greater("n", .int(.max - 1)))
+        let tooLarge = CeleryValue.bigInt("9223372036854775809")
+        #expect(throws: ExceptionRecord.self) { try WhereArgument.filter(["n": ["$lt": tooLarge]]) }
+    }
+
     @Test(arguments: [#"[]"#, #"{"$or": []}"#, #"{"n": {"$near": 1}}"#, #"{"n": {"$gt": "1"}}"#, #"{"n": [1]}"#])
     func invalidFiltersAreRejected(text: String) throws {
         let value = try JSONParser.parse(Array(text.utf8))

@@ -95,6 +95,13 @@ extension ChromaClient {
         try await service.send("POST", path, body: body.bytes, attempt: attempt(), said: Self.message)
     }
 
+    /// `path` follows that of the database's collections.
+    func raw(_ method: String, _ path: String, _ body: RawJSON?, _ attempt: String) async throws -> RawJSON {
+        let bytes = body.map { JSONOutput($0).bytes } ?? []
+        let answer = try await service.send(method, base + path, body: bytes, attempt: attempt, said: Self.message)
+        return try read(answer, attempt) { try $0.raw() }
+    }
+
     func read<Value>(
         _ answer: [UInt8],
         _ attempt: @autoclosure () -> String,
@@ -103,6 +110,8 @@ extension ChromaClient {
         var input = JSONInput(answer)
         do {
             return try body(&input)
+        } catch let error as AmbiguousKey {
+            throw ServiceError(code: .malformed, attempt: "\(attempt()) at \(service.address)", reason: "\(error)")
         } catch let error as JSONInputError {
             let reason = "the response is not from Chroma (\(error)); check the address"
             throw ServiceError(code: .malformed, attempt: "\(attempt()) at \(service.address)", reason: reason)

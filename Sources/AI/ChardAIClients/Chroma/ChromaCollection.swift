@@ -17,7 +17,7 @@ package struct ChromaCollection: Sendable, Hashable {
             case "name": collection.name = try input.string()
             case "dimension": collection.dimension = input.null() ? nil : try input.int()
             case "configuration_json": try readSpace(&input, into: &collection.space)
-            case "metadata": collection.metadata = try input.metadata() ?? [:]
+            case "metadata": collection.metadata = try input.metadata(rejectingAmbiguousKeys: false) ?? [:]
             default: try input.skip()
             }
         }
@@ -38,11 +38,17 @@ package struct ChromaCollection: Sendable, Hashable {
 }
 
 extension JSONInput {
-    /// An object of single values; nil for `null`. Members of other kinds are left out.
-    mutating func metadata() throws -> [String: MetadataValue]? {
+    /// An object of single values; nil for `null`. Members of other kinds are left out, as are integers beyond 64 bits.
+    mutating func metadata(rejectingAmbiguousKeys: Bool = true) throws -> [String: MetadataValue]? {
         guard !null() else { return nil }
         var values: [String: MetadataValue] = [:]
-        try object { key, input in values[key] = try input.scalar() }
+        try object { key, input in
+            let start = input.position
+            guard let value = try input.scalar() else { return }
+            let text = input.bytes[start..<input.position]
+            if case .double = value, !text.contains(where: { $0 == 0x2E || $0 | 0x20 == 0x65 }) { return }
+            if values.updateValue(value, forKey: key) != nil, rejectingAmbiguousKeys { throw AmbiguousKey(key: key) }
+        }
         return values
     }
 }

@@ -47,24 +47,24 @@ extension QdrantClient {
     /// - Parameter offset: as the page before gave it, nil for the first.
     package func ids(
         of collection: String,
-        offset: MetadataValue?,
+        offset: RawJSON?,
         limit: Int
-    ) async throws -> (ids: [String], next: MetadataValue?) {
+    ) async throws -> (ids: [String], next: RawJSON?) {
         var body = JSONOutput()
         body.raw(#"{"with_vector":false,"with_payload":["id"],"limit":"#)
         body.value(limit)
         if let offset {
             body.raw(#","offset":"#)
-            body.value(offset)
+            body.write(offset)
         }
         body.raw("}")
         return try await result("POST", path(collection, "/points/scroll"), body: body, "listing ids") { input in
             var points: [QdrantPoint] = []
-            var next: MetadataValue?
+            var next: RawJSON?
             try input.object { key, input in
                 switch key {
                 case "points": points = try Self.points(&input)
-                case "next_page_offset": next = try input.scalar()
+                case "next_page_offset": next = input.null() ? nil : try input.raw()
                 default: try input.skip()
                 }
             }

@@ -90,6 +90,8 @@ package struct QdrantClient: Sendable {
         var value: Value?
         do {
             try input.member("result") { value = try read(&$0) }
+        } catch let error as AmbiguousKey {
+            throw ServiceError(code: .malformed, attempt: "\(attempt()) at \(service.address)", reason: "\(error)")
         } catch let error as JSONInputError {
             throw malformed("\(error)", attempt())
         }

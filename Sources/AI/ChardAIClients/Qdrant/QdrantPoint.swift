@@ -26,7 +26,7 @@ package struct QdrantPoint: Sendable, Hashable {
     }
 
     /// The id under which Qdrant knows the point.
-    static func uuid(of id: String) -> String {
+    package static func uuid(of id: String) -> String {
         // A namespace of Chard's own, made at random once; another would make all points strangers.
         let namespace: [UInt8] = [
             0x5C, 0x2B, 0x0E, 0x91, 0x7D, 0x44, 0x4F, 0x0B, 0x9A, 0x3E, 0x1C, 0x68, 0xD5, 0xF2, 0xA7, 0x36,
@@ -65,9 +65,9 @@ extension QdrantPoint {
         try input.object { key, input in
             switch key {
             case "id":
-                switch try input.scalar() {
-                case .string(let text): number = text
-                case .int(let value): number = String(value)
+                switch try input.raw() {
+                case .string(let string): number = string.text
+                case .number(let text): number = text
                 default: break
                 }
             case "score": point.score = try input.number()
@@ -85,7 +85,7 @@ extension QdrantPoint {
         try input.object { key, input in
             switch key {
             case "id": if case .string(let text) = try input.scalar() { payload.id = text }
-            case "document": if case .string(let text) = try input.scalar() { payload.document = text }
+            case "document": if case .string(let text) = try input.scalar(), !text.isEmpty { payload.document = text }
             case "metadata": payload.metadata = try input.metadata() ?? [:]
             default: try input.skip()
             }

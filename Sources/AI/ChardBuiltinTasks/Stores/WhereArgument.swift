@@ -48,6 +48,12 @@ enum WhereArgument {
     }
 
     private static func single(_ value: CeleryValue, _ key: String) throws -> VectorValue {
+        if case .bigInt = value {
+            throw ExceptionRecord.valueError(
+                "where: the integer for \"\(key.prefix(60))\" does not fit in 64 bits with a sign; store and filter it "
+                    + "as a string"
+            )
+        }
         guard let single = VectorValue(value) else {
             throw ExceptionRecord.valueError("where: \"\(key.prefix(60))\" needs a string, a number or a bool")
         }
@@ -61,10 +67,10 @@ enum WhereArgument {
         return try list.map { try single($0, key) }
     }
 
-    private static func number(_ value: CeleryValue, _ key: String) throws -> Double {
-        guard let number = value.doubleValue else {
-            throw ExceptionRecord.valueError("where: \"\(key.prefix(60))\" needs a number")
+    private static func number(_ value: CeleryValue, _ key: String) throws -> VectorValue {
+        switch value {
+        case .int, .double, .bigInt: return try single(value, key)
+        default: throw ExceptionRecord.valueError("where: \"\(key.prefix(60))\" needs a number")
         }
-        return number
     }
 }

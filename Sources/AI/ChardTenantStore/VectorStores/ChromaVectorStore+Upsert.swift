@@ -6,36 +6,39 @@ extension ChromaVectorStore {
     /// old records are read while the new ones are written, which takes no longer; only if there are any, a second
     /// request takes them away. Should it fail, the call throws, and repeating it mends the rest.
     package func upsert(_ points: [VectorPoint], into collection: String) async throws {
-        for part in VectorRequests(points) { try await upsertNow(part, into: collection) }
+        for part in VectorRequests(try ExactDoubles.encode(points)) { try await upsertNow(part, into: collection) }
     }
 
     private func upsertNow(_ points: [VectorPoint], into collection: String) async throws {
         let records = Self.records(points)
+        let old: RawJSON = ["ids": .array(records.ids.map { RawJSON($0) }), "include": Self.columns(for: records)]
         try await with(collection, dimension: points[0].vector.count) { handle in
-            async let before = client.records(records.ids, include: Self.columns(for: records), from: handle.id)
+            async let before = client.rawRecords("get", old, in: handle.id)
             try await client.upsert(records, into: handle.id)
             try await removeLeftovers(try await before, of: records, in: handle.id)
         }
     }
 
     /// Old documents are only of interest when a new point has none.
-    private static func columns(for records: ChromaRecords) -> [String] {
-        records.documents.contains { $0 == nil } ? ["metadatas", "documents"] : ["metadatas"]
+    private static func columns(for records: ChromaRecords) -> RawJSON {
+        .array(records.documents.contains { $0 == nil } ? ["metadatas", "documents"] : ["metadatas"])
     }
 
-    private func removeLeftovers(_ before: ChromaRecords, of records: ChromaRecords, in id: String) async throws {
-        guard !before.ids.isEmpty else { return }
-        let places = Dictionary(records.ids.enumerated().map { ($1, $0) }) { first, _ in first }
+    private func removeLeftovers(_ before: RawJSON, of records: ChromaRecords, in id: String) async throws {
+        guard !before["ids"].elements.isEmpty else { return }
+        let places = Dictionary(records.ids.enumerated().map { (RawJSON($1), $0) }) { first, _ in first }
         var ids: [String] = []
         var keys: [[String]] = []
         var documents: [String?] = []
-        for (index, old) in before.ids.enumerated() {
+        for (index, old) in before["ids"].elements.enumerated() {
             guard let place = places[old] else { continue }
-            let new = records.metadatas[place]
-            let gone = before.metadatas[index].keys.filter { new[$0] == nil }.sorted()
-            let hadDocument = records.documents[place] == nil && before.documents[index]?.isEmpty == false
+            let new = Set(records.metadatas[place].keys.map { ExactString($0) })
+            let oldKeys = before["metadatas"].elements.dropFirst(index).first?.members.map(\.name) ?? []
+            let gone = oldKeys.filter { !new.contains($0) }.map(\.text)
+            let oldDocument = before["documents"].elements.dropFirst(index).first?.string
+            let hadDocument = records.documents[place] == nil && oldDocument?.isEmpty == false
             guard !gone.isEmpty || hadDocument else { continue }
-            ids.append(old)
+            ids.append(records.ids[place])
             keys.append(gone)
             // Chroma can't take a document away; an empty one counts as none.
             documents.append(hadDocument ? "" : nil)
@@ -95,7 +98,7 @@ extension ChromaVectorStore {
         }
     }
 
-    private static func metric(_ space: String) -> VectorMetric {
+    static func metric(_ space: String) -> VectorMetric {
         switch space {
         case "cosine": .cosine
         case "ip": .dot

@@ -20,6 +20,8 @@ package struct ChromaVectorStore: VectorStore {
         client = ChromaClient(url, token: token, timeout: timeout)
     }
 
+    package var recordStore: (any VectorRecordStore)? { ChromaRecordStore(store: self) }
+
     package func check() async throws { try await told { try await client.heartbeat() } }
 
     package func collections() async throws -> [VectorCollection] {
@@ -57,7 +59,7 @@ package struct ChromaVectorStore: VectorStore {
     }
 
     package func add(_ points: [VectorPoint], into collection: String) async throws {
-        for part in VectorRequests(points) {
+        for part in VectorRequests(try ExactDoubles.encode(points)) {
             try await with(collection, dimension: part.first?.vector.count) {
                 try await client.add(Self.records(part), into: $0.id)
             }
@@ -74,21 +76,21 @@ package struct ChromaVectorStore: VectorStore {
                 id: found.ids[index],
                 vector: found.embeddings[index],
                 document: Self.document(found.documents[index]),
-                metadata: found.metadatas[index]
+                metadata: ExactDoubles.decode(found.metadatas[index])
             )
         }
     }
 
     /// Pages overlap by half, because a record that is deleted meanwhile moves all later ones one place forward.
     package func ids(in collection: String) async throws -> [String] {
-        var all: Set<String> = []
+        var all: Set<ExactString> = []
         var offset = 0
         while true {
             let found = try await with(collection) {
                 try await client.ids(of: $0.id, offset: offset, limit: page)
             }
-            all.formUnion(found)
-            guard found.count == page else { return Array(all) }
+            all.formUnion(found.map { ExactString($0) })
+            guard found.count == page else { return all.map(\.text) }
             offset += page / 2
         }
     }
@@ -99,6 +101,7 @@ package struct ChromaVectorStore: VectorStore {
         limit: Int,
         where filter: VectorFilter?
     ) async throws -> [VectorMatch] {
+        let filter = try filter.map { try ExactDoubles.encode($0) }
         let (found, metric) = try await with(collection, dimension: vector.count) { handle in
             (try await client.query(vector, limit: limit, filter: filter?.chroma, in: handle.id), handle.metric)
         }
@@ -107,7 +110,7 @@ package struct ChromaVectorStore: VectorStore {
                 id: found.ids[index],
                 score: metric == .euclid ? -found.distances[index] : 1 - found.distances[index],
                 document: Self.document(found.documents[index]),
-                metadata: found.metadatas[index]
+                metadata: ExactDoubles.decode(found.metadatas[index])
             )
         }
     }

@@ -2,7 +2,7 @@
 ///
 /// Deployments without an environment use it too, because a rebalance moves every collection that a store lists.
 package struct EnvironmentVectorStore: VectorStore {
-    private static let marker = "chard-env."
+    static let marker = "chard-env."
 
     private let store: any VectorStore
     private let prefix: String
@@ -15,6 +15,10 @@ package struct EnvironmentVectorStore: VectorStore {
 
     package var name: String { store.name }
     package var address: String { store.address }
+
+    package var recordStore: (any VectorRecordStore)? {
+        store.recordStore.map { EnvironmentRecordStore(base: $0, prefix: prefix) }
+    }
 
     package func check() async throws { try await store.check() }
 

@@ -18,10 +18,10 @@ extension VectorFilter {
             Self.clause("should", &output) { $0.array(values) { Self.equal(key, $1, &$0) } }
         case .notAmong(let key, let values):
             Self.clause("must_not", &output) { $0.array(values) { Self.equal(key, $1, &$0) } }
-        case .less(let key, let bound): Self.range(key, ["lt"], bound, &output)
-        case .atMost(let key, let bound): Self.range(key, ["lte"], bound, &output)
-        case .greater(let key, let bound): Self.range(key, ["gt"], bound, &output)
-        case .atLeast(let key, let bound): Self.range(key, ["gte"], bound, &output)
+        case .less(let key, let bound): Self.compare(key, .less, ["lt"], bound, &output)
+        case .atMost(let key, let bound): Self.compare(key, .atMost, ["lte"], bound, &output)
+        case .greater(let key, let bound): Self.compare(key, .greater, ["gt"], bound, &output)
+        case .atLeast(let key, let bound): Self.compare(key, .atLeast, ["gte"], bound, &output)
         case .all(let filters): Self.clause("must", &output) { $0.array(filters) { $1.writeQdrant(into: &$0) } }
         case .any(let filters): Self.clause("should", &output) { $0.array(filters) { $1.writeQdrant(into: &$0) } }
         }
@@ -41,9 +41,21 @@ extension VectorFilter {
 
     /// Qdrant matches texts, whole numbers and flags; only a range compares numbers whatever their kind.
     private static func equal(_ key: String, _ value: VectorValue, _ output: inout JSONOutput) {
+        compare(key, .equal, ["gte", "lte"], value, &output)
+    }
+
+    private static func compare(
+        _ key: String,
+        _ comparison: VectorComparison,
+        _ signs: [StaticString],
+        _ value: VectorValue,
+        _ output: inout JSONOutput
+    ) {
+        if let large = QdrantLargeNumber(comparison, value) { return output.write(large.condition(on: path(key))) }
         switch value {
-        case .int(let number): range(key, ["gte", "lte"], Double(number), &output)
-        case .double(let number): range(key, ["gte", "lte"], number, &output)
+        // Qdrant reads integers exactly, but not all doubles.
+        case .double(let number): range(key, signs, Int(exactly: number).map(VectorValue.int) ?? value, &output)
+        case .int: range(key, signs, value, &output)
         case .string, .bool:
             output.raw("{\"key\":")
             output.value(path(key))
@@ -56,7 +68,7 @@ extension VectorFilter {
     private static func range(
         _ key: String,
         _ comparisons: [StaticString],
-        _ bound: Double,
+        _ bound: VectorValue,
         _ output: inout JSONOutput
     ) {
         output.raw("{\"key\":")

@@ -6,7 +6,7 @@ import ChardHTTP
 package struct QdrantVectorStore: VectorStore {
     package let name: String
     package let address: String
-    private let client: QdrantClient
+    let client: QdrantClient
     private let metrics = CollectionCache<VectorMetric>()
     var page = 1_000
 
@@ -15,6 +15,8 @@ package struct QdrantVectorStore: VectorStore {
         address = url.description
         client = QdrantClient(url, key: key, timeout: timeout)
     }
+
+    package var recordStore: (any VectorRecordStore)? { QdrantRecordStore(store: self) }
 
     package func check() async throws { try await told { try await client.ready() } }
 
@@ -55,7 +57,7 @@ package struct QdrantVectorStore: VectorStore {
     }
 
     package func upsert(_ points: [VectorPoint], into collection: String) async throws {
-        for part in VectorRequests(points) {
+        for part in VectorRequests(try ExactDoubles.encode(points)) {
             try await told(collection, dimension: part.first?.vector.count) {
                 try await client.upsert(part.map(Self.point), into: collection)
             }
@@ -66,32 +68,33 @@ package struct QdrantVectorStore: VectorStore {
     package func add(_ points: [VectorPoint], into collection: String) async throws {
         let there = Set(
             try await told(collection) {
-                try await client.points(points.map(\.id), vectors: false, from: collection).map(\.id)
+                try await client.points(points.map(\.id), vectors: false, from: collection).map { ExactString($0.id) }
             }
         )
-        let new = points.filter { !there.contains($0.id) }
+        let new = points.filter { !there.contains(ExactString($0.id)) }
         if !new.isEmpty { try await upsert(new, into: collection) }
     }
 
     package func points(_ ids: [String], in collection: String) async throws -> [VectorPoint] {
         try await told(collection) {
             try await client.points(ids, vectors: true, from: collection).map {
-                VectorPoint(id: $0.id, vector: $0.vector, document: $0.document, metadata: $0.metadata)
+                let metadata = ExactDoubles.decode($0.metadata)
+                return VectorPoint(id: $0.id, vector: $0.vector, document: $0.document, metadata: metadata)
             }
         }
     }
 
     package func ids(in collection: String) async throws -> [String] {
-        var ids: Set<String> = []
-        var offset: MetadataValue?
+        var ids: Set<ExactString> = []
+        var offset: RawJSON?
         repeat {
             let (found, next) = try await told(collection) {
                 try await client.ids(of: collection, offset: offset, limit: page)
             }
-            ids.formUnion(found)
+            ids.formUnion(found.map { ExactString($0) })
             offset = next
         } while offset != nil
-        return Array(ids)
+        return ids.map(\.text)
     }
 
     package func search(
@@ -100,6 +103,7 @@ package struct QdrantVectorStore: VectorStore {
         limit: Int,
         where filter: VectorFilter?
     ) async throws -> [VectorMatch] {
+        let filter = try filter.map { try ExactDoubles.encode($0) }
         let found = try await told(collection, dimension: vector.count) {
             try await client.query(vector, limit: limit, filter: filter?.qdrant, in: collection)
         }
@@ -112,7 +116,8 @@ package struct QdrantVectorStore: VectorStore {
         }
         return found.map {
             let score = metric == .euclid ? -$0.score * $0.score : $0.score
-            return VectorMatch(id: $0.id, score: score, document: $0.document, metadata: $0.metadata)
+            let metadata = ExactDoubles.decode($0.metadata)
+            return VectorMatch(id: $0.id, score: score, document: $0.document, metadata: metadata)
         }
     }
 
@@ -138,7 +143,7 @@ extension QdrantVectorStore {
         return QdrantPoint(id: point.id, vector: point.vector, document: document, metadata: point.metadata)
     }
 
-    private static func metric(_ distance: String) -> VectorMetric {
+    static func metric(_ distance: String) -> VectorMetric {
         switch distance {
         case "Euclid": .euclid
         case "Dot": .dot
@@ -154,7 +159,7 @@ extension QdrantVectorStore {
         }
     }
 
-    private func told<Value>(_ body: () async throws -> Value) async throws -> Value {
+    func told<Value>(_ body: () async throws -> Value) async throws -> Value {
         do {
             return try await body()
         } catch let error as ServiceError {
@@ -163,7 +168,7 @@ extension QdrantVectorStore {
     }
 
     /// With what a refusal means for the collection: that it is not there, or holds vectors of another size.
-    private func told<Value>(
+    func told<Value>(
         _ collection: String,
         dimension: Int? = nil,
         _ body: () async throws -> Value

@@ -7,13 +7,16 @@ import Logging
 /// Restart all workers with the new settings first; they go by the layout in force until this announces the new one. A
 /// store that shall go is still listed, but not part of the new layout. Then:
 ///
-/// 1. The new layout is announced. From a moment that all workers have learnt of it, they read the old place of a point
+/// 1. ``MovePlan`` checks that everything can be moved exactly, and creates the collections on their new stores. Any
+///    problem ends the rebalance here, with the layout unchanged.
+/// 2. The new layout is announced. From a moment that all workers have learnt of it, they read the old place of a point
 ///    and then the new one, write to the new one and delete from the old one. Nothing is copied before the writes that
 ///    began earlier are over.
-/// 2. Every store's points that belong elsewhere are moved, a batch at a time, while writes to that collection wait:
-///    read, added where they belong unless a newer one is there, and deleted here. A collection that has no place here
-///    any more is deleted when it is empty.
-/// 3. When a look at all stores finds nothing to move, the new layout is put in force.
+/// 3. ``CollectionMover`` moves every store's records that belong elsewhere, a batch at a time, while writes to that
+///    collection wait. A collection that has no place on a store any more is deleted there when it is empty.
+/// 4. When a look at all stores finds nothing to move, the new layout is put in force.
+///
+/// If the layout of the settings is in force already, steps 1 and 3 still move whatever is misplaced.
 ///
 /// It may be killed at any moment and run again; the same is true of any worker. Two at once exclude each other.
 /// The one thing that could bring a deleted point back is a mover that is frozen for longer than its lease between its
@@ -25,7 +28,7 @@ package struct VectorRebalance: Sendable {
         package var movedCollections = 0
         /// Collections that were deleted at their old place.
         package var clearedCollections = 0
-        /// False when the layout of the settings was in force already.
+        /// False when the layout of the settings was in force already, and nothing was misplaced.
         package var wasNeeded = true
     }
 
@@ -94,18 +97,28 @@ package struct VectorRebalance: Sendable {
 
     private func rebalance() async throws -> Report {
         let state = try await coordination.state(adopting: target.layout)
-        if state.pending == nil, state.inForce == target.layout { return Report(wasNeeded: false) }
         for name in state.inForce.stores + target.layout.stores {
             try await vectors.store(name).check()
         }
-        try await announce(state)
-        var report = Report()
-        var moved: Set<String> = []
-        while true {
-            let found = try await pass(&report)
-            moved.formUnion(found)
-            report.movedCollections = moved.count
-            if found.isEmpty { break }
+        let changesLayout = state.pending != nil || state.inForce != target.layout
+        var plan = MovePlan(self, from: changesLayout ? VectorPlacement(state.inForce) : nil)
+        if state.pending == nil { try await plan.check() }
+        if changesLayout {
+            guard plan.problems.isEmpty else {
+                try await plan.deleteCreated(onlyOrphans: false)
+                throw plan.failure("nothing was moved, and the layout is unchanged")
+            }
+            try await announce(state)
+            try await plan.deleteCreated(onlyOrphans: true)
+        }
+        var report = try await move(&plan)
+        guard plan.problems.isEmpty else {
+            let meanwhile = changesLayout ? "workers use both layouts" : "workers cannot find these records"
+            throw plan.failure("no record was lost; \(meanwhile) until you fix this and run the rebalance again")
+        }
+        guard changesLayout else {
+            report.wasNeeded = report.movedCollections > 0
+            return report
         }
         guard try await coordination.finish(target.layout) else {
             throw VectorError(.layout, "another client changed the layout; run the rebalance again")
@@ -134,22 +147,31 @@ package struct VectorRebalance: Sendable {
         vectors.forgetView()
     }
 
-    /// Looks at every collection of every store once. Gives the collections of which something was in a wrong place.
-    private func pass(_ report: inout Report) async throws -> Set<String> {
-        var changed: Set<String> = []
-        for name in vectors.stores.keys.sorted() {
-            let store = try vectors.store(name)
-            for collection in try await store.collections() {
-                let mover = CollectionMover(rebalance: self, store: store, collection: collection)
-                let done = try await mover.run()
-                report.movedPoints += done.points
-                report.clearedCollections += done.isCleared ? 1 : 0
-                guard done.points > 0 || done.isCleared else { continue }
-                changed.insert(collection.name)
-                let cleared = done.isCleared ? ", collection deleted from that store" : ""
-                say("\(collection.name): \(done.points) points moved off \(name)\(cleared)")
+    /// Looks at all stores until nothing is misplaced, except for the collections that have a problem.
+    private func move(_ plan: inout MovePlan) async throws -> Report {
+        var report = Report()
+        var moved: Set<String> = []
+        for round in 0...CollectionMover.rounds {
+            let movers = try await plan.movers()
+            if movers.isEmpty { break }
+            for mover in movers {
+                let before = report
+                try await plan.attempt(mover) {
+                    guard round < CollectionMover.rounds else {
+                        throw VectorError(.layout, "it keeps coming back; stop the program that creates it there")
+                    }
+                    try await mover.run(&report)
+                }
+                plan.finished(mover)
+                guard report != before else { continue }
+                moved.insert(mover.name)
+                let points = report.movedPoints - before.movedPoints
+                let isCleared = report.clearedCollections > before.clearedCollections
+                let cleared = isCleared ? ", collection deleted from that store" : ""
+                say("\(mover.name): \(points) points moved off \(mover.source.name)\(cleared)")
             }
         }
-        return changed
+        report.movedCollections = moved.count
+        return report
     }
 }

@@ -36,11 +36,11 @@ package enum VectorRules {
         guard points.count <= maxPoints else {
             throw VectorError(.tooLarge, "\(points.count) points are too many for one call; the limit is \(maxPoints)")
         }
-        var ids: Set<String> = []
+        var ids: Set<ExactString> = []
         ids.reserveCapacity(points.count)
         for point in points {
             try check(id: point.id)
-            guard ids.insert(point.id).inserted else {
+            guard ids.insert(ExactString(point.id)).inserted else {
                 throw VectorError(.duplicateID, "the id \"\(shortened(point.id))\" occurs twice among the points")
             }
             try check(vector: point.vector, of: "point \"\(shortened(point.id))\"")
@@ -99,18 +99,21 @@ package enum VectorRules {
     /// Chroma takes `$…` for operators, `#…` and `chroma:…` for itself; Qdrant's paths can't say a double quote or a
     /// backslash.
     static func check(key: String, value: VectorValue) throws(VectorError) {
-        let isReserved = key.hasPrefix("$") || key.hasPrefix("#") || key.hasPrefix("chroma:")
+        let isReserved = isReserved(key: key) || key.utf8.starts(with: ExactDoubles.prefix.utf8)
         guard !key.isEmpty, !isReserved, !key.utf8.contains(where: { $0 == 0x22 || $0 == 0x5C || $0 == 0 }) else {
             throw VectorError(
                 .badMetadata,
-                "\"\(shortened(key))\" is not a valid metadata key: it must not be empty, start with $, # or "
-                    + "chroma:, or contain a double quote or a backslash"
+                "\"\(shortened(key))\" is not a valid metadata key: it must not be empty, start with $, #, "
+                    + "chroma: or \(ExactDoubles.prefix), or contain a double quote or a backslash"
             )
         }
         if case .double(let number) = value, !number.isFinite {
             throw VectorError(.badMetadata, "metadata \"\(shortened(key))\" is not a finite number")
         }
     }
+
+    /// Whether Chroma rejects or hides the key.
+    static func isReserved(key: String) -> Bool { ["$", "#", "chroma:"].contains { key.utf8.starts(with: $0.utf8) } }
 
     static func shortened(_ text: String) -> String { text.count > 60 ? "\(text.prefix(60))…" : text }
 }

@@ -16,6 +16,8 @@ package struct VectorStatus: Sendable {
         /// Whether the layout in force, or the pending one, wants it there.
         package var belongsHere: Bool
         package var isSpread: Bool
+        /// The points that belong on another store. Nil if they were not counted.
+        package var misplaced: Int?
     }
 
     package var inForce: VectorLayout
@@ -25,13 +27,17 @@ package struct VectorStatus: Sendable {
     package var stores: [Store]
 
     /// Asks all stores at once. Throws when the state of the layout can't be read; a store that does not answer is part
-    /// of the status.
-    package static func of(_ vectors: Vectors) async throws -> VectorStatus {
+    /// of the status. `countingMisplaced` lists all IDs of spread collections.
+    package static func of(_ vectors: Vectors, countingMisplaced: Bool = false) async throws -> VectorStatus {
         let wanted = vectors.options.layout
         let state = try await vectors.coordination?.state(adopting: wanted) ?? VectorLayoutState(inForce: wanted)
         let placement = VectorPlacement(state.pending ?? state.inForce)
         let stores = await withTaskGroup(of: Store.self) { group in
-            for store in vectors.stores.values { group.addTask { await look(at: store, placement) } }
+            for store in vectors.stores.values {
+                group.addTask {
+                    await look(at: store, placement, page: countingMisplaced ? vectors.options.movePage : nil)
+                }
+            }
             return await group.reduce(into: []) { $0.append($1) }
         }
         return VectorStatus(
@@ -42,14 +48,12 @@ package struct VectorStatus: Sendable {
         )
     }
 
-    private static func look(at store: any VectorStore, _ placement: VectorPlacement) async -> Store {
+    private static func look(at store: any VectorStore, _ placement: VectorPlacement, page: Int?) async -> Store {
         var status = Store(name: store.name, address: store.address)
         do {
-            for found in try await store.collections() {
-                // One that has just been deleted is not there.
-                guard (try await store.describe(found.name)) != nil else { continue }
-                status.collections.append(
-                    Collection(
+            for found in try await collections(of: store) {
+                do {
+                    var collection = Collection(
                         name: found.name,
                         dimension: found.dimension,
                         metric: found.metric,
@@ -57,11 +61,46 @@ package struct VectorStatus: Sendable {
                         belongsHere: placement.stores(of: found.name).contains(store.name),
                         isSpread: placement.layout.spreads(found.name)
                     )
-                )
+                    if !collection.belongsHere || !collection.isSpread {
+                        collection.misplaced = collection.belongsHere ? 0 : collection.points
+                    } else if let page {
+                        collection.misplaced = try await misplaced(in: found.name, of: store, placement, page: page)
+                    }
+                    status.collections.append(collection)
+                } catch let error as VectorError {
+                    // One that has just been deleted is not there.
+                    guard case .unknownCollection = error.kind else { throw error }
+                }
             }
         } catch {
             status.problem = "\(error)"
         }
         return status
+    }
+
+    /// Includes the collections that only other programs can use, such as those with named vectors.
+    private static func collections(of store: any VectorStore) async throws -> [VectorCollection] {
+        var all = try await store.collections()
+        guard let records = store.recordStore else { return all }
+        for name in Set(try await records.names()).subtracting(all.map(\.name)) {
+            guard let found = try await records.definition(of: name) else { continue }
+            all.append(VectorCollection(name: name, dimension: found.dimension, metric: found.metric))
+        }
+        return all.sorted { $0.name < $1.name }
+    }
+
+    private static func misplaced(
+        in collection: String,
+        of store: any VectorStore,
+        _ placement: VectorPlacement,
+        page: Int
+    ) async throws -> Int? {
+        let owner = placement.owners(in: collection)
+        var count = 0
+        let isComplete = try await MoveStore(store).scan(collection, page: page) { keys in
+            count += keys.count { owner($0.id) != store.name }
+            return []
+        }
+        return isComplete ? count : nil
     }
 }

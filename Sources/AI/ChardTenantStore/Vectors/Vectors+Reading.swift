@@ -1,3 +1,5 @@
+import ChardAIClients
+
 extension Vectors {
     /// The nearest points, nearest first, equal scores in the order of their ids: the same answer as if one store had
     /// all points, however many there are.
@@ -11,14 +13,14 @@ extension Vectors {
         try VectorRules.check(limit: limit)
         try VectorRules.check(vector: vector, of: "the search")
         try filter?.validate()
-        var matches: [String: VectorMatch] = [:]
+        var matches: [ExactString: VectorMatch] = [:]
         for found in try await ask(
             collection,
             { store in
                 try await Self.nearest(vector, in: collection, limit: limit, where: filter, of: store)
             }
         ) {
-            for match in found { matches[match.id] = match }
+            for match in found { matches[ExactString(match.id)] = match }
         }
         return Array(matches.values.sorted(by: VectorMatch.isBefore).prefix(limit))
     }
@@ -27,11 +29,11 @@ extension Vectors {
     package func points(_ ids: [String], in collection: String) async throws -> [VectorPoint] {
         try VectorRules.check(collection: collection)
         for id in ids { try VectorRules.check(id: id) }
-        var found: [String: VectorPoint] = [:]
+        var found: [ExactString: VectorPoint] = [:]
         for points in try await ask(collection, { try await $0.points(ids, in: collection) }) {
-            for point in points { found[point.id] = point }
+            for point in points { found[ExactString(point.id)] = point }
         }
-        return ids.compactMap { found[$0] }
+        return ids.compactMap { found[ExactString($0)] }
     }
 
     /// While the collection is being moved its ids are listed, so that no point counts twice; that takes its time.
@@ -41,7 +43,7 @@ extension Vectors {
         guard view.moves(collection) else {
             return try await ask(collection) { try await $0.count(collection) }.reduce(0, +)
         }
-        return Set(try await ask(collection) { try await $0.ids(in: collection) }.joined()).count
+        return Set(try await ask(collection) { try await $0.ids(in: collection) }.joined().map { ExactString($0) }).count
     }
 
     /// Every collection once, in the order of their names.

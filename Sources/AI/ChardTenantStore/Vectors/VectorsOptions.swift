@@ -16,6 +16,9 @@ package struct VectorsOptions: Sendable {
     package var writeBatch = 1_000
     package var moveBatch = 100
 
+    /// Keys that a rebalance lists in one request.
+    var movePage: Int { moveBatch * 10 }
+
     package init(layout: VectorLayout) { self.layout = layout }
 
     /// A write under a lease makes at most these calls: one to each of two stores, a collection made, all repeated.

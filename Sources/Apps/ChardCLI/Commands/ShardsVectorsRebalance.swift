@@ -12,7 +12,9 @@ struct ShardsVectorsRebalance: AsyncParsableCommand {
             After you change vectors.stores, vectors.routing or vectors.spread, restart all workers with the new \
             settings, then run this command. To remove a store, set `leaving: true` on it, run this command, then \
             delete the store from the settings. To resume an interrupted rebalance, run the command again. It reads \
-            only the stores in the settings, and applies to every collection in them.
+            only the stores in the settings, and applies to every collection in them, including misplaced ones and \
+            those of other programs. It deletes a record only after it has verified the copy. If a collection cannot \
+            be copied exactly, it prints the reason and exits with 1.
             """
     )
 

@@ -16,7 +16,8 @@ struct ShardsVectorsStatus: AsyncParsableCommand {
     var json = false
 
     func run() async throws {
-        let status = try await VectorStatus.of(try settings.load().vectors(logger: .errorsOnly))
+        let vectors = try settings.load().vectors(logger: .errorsOnly)
+        let status = try await VectorStatus.of(vectors, countingMisplaced: true)
         if json {
             Self.value(status).printAsJSON()
         } else {
@@ -31,6 +32,10 @@ struct ShardsVectorsStatus: AsyncParsableCommand {
             print("pending:  \(pending); run `chard shards vectors rebalance` to resume")
         } else if status.wanted != status.inForce {
             print("settings: \(status.wanted); run `chard shards vectors rebalance` to apply them")
+        }
+        let all = status.stores.flatMap(\.collections)
+        if status.pending == nil, all.contains(where: { !$0.belongsHere || $0.misplaced ?? 0 > 0 }) {
+            print("misplaced: workers cannot find some of the data; run `chard shards vectors rebalance` to move it")
         }
         for store in status.stores {
             print("\n\(store.name)  \(store.address)")
@@ -48,11 +53,17 @@ struct ShardsVectorsStatus: AsyncParsableCommand {
                     "\(collection.points)",
                     collection.dimension.map { "\($0)" } ?? "?",
                     collection.metric.rawValue,
-                    collection.belongsHere ? (collection.isSpread ? "spread" : "") : "belongs elsewhere"
+                    remark(collection)
                 )
             }
             table.show(indent: "  ")
         }
+    }
+
+    private static func remark(_ collection: VectorStatus.Collection) -> String {
+        guard collection.belongsHere else { return "belongs elsewhere" }
+        if let misplaced = collection.misplaced, misplaced > 0 { return "spread, \(misplaced) points belong elsewhere" }
+        return collection.isSpread ? "spread" : ""
     }
 
     private static func value(_ status: VectorStatus) -> CeleryValue {
@@ -89,6 +100,7 @@ struct ShardsVectorsStatus: AsyncParsableCommand {
             "metric": .string(collection.metric.rawValue),
             "belongs_here": .bool(collection.belongsHere),
             "spread": .bool(collection.isSpread),
+            "misplaced": collection.misplaced.map(CeleryValue.int) ?? .null,
         ]
     }
 }

@@ -189,8 +189,8 @@ extension VectorServerTests {
         private static let comparisons:
             [(make: @Sendable (Double) -> VectorFilter, holds: @Sendable (Double, Double) -> Bool)] = [
                 ({ .equal("n", .double($0)) }, { $0 == $1 }), ({ .notEqual("n", .double($0)) }, { $0 != $1 }),
-                ({ .less("n", $0) }, { $0 < $1 }), ({ .atMost("n", $0) }, { $0 <= $1 }),
-                ({ .greater("n", $0) }, { $0 > $1 }), ({ .atLeast("n", $0) }, { $0 >= $1 }),
+                ({ .less("n", .double($0)) }, { $0 < $1 }), ({ .atMost("n", .double($0)) }, { $0 <= $1 }),
+                ({ .greater("n", .double($0)) }, { $0 > $1 }), ({ .atLeast("n", .double($0)) }, { $0 >= $1 }),
             ]
 
         @Test(arguments: stores)

@@ -22,6 +22,12 @@ final class Life: Sendable {
     /// How many calls were made, of an endless life.
     var calls: Int { .max - left.load(ordering: .relaxed) }
 
+    /// For a call without an effect. Dying in it is the same as dying before the next call, so it is not counted.
+    func look<Value>(_ body: () async throws -> Value) async throws -> Value {
+        guard left.load(ordering: .relaxed) >= 0 else { throw Death() }
+        return try await body()
+    }
+
     func live<Value>(_ body: () async throws -> Value) async throws -> Value {
         let left = left.subtract(1, ordering: .relaxed).newValue
         guard left >= 0 || (left == -1 && moment == .afterTheEffect) else { throw Death() }

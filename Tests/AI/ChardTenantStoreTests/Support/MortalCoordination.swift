@@ -22,7 +22,7 @@ struct MortalCoordination: VectorCoordination {
         try await life.live { try await base.beginMove(collection, token: token, lease: lease) }
     }
     func holdsMove(_ collection: String, token: String) async throws -> Bool {
-        try await life.live { try await base.holdsMove(collection, token: token) }
+        try await life.look { try await base.holdsMove(collection, token: token) }
     }
     func endMove(_ collection: String, token: String) async {
         try? await life.live { await base.endMove(collection, token: token) }

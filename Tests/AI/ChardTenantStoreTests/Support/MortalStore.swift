@@ -8,10 +8,10 @@ struct MortalStore: VectorStore {
     var name: String { base.name }
     var address: String { base.address }
 
-    func check() async throws { try await life.live { try await base.check() } }
-    func collections() async throws -> [VectorCollection] { try await life.live { try await base.collections() } }
+    func check() async throws { try await life.look { try await base.check() } }
+    func collections() async throws -> [VectorCollection] { try await life.look { try await base.collections() } }
     func describe(_ collection: String) async throws -> VectorCollection? {
-        try await life.live { try await base.describe(collection) }
+        try await life.look { try await base.describe(collection) }
     }
     func create(_ collection: VectorCollection) async throws -> VectorCollection {
         try await life.live { try await base.create(collection) }
@@ -26,10 +26,10 @@ struct MortalStore: VectorStore {
         try await life.live { try await base.add(points, into: collection) }
     }
     func points(_ ids: [String], in collection: String) async throws -> [VectorPoint] {
-        try await life.live { try await base.points(ids, in: collection) }
+        try await life.look { try await base.points(ids, in: collection) }
     }
     func ids(in collection: String) async throws -> [String] {
-        try await life.live { try await base.ids(in: collection) }
+        try await life.look { try await base.ids(in: collection) }
     }
     func search(
         _ vector: [Float],
@@ -37,10 +37,10 @@ struct MortalStore: VectorStore {
         limit: Int,
         where filter: VectorFilter?
     ) async throws -> [VectorMatch] {
-        try await life.live { try await base.search(vector, in: collection, limit: limit, where: filter) }
+        try await life.look { try await base.search(vector, in: collection, limit: limit, where: filter) }
     }
     func delete(ids: [String], from collection: String) async throws {
         try await life.live { try await base.delete(ids: ids, from: collection) }
     }
-    func count(_ collection: String) async throws -> Int { try await life.live { try await base.count(collection) } }
+    func count(_ collection: String) async throws -> Int { try await life.look { try await base.count(collection) } }
 }

@@ -22,7 +22,7 @@ struct VectorFilterTests {
         let expected = """
             {"must":[{"must":[{"key":"metadata.\\"f\\"","match":{"value":true}},\
             {"must_not":[{"key":"metadata.\\"s\\"","match":{"value":"it's \\"x\\""}}]},\
-            {"should":[{"key":"metadata.\\"n\\"","range":{"gte":1.0,"lte":1.0}},\
+            {"should":[{"key":"metadata.\\"n\\"","range":{"gte":1,"lte":1}},\
             {"key":"metadata.\\"d\\"","range":{"lt":1.5}}]},\
             {"should":[{"key":"metadata.\\"t\\"","match":{"value":"a"}},\
             {"key":"metadata.\\"t\\"","match":{"value":"b"}}]}]}]}

@@ -58,7 +58,7 @@ struct VectorRebalanceTests {
         #expect(try await VectorRebalance(worker).run().wasNeeded == false)
     }
 
-    /// The rebalance dies at every single call it makes, before and after the effect. Then a worker sees all points,
+    /// The rebalance dies at every call that changes something, before and after the effect. Then a worker sees all points,
     /// changes some, and the next rebalance ends with exactly those.
     @Test(arguments: Life.Moment.allCases)
     func diesAtEveryCallAndGoesOn(moment: Life.Moment) async throws {

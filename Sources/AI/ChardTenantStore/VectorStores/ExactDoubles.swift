@@ -1,0 +1,129 @@
+import ChardAIClients
+
+/// Keeps doubles exact in stores that round some of them (see ``DoubleSpelling``).
+///
+/// Such a double is stored as a neighbour that the store keeps, its *substitute*. The exact value is stored beside it as
+/// a string, under `chard.exact.KEY`. A double that is the substitute of another one gets that string too, so a filter
+/// can tell the two apart. Numbers of up to 15 digits are never affected.
+enum ExactDoubles {
+    static let prefix = "chard.exact."
+    /// The largest distance to a substitute, in neighbouring doubles.
+    private static let reach = 8
+
+    /// The points as they are sent to a store.
+    static func encode(_ points: [VectorPoint]) throws(VectorError) -> [VectorPoint] {
+        var points = points
+        for index in points.indices {
+            for case (let key, .double(let number)) in points[index].metadata where isAmbiguous(number) {
+                points[index].metadata[key] = .double(try substitute(for: number, of: key))
+                points[index].metadata[prefix + key] = .string(number.description)
+            }
+        }
+        return points
+    }
+
+    /// The metadata as it was given. An exact value is ignored if another program has changed the key since.
+    static func decode(_ stored: [String: VectorValue]) -> [String: VectorValue] {
+        var metadata = stored
+        for (name, value) in stored where name.utf8.starts(with: prefix.utf8) {
+            metadata[name] = nil
+            let key = String(decoding: name.utf8.dropFirst(prefix.utf8.count), as: UTF8.self)
+            guard case .string(let text) = value, let number = Double(text), number.isFinite,
+                let substitute = substitute(for: number), stored[key] == .double(substitute)
+            else { continue }
+            metadata[key] = .double(number)
+        }
+        return metadata
+    }
+
+    /// The filter that selects the same points by their stored metadata.
+    static func encode(_ filter: VectorFilter) throws -> VectorFilter {
+        switch filter {
+        case .equal(let key, let value): try condition(key, .equal, value)
+        case .notEqual(let key, let value): try condition(key, .notEqual, value)
+        case .among(let key, let values): .any(try values.map { try condition(key, .equal, $0) })
+        case .notAmong(let key, let values): .all(try values.map { try condition(key, .notEqual, $0) })
+        case .less(let key, let bound): try condition(key, .less, bound)
+        case .atMost(let key, let bound): try condition(key, .atMost, bound)
+        case .greater(let key, let bound): try condition(key, .greater, bound)
+        case .atLeast(let key, let bound): try condition(key, .atLeast, bound)
+        case .all(let filters): .all(try filters.map { try encode($0) })
+        case .any(let filters): .any(try filters.map { try encode($0) })
+        }
+    }
+
+    /// Compares substitutes, and corrects the result for the neighbours whose substitutes are on the wrong side.
+    private static func condition(
+        _ key: String,
+        _ comparison: VectorComparison,
+        _ bound: VectorValue
+    ) throws(VectorError) -> VectorFilter {
+        let middle: Double
+        let sent: VectorValue
+        switch bound {
+        case .int(let number): (middle, sent) = (Double(number), bound)
+        case .double(let number):
+            middle = number
+            // The stores read integers exactly.
+            if let whole = Int(exactly: number) {
+                sent = .int(whole)
+            } else {
+                sent = .double(try substitute(for: number, of: key))
+            }
+        case .string, .bool: return comparison.filter(key, bound)
+        }
+        var filter = comparison.filter(key, sent)
+        guard !DoubleSpelling.isShort(middle) else { return filter }
+        for number in neighbours(of: middle, within: 2 * reach) {
+            guard let stored = substitute(for: number).map(VectorValue.double) else { continue }
+            let holds = comparison.holds(.double(number), bound)
+            guard holds != comparison.holds(stored, sent) else { continue }
+            let text = VectorValue.string(number.description)
+            filter =
+                holds
+                ? .any([filter, .all([.equal(key, stored), .equal(prefix + key, text)])])
+                : .all([filter, .any([.notEqual(key, stored), .notEqual(prefix + key, text)])])
+        }
+        return filter
+    }
+
+    private static func isAmbiguous(_ number: Double) -> Bool {
+        guard !DoubleSpelling.isShort(number) else { return false }
+        guard DoubleSpelling.isStable(number) else { return true }
+        // Only unstable doubles lie between a double and its substitute.
+        return [number.nextDown, number.nextUp].contains { $0.isFinite && !DoubleSpelling.isStable($0) }
+    }
+
+    private static func substitute(for number: Double, of key: String) throws(VectorError) -> Double {
+        if let substitute = substitute(for: number) { return substitute }
+        throw VectorError(
+            .badMetadata,
+            "the number \(number) for \"\(VectorRules.shortened(key))\" cannot be stored or compared exactly, because "
+                + "vector stores round it; use an integer, a string or fewer digits"
+        )
+    }
+
+    /// The nearest double that a store keeps, preferably on the side to which the store rounds: that is what it holds
+    /// if another program wrote the number. Short numbers and integers are never reached, so they compare correctly.
+    private static func substitute(for number: Double) -> Double? {
+        if DoubleSpelling.isStable(number) { return number }
+        let roundsUp = DoubleSpelling.reparsed(number) > number
+        for goesUp in [roundsUp, !roundsUp] {
+            var candidate = number
+            for _ in 0..<reach {
+                candidate = goesUp ? candidate.nextUp : candidate.nextDown
+                guard candidate.isFinite, !DoubleSpelling.isShort(candidate),
+                    candidate != candidate.rounded() || number == number.rounded()
+                else { break }
+                if DoubleSpelling.isStable(candidate) { return candidate }
+            }
+        }
+        return nil
+    }
+
+    private static func neighbours(of number: Double, within steps: Int) -> [Double] {
+        let below = sequence(first: number.nextDown, next: \.nextDown).prefix(steps)
+        let above = sequence(first: number, next: \.nextUp).prefix(steps + 1)
+        return (Array(below) + above).filter(\.isFinite)
+    }
+}

@@ -1,0 +1,57 @@
+import ChardAIClients
+
+/// A comparison with a number of 2^53 or more.
+///
+/// Qdrant's ranges compare doubles, and up to 1,025 large integers round to the same double. So the range leaves those
+/// integers out, and a list names the ones that pass.
+struct QdrantLargeNumber {
+    private let comparison: VectorComparison
+    private let bound: VectorValue
+    private let rounded: Double
+
+    /// Nil if a range is exact for the bound. `comparison` is not `notEqual`.
+    init?(_ comparison: VectorComparison, _ bound: VectorValue) {
+        switch bound {
+        case .int(let number): rounded = Double(number)
+        case .double(let number): rounded = number
+        case .string, .bool: return nil
+        }
+        guard rounded.magnitude >= 0x1p53 else { return nil }
+        self.comparison = comparison
+        self.bound = bound
+    }
+
+    func condition(on path: String) -> RawJSON {
+        func among(_ numbers: [Int]) -> RawJSON {
+            ["key": RawJSON(path), "match": ["any": .array(numbers.map { RawJSON($0) })]]
+        }
+        let alike = integersAlike
+        let passing = alike.filter { comparison.holds(.int($0), bound) }
+        var choices = passing.isEmpty ? [] : [among(passing)]
+        if let range {
+            let within: RawJSON = ["key": RawJSON(path), "range": range]
+            choices.append(["must": .array([within]), "must_not": .array([among(alike)])])
+        }
+        return ["should": .array(choices)]
+    }
+
+    /// The doubles that pass, or nil if none does.
+    private var range: RawJSON? {
+        let edge = Int(exactly: rounded).map { RawJSON($0) } ?? .number(rounded.description)
+        let includesEdge = comparison.holds(.double(rounded), bound)
+        switch comparison {
+        case .less, .atMost: return [includesEdge ? "lte" : "lt": edge]
+        case .greater, .atLeast: return [includesEdge ? "gte" : "gt": edge]
+        case .equal, .notEqual: return includesEdge ? ["gte": edge, "lte": edge] : nil
+        }
+    }
+
+    /// The integers that round to the bound. An integer index limits larger bounds to 64 bits, so this does too.
+    private var integersAlike: [Int] {
+        let middle = Int(exactly: rounded) ?? (rounded < 0 ? .min : .max)
+        return (-512...512).compactMap { step in
+            let (number, overflow) = middle.addingReportingOverflow(step)
+            return !overflow && Double(number) == Double(middle) ? number : nil
+        }
+    }
+}

@@ -1,0 +1,112 @@
+import ChardAIClients
+
+/// Chroma's collections and records in Chroma's own format.
+struct ChromaRecordStore: VectorRecordStore {
+    let store: ChromaVectorStore
+    let engine = "Chroma"
+    let normalizesCosine = false
+
+    private static let columns = ["documents", "metadatas", "uris"]
+    private var client: ChromaClient { store.client }
+
+    func names() async throws -> [String] { try await store.collections().map(\.name) }
+
+    func definition(of collection: String) async throws -> CollectionDefinition? {
+        try await store.told { try await client.rawCollection(collection) }.map(CollectionDefinition.init(chroma:))
+    }
+
+    /// Chroma rejects a schema together with `hnsw:` keys in the metadata, so those take a second request.
+    func create(_ collection: String, like definition: CollectionDefinition) async throws {
+        let original = definition.original.spelled(.roundedInRequest)
+        let hasSchema = original["schema"] != .null
+        let takesTwo = hasSchema && original["metadata"].members.contains { $0.name.text.hasPrefix("hnsw:") }
+        // Chroma ignores a schema that has only defaults, including the default embedding function.
+        let function = original["configuration_json"]["embedding_function"]
+        let besideSchema: RawJSON = function["name"] == "default" ? ["embedding_function": function] : .null
+        let request: RawJSON = [
+            "name": RawJSON(collection), "get_or_create": .bool(true), "schema": original["schema"],
+            "configuration": hasSchema ? besideSchema : original["configuration_json"],
+            "metadata": takesTwo ? .null : original["metadata"],
+        ]
+        try await store.told {
+            let existing = try await client.rawCollection(collection)
+            let made = if let existing { existing } else { try await client.createRaw(request) }
+            guard takesTwo, made["metadata"].members.isEmpty, made["dimension"] == .null, let id = made["id"].string,
+                definition.required.difference(in: CollectionDefinition(chroma: made).required, allowingMore: true)
+                    == nil
+            else { return }
+            try await client.setMetadata(original["metadata"], of: id)
+        }
+    }
+
+    /// Chroma pages by offset, and a deletion moves all later records forward. So each page starts a little early, and
+    /// goes further back until it contains a key of the page before.
+    func keys(in collection: String, from cursor: RecordCursor, limit: Int) async throws -> RecordPage {
+        let overlap = limit / 10 + 1
+        var start = max(0, cursor.offset - overlap)
+        while true {
+            let ids = try await store.with(collection) {
+                try await client.ids(of: $0.id, offset: start, limit: limit + overlap)
+            }
+            let keys = ids.map(key(for:))
+            let anchor = keys.firstIndex(where: cursor.anchors.contains)
+            guard anchor != nil || start == 0 else {
+                start = max(0, start - limit)
+                continue
+            }
+            return RecordPage(
+                keys: Array(keys[(anchor ?? 0)...].drop(while: cursor.anchors.contains)),
+                next: ids.count < limit + overlap ? nil : RecordCursor(offset: start + ids.count)
+            )
+        }
+    }
+
+    func records(_ keys: [RecordKey], in collection: String) async throws -> [StoredRecord] {
+        guard !keys.isEmpty else { return [] }
+        let include = (Self.columns + ["embeddings"]).map { RawJSON($0) }
+        let found = try await call("get", ["ids": .array(keys.map(\.native)), "include": .array(include)], collection)
+        func cell(_ column: String, _ row: Int) -> RawJSON { found[column].elements.dropFirst(row).first ?? .null }
+        return found["ids"].elements.enumerated().map { row, id in
+            var fields: RawJSON = [:]
+            for column in Self.columns where cell(column, row) != [:] { fields[column] = cell(column, row) }
+            let key = RecordKey(native: id, id: id.string ?? "")
+            return StoredRecord(key: key, vector: cell("embeddings", row), fields: fields)
+        }
+    }
+
+    func add(_ records: [StoredRecord], to collection: String, spelling: DoubleSpelling) async throws {
+        for part in StoredRecord.requests(records) {
+            var body: RawJSON = ["ids": .array(part.map(\.key.native)), "embeddings": .array(part.map(\.vector))]
+            for column in Self.columns { body[column] = .array(part.map { $0.fields[column].spelled(spelling) }) }
+            _ = try await call("add", body, collection)
+        }
+    }
+
+    func delete(_ keys: [RecordKey], from collection: String) async throws {
+        guard !keys.isEmpty else { return }
+        _ = try await call("delete", ["ids": .array(keys.map(\.native))], collection)
+    }
+
+    func key(for id: String) -> RecordKey { RecordKey(native: RawJSON(id), id: id) }
+
+    func point(of record: StoredRecord) -> VectorPoint {
+        VectorPoint(
+            id: record.key.id,
+            vector: record.vector.vector,
+            document: record.fields["documents"].string,
+            metadata: record.fields["metadatas"].metadata
+        )
+    }
+
+    func record(of point: VectorPoint) -> StoredRecord {
+        let fields: RawJSON = [
+            "documents": point.document.map { RawJSON($0) } ?? .null,
+            "metadatas": point.metadata.isEmpty ? .null : RawJSON(metadata: point.metadata),
+        ]
+        return StoredRecord(key: key(for: point.id), vector: RawJSON(vector: point.vector), fields: fields)
+    }
+
+    private func call(_ action: String, _ body: RawJSON, _ collection: String) async throws -> RawJSON {
+        try await store.with(collection) { try await client.rawRecords(action, body, in: $0.id) }
+    }
+}

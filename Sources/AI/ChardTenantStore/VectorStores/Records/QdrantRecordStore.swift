@@ -1,0 +1,137 @@
+import ChardAIClients
+
+/// Qdrant's collections and points in Qdrant's own format.
+struct QdrantRecordStore: VectorRecordStore {
+    let store: QdrantVectorStore
+    let engine = "Qdrant"
+    let normalizesCosine = true
+
+    private var client: QdrantClient { store.client }
+
+    func names() async throws -> [String] { try await store.told { try await client.collections() }.sorted() }
+
+    func definition(of collection: String) async throws -> CollectionDefinition? {
+        let aliases = try await store.told { try await client.aliases() }
+        guard aliases[ExactString(collection)] == nil else {
+            throw VectorError(
+                .refused(store: store.name),
+                "\"\(collection)\" is an alias of another collection on \(store.name); delete that alias"
+            )
+        }
+        do {
+            let found = try await call("GET", collection, "", nil, "looking for collection \(collection)")
+            let own = aliases.filter { $0.value == ExactString(collection) }.map(\.key.text)
+            return CollectionDefinition(qdrant: found, aliases: own)
+        } catch let error as VectorError where error.kind == .unknownCollection(collection) {
+            return nil
+        }
+    }
+
+    func create(_ collection: String, like definition: CollectionDefinition) async throws {
+        let original = definition.original
+        if try await self.definition(of: collection) == nil {
+            let request = original["request"].spelled(.roundedInRequest)
+            _ = try await call("PUT", collection, "", request, "creating collection \(collection)")
+        }
+        guard let made = try await self.definition(of: collection) else { return }
+        var bare = definition
+        for part in ["indexes", "aliases"] { bare.required[part] = .null }
+        guard bare.difference(in: made) == nil else { return }
+        for index in original["indexes"].members where made.original["indexes"][index.name.text] == .null {
+            let request: RawJSON = ["field_name": .string(index.name), "field_schema": index.value]
+            _ = try await call("PUT", collection, "/index?wait=true", request, "creating an index in \(collection)")
+        }
+        for alias in original["aliases"].members {
+            try await store.told {
+                // Creating an alias that exists would take it from its collection.
+                guard try await client.aliases()[alias.name] == nil else { return }
+                try await client.createAlias(alias.name.text, of: collection)
+            }
+        }
+    }
+
+    func keys(in collection: String, from cursor: RecordCursor, limit: Int) async throws -> RecordPage {
+        let request: RawJSON = [
+            "offset": cursor.key, "limit": RawJSON(limit), "with_payload": .array(["id"]), "with_vector": .bool(false),
+        ]
+        let found = try await call("POST", collection, "/points/scroll", request, "listing ids")
+        let next = found["next_page_offset"]
+        return RecordPage(keys: found["points"].elements.map(key(of:)), next: next == .null ? nil : .init(key: next))
+    }
+
+    func records(_ keys: [RecordKey], in collection: String) async throws -> [StoredRecord] {
+        guard !keys.isEmpty else { return [] }
+        let request: RawJSON = [
+            "ids": .array(keys.map(\.native)), "with_payload": .bool(true), "with_vector": .bool(true),
+        ]
+        return try await call("POST", collection, "/points", request, "reading points").elements.map { point in
+            StoredRecord(
+                key: key(of: point),
+                vector: point["vector"] == .null ? [:] : point["vector"],
+                fields: ["payload": .object(point["payload"].members)]
+            )
+        }
+    }
+
+    /// Older servers ignore `update_mode`. The caller has checked that the points are missing.
+    func add(_ records: [StoredRecord], to collection: String, spelling: DoubleSpelling) async throws {
+        for part in StoredRecord.requests(records) {
+            let points = part.map { record -> RawJSON in
+                [
+                    "id": record.key.native, "vector": record.vector,
+                    "payload": record.fields["payload"].spelled(spelling),
+                ]
+            }
+            let request: RawJSON = ["points": .array(points), "update_mode": "insert_only"]
+            _ = try await call("PUT", collection, "/points?wait=true", request, "writing points")
+        }
+    }
+
+    func delete(_ keys: [RecordKey], from collection: String) async throws {
+        guard !keys.isEmpty else { return }
+        let request: RawJSON = ["points": .array(keys.map(\.native))]
+        _ = try await call("POST", collection, "/points/delete?wait=true", request, "deleting points")
+    }
+
+    func key(for id: String) -> RecordKey { RecordKey(native: RawJSON(QdrantPoint.uuid(of: id)), id: id) }
+
+    func point(of record: StoredRecord) -> VectorPoint {
+        let payload = record.fields["payload"]
+        return VectorPoint(
+            id: record.key.id,
+            vector: record.vector.vector,
+            document: payload["document"].string,
+            metadata: payload["metadata"].metadata
+        )
+    }
+
+    func record(of point: VectorPoint) -> StoredRecord {
+        let payload: RawJSON = [
+            "id": RawJSON(point.id), "document": point.document.map { RawJSON($0) } ?? .null,
+            "metadata": RawJSON(metadata: point.metadata),
+        ]
+        return StoredRecord(
+            key: key(for: point.id),
+            vector: RawJSON(vector: point.vector),
+            fields: ["payload": payload]
+        )
+    }
+
+    private func key(of point: RawJSON) -> RecordKey {
+        let native = point["id"]
+        let own = if case .number(let text) = native { text } else { native.string ?? "" }
+        return RecordKey(native: native, id: point["payload"]["id"].string.flatMap { $0.isEmpty ? nil : $0 } ?? own)
+    }
+
+    private func call(
+        _ method: String,
+        _ collection: String,
+        _ rest: String,
+        _ body: RawJSON?,
+        _ attempt: String
+    ) async throws -> RawJSON {
+        try await store.told(collection) {
+            try await client.raw(method, collection, rest, body: body, attempt: attempt)
+        }
+    }
+}

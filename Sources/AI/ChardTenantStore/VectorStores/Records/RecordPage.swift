@@ -1,0 +1,17 @@
+import ChardAIClients
+
+/// Where a listing of keys continues. Each store uses the part that fits its API.
+package struct RecordCursor: Sendable {
+    /// The first key of the next page.
+    var key: RawJSON = .null
+    /// The number of records before the next page.
+    var offset = 0
+    /// The last keys that were listed and not deleted. They show how far others' deletions have shifted `offset`.
+    var anchors: Set<RecordKey> = []
+}
+
+package struct RecordPage: Sendable {
+    var keys: [RecordKey]
+    /// Nil after the last page.
+    var next: RecordCursor?
+}

@@ -1,0 +1,97 @@
+extension CollectionMover {
+    /// Whether anything has to be moved or created. This lists a spread collection's keys.
+    func isNeeded() async throws -> Bool {
+        if !belongsHere { return true }
+        if targets.isEmpty { return false }
+        if previous != nil { return true }
+        var foundAny = false
+        let isComplete = try await source.scan(name, page: vectors.options.movePage) { page in
+            foundAny = foundAny || !batches(of: page, by: rebalance.target).isEmpty
+            return []
+        }
+        return foundAny || !isComplete
+    }
+
+    /// Creates the collection on its new stores, and throws if its settings or any record cannot be moved exactly.
+    /// It changes no record.
+    func check() async throws {
+        guard let definition = try await source.records.definition(of: name) else { return }
+        try await checkEngineChanges(definition)
+        guard var transfers = try await prepare() else { return }
+        // A stranded record must also agree with the one that workers use now.
+        for store in previous?.stores(of: name) ?? [] where store != source.name && transfers[store] == nil {
+            transfers[store] = try await transfer(to: try MoveStore(vectors.store(store)), definition)
+        }
+        for (store, transfer) in transfers where try await transfer.target.base.count(name) == 0 {
+            transfers[store] = nil
+        }
+        guard !transfers.isEmpty else { return }
+        try await source.scan(name, page: vectors.options.movePage) { page in
+            for placement in [rebalance.target, previous].compactMap({ $0 }) {
+                for batch in batches(of: page, by: placement) { try await transfers[batch.store]?.check(batch.keys) }
+            }
+            return []
+        }
+    }
+
+    /// Creates the collection on its new stores, and compares the settings. Returns nil if the source is gone.
+    func prepare() async throws -> [String: RecordTransfer]? {
+        guard let definition = try await source.records.definition(of: name) else { return nil }
+        var transfers: [String: RecordTransfer] = [:]
+        for store in targets {
+            let target = try MoveStore(vectors.store(store))
+            try await create(on: target, definition)
+            guard let transfer = try await transfer(to: target, definition) else {
+                throw VectorError(.layout, "its copy on \(store) was deleted; stop the program that deletes it")
+            }
+            let copy = transfer.copyDefinition
+            let difference =
+                transfer.changesEngine
+                ? definition.shapeDifference(in: copy) ?? copy.specialty : definition.difference(in: copy)
+            if let difference {
+                throw VectorError(
+                    .layout,
+                    "the collection of that name on \(store) differs in \(difference); give both the same settings, "
+                        + "or rename or delete one of them"
+                )
+            }
+            transfers[store] = transfer
+        }
+        return transfers
+    }
+
+    private func create(on target: MoveStore, _ definition: CollectionDefinition) async throws {
+        if let obstacle = definition.obstacle {
+            throw VectorError(.layout, "its setting \(obstacle) cannot be copied; move it with the store's own tools")
+        }
+        guard let change = EngineChange(from: source, to: target, definition) else {
+            return try await target.records.create(name, like: definition)
+        }
+        _ = try await target.base.create(try change.collection(named: name))
+    }
+
+    /// Converts every record that goes to another engine, without writing it.
+    private func checkEngineChanges(_ definition: CollectionDefinition) async throws {
+        var changes: [String: EngineChange] = [:]
+        for store in targets {
+            changes[store] = EngineChange(from: source, to: try MoveStore(vectors.store(store)), definition)
+            _ = try changes[store]?.collection(named: name)
+        }
+        guard !changes.isEmpty else { return }
+        try await source.scan(name, page: vectors.options.movePage) { page in
+            for batch in batches(of: page, by: rebalance.target) {
+                guard let change = changes[batch.store] else { continue }
+                for record in try await source.records.records(batch.keys, in: name) {
+                    _ = try change.converted(record)
+                }
+            }
+            return []
+        }
+    }
+
+    private func transfer(to target: MoveStore, _ definition: CollectionDefinition) async throws -> RecordTransfer? {
+        try await target.records.definition(of: name).map {
+            RecordTransfer(collection: name, source: source, target: target, definition: definition, copyDefinition: $0)
+        }
+    }
+}

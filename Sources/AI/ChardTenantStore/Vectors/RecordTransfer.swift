@@ -1,0 +1,93 @@
+import ChardAIClients
+
+/// Copies records of one collection from one store to another, and compares them field by field.
+struct RecordTransfer: Sendable {
+    /// A record of the source, and what the target holds under its key.
+    struct Pair {
+        let key: RecordKey
+        /// The record in the target's format.
+        let expected: StoredRecord
+        let copy: StoredRecord?
+    }
+
+    let collection: String
+    let source: MoveStore
+    let target: MoveStore
+    /// The collection at the source.
+    let definition: CollectionDefinition
+    /// The collection at the target.
+    let copyDefinition: CollectionDefinition
+
+    var changesEngine: Bool { source.records.engine != target.records.engine }
+    private var change: EngineChange? { EngineChange(from: source, to: target, definition) }
+    private var tolerance: Float { max(definition.tolerance, copyDefinition.tolerance) }
+
+    /// Throws if the target has a different record with the same ID.
+    func check(_ keys: [RecordKey]) async throws {
+        for pair in try await read(keys) where isConflict(pair) { throw conflict(pair) }
+    }
+
+    /// Returns the keys whose records the target holds exactly, as read back from it. Keys without a record are left out.
+    ///
+    /// - Parameter mayReplace: Whether the source's record is the valid one if the target has a different one.
+    func copy(
+        _ keys: [RecordKey],
+        lease: MoveLease,
+        mayReplace: (RecordKey) async throws -> Bool
+    ) async throws -> [RecordKey] {
+        var verified: [RecordKey] = []
+        var spellings = DoubleSpelling.allCases[...]
+        var open = keys
+        while true {
+            let pairs = try await read(open)
+            var wrong: [Pair] = []
+            for pair in pairs {
+                if difference(pair) == nil { verified.append(pair.key) } else { wrong.append(pair) }
+            }
+            guard let first = wrong.first else { return verified }
+            for pair in wrong where isConflict(pair) {
+                guard try await mayReplace(pair.key) else { throw conflict(pair) }
+            }
+            try await lease.check()
+            // Readers prefer the target, so a wrong copy must not stay there.
+            try await target.records.delete(wrong.compactMap(\.copy?.key), from: collection)
+            guard let spelling = spellings.popFirst() else {
+                throw VectorError(
+                    .layout,
+                    "the copy of \(first.key.label) on \(target.name) differs in \(difference(first) ?? "a field"); "
+                        + "stop other programs that write to the collection, or check that both stores run the same "
+                        + "version"
+                )
+            }
+            try await target.records.add(wrong.map(\.expected), to: collection, spelling: spelling)
+            open = wrong.map(\.key)
+        }
+    }
+
+    /// The source is read last, so that as little time as possible passes before it is deleted.
+    private func read(_ keys: [RecordKey]) async throws -> [Pair] {
+        let wanted = changesEngine ? keys.map { target.records.key(for: $0.id) } : keys
+        let found = try await target.records.records(wanted, in: collection)
+        let copies = Dictionary(found.map { ($0.key, $0) }) { first, _ in first }
+        return try await source.records.records(keys, in: collection).map { record in
+            let expected = try change?.converted(record) ?? record
+            return Pair(key: record.key, expected: expected, copy: copies[expected.key])
+        }
+    }
+
+    private func difference(_ pair: Pair, _ precision: RawJSON.Precision = .exact) -> String? {
+        guard let copy = pair.copy else { return "every field" }
+        return pair.expected.difference(in: copy, tolerance: tolerance, precision)
+    }
+
+    /// A copy whose doubles were rounded is only an earlier attempt.
+    private func isConflict(_ pair: Pair) -> Bool { pair.copy != nil && difference(pair, .nearly) != nil }
+
+    private func conflict(_ pair: Pair) -> VectorError {
+        VectorError(
+            .layout,
+            "\(target.name) also has \(pair.key.label), with a difference in \(difference(pair, .nearly) ?? "a field"); "
+                + "delete the outdated record, or rename one of the two collections"
+        )
+    }
+}
