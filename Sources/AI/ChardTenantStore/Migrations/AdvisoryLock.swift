@@ -6,4 +6,6 @@ enum AdvisoryLock {
     static let partitions = 1_128_813_125
     /// Held while migrations run.
     static let migrations = 1_128_813_126
+    /// Second key the first tenant of a range that is being moved: shared by its writers, exclusive for the switch.
+    static let changes = 1_128_813_127
 }

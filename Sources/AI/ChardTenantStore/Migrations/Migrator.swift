@@ -13,7 +13,7 @@ package struct Migrator: Sendable {
     }
 
     /// - Returns: The names of the steps that were run now.
-    /// - Throws: `TenantError.newerSchema`, or `PostgresError`.
+    /// - Throws: `TenantError.newerSchema`, `TenantError.conflict`, or `PostgresError`.
     package func run() async throws -> [String] {
         try await pool.withConnection { connection in
             _ = try await connection.query(
@@ -32,6 +32,7 @@ package struct Migrator: Sendable {
     }
 
     private func applyMissing(on connection: PostgresConnection) async throws -> [String] {
+        try await ExistingTable.check(on: connection, at: pool.url)
         try await connection.script(
             """
             CREATE SCHEMA IF NOT EXISTS chard;

@@ -7,50 +7,42 @@ struct MoveCleanup: Sendable {
 
     let server: MoveServer
     let range: TenantRange
-    /// The move, with its token, that must not have been taken over, on the target.
-    var move: (id: String, token: Int)?
 
     /// Deletes in small transactions; partitions that held nothing else are dropped when nobody uses them.
     func run() async throws {
         try await purge()
         for partition in try await server.partitions(of: range)
-        where partition.first >= range.first && partition.last <= range.last {
+        where partition.first >= range.first && partition.last <= range.last && partition.isChards {
             try await drop(partition)
         }
     }
 
-    func purge() async throws {
-        for partition in try await server.partitions(of: range) {
-            while try await delete(partition.name) == Self.batch {}
+    private func purge() async throws {
+        for span in try await server.spans(of: range) {
+            if let table = span.table { while try await delete(table, span.range) > 0 {} }
         }
-        while try await delete("chard.task_writes") == Self.batch {}
-        while try await delete("chard.deletions") == Self.batch {}
+        for table in ["chard.task_writes", "chard.deletions", "chard.changes"] {
+            while try await delete(table, range) > 0 {}
+        }
     }
 
-    /// Deletes some rows, if no tenant of the range is the server's own; a move back waits meanwhile.
-    private func delete(_ table: String) async throws -> Int {
-        let id = PostgresValue.text(move?.id ?? "00000000-0000-0000-0000-000000000000")
-        let token = PostgresValue.int(move?.token ?? 0)
-        return try await server.pool.transaction { connection in
+    /// Deletes some rows, if all tenants of the range have left the server; a move back waits meanwhile.
+    private func delete(_ table: String, _ tenants: TenantRange) async throws -> Int {
+        try await server.transaction { connection in
+            // A ctid is not unique in a partition that has partitions, so the tenant is checked twice.
             try await connection.pipeline([
                 PostgresStatement("LOCK TABLE chard.tenant_ranges IN SHARE MODE"),
-                // Locks the row, so that no other mover takes over before the rows are gone.
-                PostgresStatement(
-                    "UPDATE chard.moves SET updated_at = now() WHERE id = $1 AND epoch = $2",
-                    [id, token]
-                ),
                 PostgresStatement(
                     """
                     DELETE FROM \(table) WHERE ctid = ANY (ARRAY(
                         SELECT ctid FROM \(table) WHERE tenant_id BETWEEN $1 AND $2 LIMIT \(Self.batch)
-                    )) AND NOT EXISTS (
-                        SELECT FROM chard.tenant_ranges t
-                        WHERE t.first <= $2 AND t.last >= $1 AND t.state IN ('owned', 'fenced')
-                    ) AND ($4 = 0 OR EXISTS (SELECT FROM chard.moves WHERE id = $3 AND epoch = $4))
+                    )) AND tenant_id + 0 BETWEEN $1 AND $2 AND NOT EXISTS (
+                        SELECT FROM chard.tenant_ranges t WHERE t.first <= $2 AND t.last >= $1 AND t.state <> 'moved'
+                    )
                     """,
-                    [.int(range.first), .int(range.last), id, token]
+                    [.int(tenants.first), .int(tenants.last)]
                 ),
-            ])[2].affected
+            ])[1].affected
         }
     }
 
@@ -73,6 +65,8 @@ struct MoveCleanup: Sendable {
                 _ = try await connection.query("ALTER TABLE public.agent_data DETACH PARTITION \(partition.name)")
                 _ = try await connection.query("DROP TABLE \(partition.name)")
             }
-        } catch let error as PostgresError where error.sqlState == "55P03" || error.sqlState == "40P01" {}
+        } catch let error as PostgresError where error.isLockFailure || error.sqlState == "2BP01" {
+            // 2BP01: a view depends on the partition.
+        }
     }
 }

@@ -1,151 +1,130 @@
 import ChardPostgres
 import ChardSharding
-import Foundation
 
-/// Copies a range's rows, and the writes of tasks, and compares both sides.
+/// Makes rows on the target equal to those on the source. Every step can be repeated.
 struct MoveCopy: Sendable {
-    /// A round with fewer rows than this is short enough to be repeated under the fence.
-    private static var shortRound: Int { 2_000 }
-    private static var maxRounds: Int { 8 }
+    /// A batch has at most this size, or one row.
+    private static var batchBytes: Int { 2_000_000 }
+    /// The target's sequence will never reach an explicit ID above this, and must not jump there.
+    private static var idLimit: Int { 1 << 48 }
 
     let part: MovePart
     let token: Int
+    let columns: MoveColumns
 
     var source: MoveServer { part.source }
     var target: MoveServer { part.target }
     var range: TenantRange { part.range }
 
-    func progress() async throws -> MoveProgress {
-        let rows = try await target.pool.query(
-            "SELECT \(MoveProgress.columns) FROM chard.moves WHERE id = $1 AND epoch = $2",
-            [.text(part.record.id), .int(token)]
-        )
-        guard let row = rows.first else { throw part.takenOver }
-        return try MoveProgress(row)
-    }
-
-    /// Rounds until one is short.
+    /// Copies these rows, and deletes those of them that the source no longer has.
     ///
-    /// - Returns: The id up to which everything is copied.
-    func rounds() async throws -> Int {
-        if try await progress().isFresh {
-            try await MoveCleanup(server: target, range: range, move: (part.record.id, token)).purge()
-        }
-        for _ in 0..<Self.maxRounds {
-            let before = try await progress()
-            if before.watermark <= before.settled {
-                try await set("watermark = $3, cursor_tenant = -1, cursor_id = 0", [.int(try await settledID())])
+    /// - Parameter rows: In the order of their keys.
+    func copy(_ rows: [MoveComparison.Difference]) async throws {
+        guard let first = rows.first, let last = rows.last else { return }
+        let tenants = TenantRange(clamping: first.key.tenant, last.key.tenant)
+        let origins = try await source.spans(of: tenants)
+        var destinations = try await target.partitions(of: tenants)
+        var rest = rows[...]
+        while let tenant = rest.first?.key.tenant {
+            let origin = origins.span(of: tenant)
+            guard let destination = destinations.first(where: { $0.first <= tenant && tenant <= $0.last }) else {
+                destinations.append(try await makePartition(of: tenant))
+                continue
             }
-            try await copyRound(isShort: false)
-            let after = try await progress()
-            if after.rows - before.rows < Self.shortRound { break }
+            let batch = Self.batch(of: rest, through: min(origin.range.last, destination.last))
+            try await replace(batch, from: origin.table, in: destination.name)
+            rest = rest.dropFirst(batch.count)
         }
-        return try await progress().settled
     }
 
-    /// What came since the last round, while the fence stands.
-    func rest(through settled: Int) async throws {
-        // A round that was cut off under an earlier fence is finished first.
-        let before = try await progress()
-        if before.watermark > before.settled { try await copyRound(isShort: true) }
-        guard settled > (try await progress().settled) else { return }
-        try await set("watermark = $3, cursor_tenant = -1, cursor_id = 0", [.int(settled)])
-        try await copyRound(isShort: true)
+    /// The highest ID that was copied, below `idLimit`.
+    func highestID() async throws -> Int {
+        try await target.pool.query("SELECT watermark FROM chard.moves WHERE id = $1", [.text(part.record.id)])[0].int(0)
     }
 
-    private func settledID() async throws -> Int {
-        guard let id = try await source.settledID(of: range, within: .seconds(600)) else {
+    /// Runs `body` in a transaction on the target, unless another mover has taken over.
+    ///
+    /// - Parameter body: Returns the change in the number of rows.
+    func write(highestID: Int = 0, _ body: (PostgresConnection) async throws -> Int) async throws {
+        try await target.transaction { connection in
+            let sql = """
+                UPDATE chard.moves SET watermark = greatest(watermark, $3), row_count = row_count + $4, updated_at = now()
+                WHERE id = $1 AND epoch = $2
+                """
+            let move: [PostgresValue] = [.text(part.record.id), .int(token), .int(highestID)]
+            let locked = try await connection.pipeline([MoveServer.byKey, PostgresStatement(sql, move + [0])])
+            guard locked[1].affected == 1 else { throw part.takenOver }
+            _ = try await connection.query(sql, move + [.int(try await body(connection))])
+        }
+    }
+
+    private static func batch(of rows: ArraySlice<MoveComparison.Difference>, through tenant: Int) -> [RowKey] {
+        var keys: [RowKey] = []
+        var bytes = 0
+        for row in rows {
+            bytes += row.bytes ?? 0
+            guard keys.isEmpty || (row.key.tenant <= tenant && bytes <= batchBytes) else { break }
+            keys.append(row.key)
+        }
+        return keys
+    }
+
+    /// Commits only if the target returns the same values as the source did.
+    private func replace(_ keys: [RowKey], from origin: String?, in table: String) async throws {
+        let parameters = RowKey.parameters(keys)
+        var batch: PostgresRow?
+        if let origin {
+            batch = try await source.lookUp(
+                """
+                SELECT string_agg(\(columns.line), '') AS lines, \(columns.totalHash) AS hash FROM \(RowKey.join(origin))
+                """,
+                parameters
+            )[0]
+        }
+        do {
+            try await write(highestID: keys.map(\.id).filter { $0 < Self.idLimit }.max() ?? 0) { connection in
+                let deleted = try await connection.query(
+                    """
+                    DELETE FROM \(table) r USING unnest($1::int[], $2::bigint[]) AS k (tenant_id, id)
+                    WHERE r.tenant_id = k.tenant_id AND r.id = k.id
+                    """,
+                    parameters
+                ).affected
+                var added = 0
+                if let lines = try batch?.nullableBytes("lines") {
+                    added = try await connection.copyIn(columns.copyStatement(into: table), [lines])
+                }
+                let stored = try await connection.query(
+                    "SELECT \(columns.totalHash) AS hash FROM \(RowKey.join(table))",
+                    parameters
+                )
+                guard try stored[0].nullableText("hash") == batch?.nullableText("hash") else {
+                    throw TenantError.moveFailed(
+                        range,
+                        reason: "server \(target.name) stored other values than it was sent, in the batch that starts "
+                            + "at \(keys[0]); disable any trigger there that changes new rows of agent_data"
+                    )
+                }
+                return added - deleted
+            }
+        } catch let error as PostgresError where error.sqlState != nil && !error.isRetriable {
             throw TenantError.moveFailed(
                 range,
-                reason: "a write transaction on the source server has been open for 10 min"
+                reason: "server \(target.name) rejected a row (\(error)); correct the row on \(source.name), or "
+                    + "the table on \(target.name)"
             )
-        }
-        return id
-    }
-
-    /// Changes the target's row of this move, if this is still the mover.
-    func set(_ changes: String, _ values: [PostgresValue] = [], on connection: PostgresConnection? = nil) async throws {
-        let sql = "UPDATE chard.moves SET \(changes), updated_at = now() WHERE id = $1 AND epoch = $2"
-        let parameters = [.text(part.record.id), .int(token)] + values
-        let changed =
-            if let connection { try await connection.query(sql, parameters).affected } else {
-                try await target.pool.query(sql, parameters).affected
-            }
-        guard changed == 1 else { throw part.takenOver }
-    }
-
-    /// Rows and writes with ids above `settled` and up to the watermark, from the cursor on.
-    private func copyRound(isShort: Bool) async throws {
-        var progress = try await progress()
-        try await copyWrites(after: progress.settled, through: progress.watermark)
-        var limit = 500
-        for partition in try await source.partitions(of: range) where partition.last >= progress.cursorTenant {
-            while true {
-                let batch = try await MoveBatch.read(
-                    from: partition.name,
-                    of: range,
-                    progress,
-                    limit,
-                    source.pool,
-                    isShort: isShort
-                )
-                guard let last = batch.last else { break }
-                try await write(batch.rows, last)
-                progress.cursorTenant = last.tenant
-                progress.cursorID = last.id
-                // About 4 MB at a time.
-                let size = max(1, batch.bytes / batch.rows.count)
-                limit = min(10_000, max(50, 4_000_000 / size))
-            }
-        }
-        try await set("settled = watermark")
-    }
-
-    /// One transaction: the rows, and the cursor behind them.
-    private func write(_ rows: [MoveBatch.Row], _ last: MoveBatch.Row) async throws {
-        var pieces: [(partition: MoveServer.Partition, rows: ArraySlice<MoveBatch.Row>)] = []
-        var next = rows.startIndex
-        while next < rows.endIndex {
-            let partition = try await target.partition(of: rows[next].tenant, width: part.width)
-            let end = rows[next...].firstIndex { $0.tenant > partition.last } ?? rows.endIndex
-            pieces.append((partition, rows[next..<end]))
-            next = end
-        }
-        let copies = pieces.map { (name: $0.partition.name, data: MoveBatch.encoded($0.rows)) }
-        try await target.pool.transaction { connection in
-            try await set(
-                "cursor_tenant = $3, cursor_id = $4, row_count = row_count + $5",
-                [.int(last.tenant), .int(last.id), .int(rows.count)],
-                on: connection
-            )
-            for copy in copies {
-                _ = try await connection.copyIn(MoveBatch.copyStatement(into: copy.name), [copy.data])
-            }
         }
     }
 
-    /// Copying one twice does nothing, so that these need no cursor.
-    private func copyWrites(after settled: Int, through watermark: Int) async throws {
-        var last = settled
-        while true {
-            let rows = try await source.pool.query(
-                """
-                SELECT coalesce(max(id), 0) AS last, json_agg(w)::text AS writes FROM (
-                    SELECT * FROM chard.task_writes
-                    WHERE tenant_id BETWEEN $1 AND $2 AND id > $3 AND id <= $4 ORDER BY id LIMIT 10000
-                ) w
-                """,
-                [.int(range.first), .int(range.last), .int(last), .int(watermark)]
+    private func makePartition(of tenant: Int) async throws -> MoveServer.Partition {
+        do {
+            return try await target.partition(of: tenant, width: part.width)
+        } catch let error as PostgresError where error.sqlState != nil && !error.isRetriable {
+            throw TenantError.moveFailed(
+                range,
+                reason: "server \(target.name) cannot create a partition for tenant \(tenant) (\(error)); remove the "
+                    + "cause, or create the partition yourself"
             )
-            guard let writes = try rows[0].nullableText("writes") else { return }
-            _ = try await target.pool.query(
-                """
-                INSERT INTO chard.task_writes
-                SELECT * FROM json_populate_recordset(null::chard.task_writes, $1::json) ON CONFLICT DO NOTHING
-                """,
-                [.text(writes)]
-            )
-            last = try rows[0].int("last")
         }
     }
 }

@@ -8,12 +8,15 @@ struct MovePart: Sendable {
     let source: MoveServer
     let target: MoveServer
     let width: Int
+    /// How long to wait for the locks of other programs.
+    let patience: Duration
     let logger: Logger
 
     var range: TenantRange { record.range }
 
     /// Goes on from what the servers say, to the end.
     func run() async throws -> TenantMoveReport.Part {
+        if record.phase == .copying { try await check() }
         let (token, phase) = try await begin()
         var fenced = Duration.zero
         if phase == .copying {
@@ -26,7 +29,10 @@ struct MovePart: Sendable {
             }
         }
         try await open()
+        try await checkSourceIsCopied()
         try await MoveCleanup(server: source, range: range).run()
+        // Until this succeeds, the target's triggers only cost time.
+        try? await MoveWatch(server: target).update(for: range, within: min(patience, .seconds(5)))
         let counted = try await target.pool.query("SELECT row_count FROM chard.moves WHERE id = $1", [.text(record.id)])
         for server in [target, source] {
             _ = try await server.pool.query(
@@ -34,6 +40,7 @@ struct MovePart: Sendable {
                 [.text(record.id)]
             )
         }
+        _ = try await source.pool.query("DELETE FROM chard.verified_partitions WHERE move_id = $1", [.text(record.id)])
         return TenantMoveReport.Part(
             range: range,
             source: source.name,
@@ -66,62 +73,27 @@ struct MovePart: Sendable {
 
     private func copyAndSwitch(_ token: Int) async throws -> Duration {
         try await receive(token)
-        let copy = MoveCopy(part: self, token: token)
-        let prefix = try await copy.rounds()
-        try await copy.verify(after: 0, through: prefix)
-        let copied = try await copy.progress().rows
-        logger.info("tenants are copied", metadata: ["tenants": "\(range)", "rows": "\(copied)"])
-        for _ in 0..<5 {
-            let start = ContinuousClock.now
-            if try await fenceAndSwitch(copy, prefix: prefix) { return start.duration(to: .now) }
-        }
-        throw TenantError.moveFailed(
-            range,
-            reason: "in five attempts, active writes did not finish before the write pause expired"
-        )
-    }
-
-    /// Stops writes, copies and compares the rest, and gives the range away. False: the fence did not stand long enough.
-    private func fenceAndSwitch(_ copy: MoveCopy, prefix: Int) async throws -> Bool {
-        guard try await fence(copy.token, again: false) else { throw takenOver }
-        guard let settled = try await source.finalID(ofFenced: range, within: .seconds(10)) else {
-            _ = try await source.pool.query("SELECT chard.move_unfence($1, $2)", [.text(record.id), .int(copy.token)])
-            try await Task.sleep(for: .seconds(1))
-            return false
-        }
-        try await copy.rest(through: settled)
-        try await copy.verify(after: prefix, through: settled)
-        guard try await fence(copy.token, again: true) else { return false }
-        // The source's rows are deleted after the switch, so prove that none was left out.
-        try await copy.verify(after: settled, through: .max)
-        try await copy.repeatDeletions(through: settled)
-        // New ids on the target follow those that came with the range.
-        _ = try await target.pool.query("SELECT chard.advance_ids($1)", [.int(settled)])
-        return try await source.pool.query(
-            "SELECT chard.move_switch($1, $2) AS done",
-            [.text(record.id), .int(copy.token)]
-        )[0].bool("done")
-    }
-
-    private func fence(_ token: Int, again: Bool) async throws -> Bool {
-        try await source.pool.query(
-            "SELECT chard.move_fence($1, $2, $3, $4) AS done",
-            [.text(record.id), .int(token), .int(TenantMove.fenceSeconds), .bool(again)]
-        )[0].bool("done")
+        try await MoveWatch(server: source).update(for: range, within: patience)
+        let columns = try await MoveColumns(from: source, to: target, range)
+        var change = MoveSwitch(MoveCopy(part: self, token: token, columns: columns))
+        return try await change.run()
     }
 
     private func receive(_ token: Int) async throws {
         let id = PostgresValue.text(record.id)
         let rows = try await source.pool.query("SELECT version FROM chard.tenant_ranges WHERE move_id = $1", [id])
         guard let version = try rows.first?.int("version") else { throw takenOver }
-        try await ifFree {
-            try await target.pool.query(
-                "SELECT chard.move_in($1, $2, $3, $4, $5, $6, $7)",
-                [
-                    id, .int(range.first), .int(range.last), .text(record.source), .text(record.target),
-                    .int(version), .int(token),
-                ]
-            )
+        try await MoveWatch(server: target).update(for: range, within: patience) { connection in
+            try await checkTargetIsEmpty()
+            try await ifFree {
+                try await connection.query(
+                    "SELECT chard.move_in($1, $2, $3, $4, $5, $6, $7)",
+                    [
+                        id, .int(range.first), .int(range.last), .text(record.source), .text(record.target),
+                        .int(version), .int(token),
+                    ]
+                )
+            }
         }
     }
 

@@ -12,6 +12,9 @@ struct MoveServer: Sendable {
         let name: String
         let first: Int
         let last: Int
+
+        /// False for a partition that a user created.
+        var isChards: Bool { name == "chard.agent_data_\(first)_\(last)" }
     }
 
     /// The partitions that have tenants of `range`, in order.
@@ -58,24 +61,8 @@ struct MoveServer: Sendable {
         return Set(try rows.map { try $0.text("id") })
     }
 
-    /// An id up to which all rows of `range` are there or never will be: ids are given inside transactions that hold a
-    /// lock on their tenant, so it is enough that those that run now have ended.
-    ///
-    /// - Returns: nil when they did not end within `limit`.
-    func settledID(of range: TenantRange, within limit: Duration) async throws -> Int? {
-        let id = try await lastID()
-        return try await waitForWriters(of: range, within: limit) ? id : nil
-    }
-
-    /// An id above which a fenced range has no rows. A write that passed the guard before the fence keeps taking ids
-    /// until it ends, so the sequence is read after the wait.
-    ///
-    /// - Returns: nil when the writes did not end within `limit`.
-    func finalID(ofFenced range: TenantRange, within limit: Duration) async throws -> Int? {
-        try await waitForWriters(of: range, within: limit) ? try await lastID() : nil
-    }
-
-    private func waitForWriters(of range: TenantRange, within limit: Duration) async throws -> Bool {
+    /// False if the transactions that write now did not end within `limit`.
+    func waitForWriters(of range: TenantRange, within limit: Duration) async throws -> Bool {
         var running = try await writers(of: range)
         let deadline = ContinuousClock.now + limit
         while !running.isEmpty {
@@ -84,32 +71,5 @@ struct MoveServer: Sendable {
             running.formIntersection(try await writers(of: range))
         }
         return true
-    }
-
-    /// Tenants of `range` of which rows were deleted since the move began.
-    func tenantsWithDeletions(in range: TenantRange) async throws -> [Int] {
-        try await pool.query(
-            "SELECT DISTINCT tenant_id FROM chard.deletions WHERE tenant_id BETWEEN $1 AND $2 ORDER BY 1",
-            [.int(range.first), .int(range.last)]
-        ).map { try $0.int("tenant_id") }
-    }
-
-    /// Rows of each tenant: how many, and the sum of their ids.
-    func counts(of range: TenantRange, after: Int, through: Int) async throws -> [Int: TenantCount] {
-        var counts: [Int: TenantCount] = [:]
-        for partition in try await partitions(of: range) {
-            let rows = try await pool.query(
-                """
-                SELECT tenant_id, count(*) AS rows, sum(id)::text AS ids FROM \(partition.name)
-                WHERE tenant_id BETWEEN $1 AND $2 AND id > $3 AND id <= $4 GROUP BY tenant_id
-                """,
-                [.int(range.first), .int(range.last), .int(after), .int(through)],
-                timeout: .seconds(3_600)
-            )
-            for row in rows {
-                counts[try row.int("tenant_id")] = TenantCount(rows: try row.int("rows"), ids: try row.text("ids"))
-            }
-        }
-        return counts
     }
 }

@@ -4,9 +4,10 @@ import Logging
 
 /// Moves a range of tenants to another server while tasks go on reading and writing; nothing is lost or doubled.
 ///
-/// How: rows are copied by their ids in rounds, each up to an id below which nothing can appear any more. When a round is
-/// short, the source fences the range: writers wait, the rest is copied and compared, and in one statement the source
-/// gives the range away. From then on it answers with the new owner, and workers follow. Last, the source's rows go.
+/// How: triggers on the source log every changed row (`MoveWatch`). All rows are copied and compared, and then the logged
+/// ones in rounds. When a round is short, writers wait, the rest is copied and compared, and in one statement the source
+/// gives the range away (`MoveSwitch`). From then on it answers with the new owner, and workers follow. Last, the source's
+/// rows go.
 ///
 /// All state is in the servers, written in the transaction that does the step: a mover that dies at any point is
 /// followed by another, which goes on; its fence lapses after 15 s if none does. A token keeps an older mover from
@@ -56,6 +57,7 @@ package final class TenantMove: Sendable {
     /// - Throws: `TenantError`, `PostgresError` or `CancellationError`; the same call then goes on from there.
     package func run() async throws -> TenantMoveReport {
         var report = TenantMoveReport()
+        for server in servers { try await server.checkSetup() }
         for record in try await plan() {
             guard let source = servers.first(where: { $0.name == record.source }),
                 let target = servers.first(where: { $0.name == record.target })
@@ -72,9 +74,13 @@ package final class TenantMove: Sendable {
                 source: source,
                 target: target,
                 width: layout.partitionWidth,
+                patience: patience,
                 logger: logger
             )
             report.parts.append(try await persist(part))
+        }
+        for server in servers where server.name != target.name {
+            try await server.checkIsEmpty(range, outcome: "tenants \(range) are on \(target.name), but")
         }
         return report
     }

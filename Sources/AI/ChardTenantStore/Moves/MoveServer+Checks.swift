@@ -1,0 +1,107 @@
+import ChardPostgres
+import ChardSharding
+
+/// What a move checks before it changes or deletes anything.
+extension MoveServer {
+    /// Checks that this is the database that the settings mean, with the current schema.
+    func checkSetup() async throws {
+        let row: PostgresRow
+        do {
+            row = try await pool.query(
+                """
+                SELECT (SELECT name FROM chard.server) AS name, coalesce(max(version), 0) AS version,
+                    current_setting('server_version_num')::int / 10000 AS major
+                FROM chard.migrations
+                """
+            )[0]
+        } catch {
+            guard error.isMissingTable else { throw error }
+            throw TenantError.notMigrated(server: name, reason: error.message)
+        }
+        let version = try row.int("version")
+        guard version <= Migration.all.count else {
+            throw TenantError.newerSchema(server: name, found: version, known: Migration.all.count)
+        }
+        guard let stored = try row.nullableText("name") else {
+            throw TenantError.notMigrated(server: name, reason: "its setup is incomplete")
+        }
+        guard stored == name else {
+            throw TenantError.conflict(
+                "the URL of server \(name) leads to the database of server \(stored); correct it in shards.servers"
+            )
+        }
+        let major = try row.int("major")
+        guard major >= 14 else {
+            throw TenantError.conflict("server \(name) runs PostgreSQL \(major); upgrade it to 14 or later for moves")
+        }
+    }
+
+    /// Checks that deleting rows of `agent_data` affects no other table.
+    func checkDependents(_ range: TenantRange) async throws {
+        let rows = try await pool.query(
+            """
+            WITH tree AS (SELECT relid FROM pg_partition_tree('public.agent_data'))
+            SELECT true AS is_key, quote_ident(conname) AS name, conrelid::regclass::text AS relation FROM pg_constraint
+            WHERE contype = 'f' AND conparentid = 0 AND confrelid IN (TABLE tree)
+            UNION ALL
+            SELECT false, quote_ident(tgname), tgrelid::regclass::text FROM pg_trigger t JOIN pg_proc p ON p.oid = tgfoid
+            WHERE tgrelid IN (TABLE tree) AND tgrelid <> 'public.agent_data'::regclass AND NOT tgisinternal
+                AND tgenabled IN ('O', 'A') AND tgtype & 8 <> 0 AND pronamespace <> 'chard'::regnamespace
+            LIMIT 1
+            """
+        )
+        guard let row = rows.first else { return }
+        let (object, table) = (try row.text("name"), try row.text("relation"))
+        guard try row.bool("is_key") else {
+            throw TenantError.conflict(
+                "cannot move tenants \(range): deleting the moved rows would run the trigger \(object) of \(table) "
+                    + "on server \(name); disable it during the move: ALTER TABLE agent_data DISABLE TRIGGER \(object)"
+            )
+        }
+        throw TenantError.conflict(
+            "cannot move tenants \(range): table \(table) on server \(name) has a foreign key to agent_data, and a "
+                + "move copies only agent_data; drop the key (ALTER TABLE \(table) DROP CONSTRAINT \(object)), move "
+                + "the tenants, copy their rows of \(table) yourself, and add the key again"
+        )
+    }
+
+    /// Checks that the server has no rows of tenants that it does not own.
+    ///
+    /// - Parameter outcome: The beginning of the error message.
+    func checkIsEmpty(_ range: TenantRange, outcome: String) async throws {
+        for span in try await spans(of: range) {
+            guard let table = span.table else { continue }
+            let rows = try await lookUp(
+                "SELECT tenant_id, id FROM \(table) WHERE tenant_id BETWEEN $1 AND $2 ORDER BY 1, 2 LIMIT 1",
+                [.int(span.range.first), .int(span.range.last)]
+            )
+            guard let row = rows.first else { continue }
+            throw TenantError.conflict(
+                "\(outcome) server \(name) has rows of these tenants although it does not own them, such as "
+                    + "\(try RowKey(row)); \(strayAdvice(table, span.range))"
+            )
+        }
+    }
+
+    func strayAdvice(_ table: String, _ range: TenantRange) -> String {
+        "copy the rows that you need to the tenants' server, delete them on \(name) (SET chard.mover = on; DELETE FROM "
+            + "\(table) WHERE tenant_id BETWEEN \(range.first) AND \(range.last)), and run the command again"
+    }
+
+    /// The error for a lock that the move did not get. It names the oldest transaction that may hold it.
+    func blocked(_ range: TenantRange) async throws -> TenantError {
+        let rows = try await pool.query(
+            """
+            SELECT a.pid FROM pg_locks l JOIN pg_stat_activity a USING (pid)
+            WHERE a.datname = current_database() AND l.granted AND l.mode <> 'AccessShareLock'
+                AND l.relation IN (SELECT relid FROM pg_partition_tree('public.agent_data'))
+            ORDER BY a.xact_start LIMIT 1
+            """
+        )
+        let process = try rows.first.map { " (PostgreSQL process \(try $0.int("pid")))" } ?? ""
+        return .moveFailed(
+            range,
+            reason: "a long transaction on server \(name)\(process) holds a lock on agent_data; wait for it, or end it"
+        )
+    }
+}

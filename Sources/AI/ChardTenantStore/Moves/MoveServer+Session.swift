@@ -1,0 +1,38 @@
+import ChardPostgres
+
+extension MoveServer {
+    /// Set in each transaction, because a pooler may drop the settings of a login.
+    ///
+    /// Values get one exact text form on both servers. A policy that would hide rows causes an error. Commits are
+    /// durable. The triggers of `MoveWatch` ignore the mover.
+    private static let settings: PostgresStatement = """
+        SELECT set_config(name, value, true) FROM (VALUES
+            ('datestyle', 'ISO, YMD'), ('timezone', 'UTC'), ('intervalstyle', 'postgres'), ('extra_float_digits', '3'),
+            ('bytea_output', 'hex'), ('lc_monetary', 'C'), ('row_security', 'off'), ('chard.mover', 'on'),
+            ('synchronous_commit', replace(current_setting('synchronous_commit'), 'off', 'on'))
+        ) AS s (name, value)
+        """
+
+    /// Makes lookups use the primary key. A partition that is being filled has no useful statistics.
+    static let byKey: PostgresStatement = """
+        SELECT set_config(name, 'off', true), set_config('plan_cache_mode', 'force_custom_plan', true)
+        FROM unnest('{enable_seqscan, enable_bitmapscan, enable_hashjoin, enable_mergejoin, jit}'::text[]) AS name
+        """
+
+    /// Runs a statement that finds rows by their primary key.
+    func lookUp(_ sql: String, _ parameters: [PostgresValue]) async throws -> PostgresRows {
+        try await pool.pipeline([Self.settings, Self.byKey, PostgresStatement(sql, parameters)])[2]
+    }
+
+    func transaction<Result: Sendable>(_ body: (PostgresConnection) async throws -> Result) async throws -> Result {
+        try await pool.transaction { connection in
+            _ = try await connection.pipeline(["SET TRANSACTION ISOLATION LEVEL READ COMMITTED", Self.settings])
+            return try await body(connection)
+        }
+    }
+}
+
+extension PostgresError {
+    /// A lock timeout or a deadlock.
+    var isLockFailure: Bool { sqlState == "55P03" || sqlState == "40P01" }
+}

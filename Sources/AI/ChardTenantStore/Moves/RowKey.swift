@@ -1,0 +1,38 @@
+import ChardPostgres
+
+/// The primary key of a row of `agent_data`.
+struct RowKey: Sendable, Hashable, Comparable {
+    let tenant: Int
+    let id: Int
+
+    /// SQL for the rows `r` of `table` whose keys are in `$1` and `$2`. See `parameters`.
+    static func join(_ table: String) -> String {
+        "unnest($1::int[], $2::bigint[]) AS k (tenant_id, id) JOIN \(table) r USING (tenant_id, id)"
+    }
+
+    static func parameters(_ keys: some Collection<RowKey>) -> [PostgresValue] {
+        [.array(keys.map(\.tenant)), .array(keys.map(\.id))]
+    }
+
+    static func < (left: RowKey, right: RowKey) -> Bool {
+        left.tenant == right.tenant ? left.id < right.id : left.tenant < right.tenant
+    }
+
+    var next: RowKey { id == .max ? RowKey(tenant: tenant + 1, id: .min) : RowKey(tenant: tenant, id: id + 1) }
+}
+
+extension RowKey {
+    init(_ row: PostgresRow) throws {
+        self.init(tenant: try row.int("tenant_id"), id: try row.int("id"))
+    }
+}
+
+extension RowKey: CustomStringConvertible {
+    var description: String { "row \(id) of tenant \(tenant)" }
+}
+
+extension PostgresValue {
+    static func array(_ numbers: [Int]) -> PostgresValue {
+        .text("{" + numbers.map { String($0) }.joined(separator: ",") + "}")
+    }
+}
