@@ -2,7 +2,6 @@
 from __future__ import annotations
 
 import contextlib
-import signal
 import uuid
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -73,8 +72,7 @@ def test_a_move_copies_what_other_programs_wrote(shards: ShardPair) -> None:
 def test_changes_during_a_move_are_copied_and_later_ones_rejected(shards: ShardPair) -> None:
     shards.fill(7000, 1)
     with shards.move_stopped("before the pause") as mover:
-        mover.kill()
-    finish(mover, -signal.SIGKILL)
+        shards.kill(mover)
     shards.sql("a", "UPDATE agent_data SET data = '\"while no mover ran\"' WHERE id = 9")
     with psycopg.connect(shards.urls["a"]) as old:
         old.isolation_level = psycopg.IsolationLevel.REPEATABLE_READ
@@ -109,6 +107,15 @@ def test_a_write_in_the_pause_waits_and_is_rejected(shards: ShardPair) -> None:
         with pytest.raises(psycopg.Error, match="tenant 5 has moved to server b"):
             write.result(WAIT)
     finish(mover)
+
+
+@pytest.mark.parametrize("point", ["in the pause", "after the switch"])
+def test_a_killed_move_is_finished_by_the_next(shards: ShardPair, point: str) -> None:
+    before = shards.rows("a")
+    with shards.move_stopped(point) as mover:
+        shards.kill(mover)
+    assert "300 rows from a to b" in shards.move()
+    assert (shards.rows("a"), shards.rows("b")) == ([], before)
 
 
 def test_a_move_that_cannot_be_exact_leaves_the_source_alone(shards: ShardPair) -> None:
@@ -158,8 +165,9 @@ def test_changes_that_fire_no_trigger_are_noticed(shards: ShardPair) -> None:
     before = shards.rows("a")
 
     with shards.move_stopped("after the switch") as mover:
-        shards.sql("a", unseen.format(INSERT.format(5, -2)))
-    assert "row -2 of tenant 5 is different or missing on b" in finish(mover, 1)
+        shards.kill(mover)
+    shards.sql("a", unseen.format(INSERT.format(5, -2)))
+    assert "row -2 of tenant 5 is different or missing on b" in shards.move(status=1)
     assert shards.rows("a")[1:] == before
     shards.sql("a", "SET LOCAL chard.mover = on; DELETE FROM agent_data WHERE id = -2")
     shards.move()

@@ -56,6 +56,13 @@ class ShardPair:
     def move(self, *words: str, to: str = "b", status: int = 0) -> str:
         return self.run("move", "--tenants", "0..4999", "--to", to, *words, status=status)
 
+    def kill(self, mover: subprocess.Popen[str]) -> None:
+        """Also ends its statements, which the servers would otherwise complete."""
+        mover.kill()
+        mover.communicate()
+        self.sql("ab", f"SELECT pg_terminate_backend(pid, {WAIT * 1000}) FROM pg_stat_activity "
+                       "WHERE datname = current_database() AND application_name = 'chard move'")
+
     def wait_for_blocked(self, server: str, count: int) -> None:
         blocked = "SELECT FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'"
         eventually(lambda: self.connections[server].execute(blocked).rowcount == count, WAIT, what="a lock request")

@@ -14,9 +14,10 @@ extension TenantMove {
                 missing = missing.flatMap { $0.subtracting(record.range) }
             }
         }
+        let switched = records.filter { $0.phase == .switched }
         var fresh: [MoveRecord] = []
         for server in servers {
-            for owned in try await owned(by: server) {
+            for owned in try await owned(by: server, after: switched) {
                 let wanted = missing.compactMap { $0.intersection(owned) }
                 missing = missing.flatMap { $0.subtracting(owned) }
                 guard server.name != target.name else { continue }
@@ -59,13 +60,16 @@ extension TenantMove {
     }
 
     /// What the server owns or is about to, of the range.
-    private func owned(by server: MoveServer) async throws -> [TenantRange] {
+    ///
+    /// - Parameter switched: Their mover may have been killed before it opened the range on the target.
+    private func owned(by server: MoveServer, after switched: [MoveRecord]) async throws -> [TenantRange] {
         try await server.pool.query(
             """
             SELECT first, last FROM chard.tenant_ranges
-            WHERE state IN ('owned', 'fenced') AND first <= $2 AND last >= $1 ORDER BY first
+            WHERE (state IN ('owned', 'fenced') OR state = 'arriving' AND move_id = ANY ($3::uuid[]))
+                AND first <= $2 AND last >= $1 ORDER BY first
             """,
-            [.int(range.first), .int(range.last)]
+            [.int(range.first), .int(range.last), .text("{\(switched.map(\.id).joined(separator: ","))}")]
         ).compactMap { TenantRange(clamping: try $0.int("first"), try $0.int("last")).intersection(range) }
     }
 }
