@@ -205,7 +205,9 @@ let tests: Layers = [
         CeleryProtocol ChardAIClients ChardPostgres ChardRedis ChardSharding ChardTenantStore ChardTestPorts
         ChardTestPrograms ChardTestWaiting Logging
         """,
-        "ChardTenantStoreTests": "CeleryProtocol ChardAIClients ChardPostgres ChardSharding ChardTenantStore Logging",
+        "ChardTenantStoreTests": """
+        CeleryProtocol ChardAIClients ChardAITesting ChardPostgres ChardSharding ChardTenantStore Logging
+        """,
     ],
     "Features": [
         "ChardAdminTests": """

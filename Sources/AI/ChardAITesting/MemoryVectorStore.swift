@@ -1,30 +1,31 @@
+import ChardAIClients
 import ChardTenantStore
 import Synchronization
 
 /// A vector store in memory, which computes every cosine.
-final class MemoryVectorStore: VectorStore {
-    struct Kept {
+package final class MemoryVectorStore: VectorStore {
+    private struct Kept {
         var collection: VectorCollection
-        var points: [String: VectorPoint] = [:]
+        var points: [ExactString: VectorPoint] = [:]
     }
 
-    let name: String
-    let address = "memory"
+    package let name: String
+    package let address = "memory"
     private let kept = Mutex<[String: Kept]>([:])
 
-    init(_ name: String) { self.name = name }
+    package init(_ name: String) { self.name = name }
 
-    func check() async throws {}
+    package func check() async throws {}
 
-    func collections() async throws -> [VectorCollection] {
+    package func collections() async throws -> [VectorCollection] {
         kept.withLock { $0.values.map(\.collection).sorted { $0.name < $1.name } }
     }
 
-    func describe(_ collection: String) async throws -> VectorCollection? {
+    package func describe(_ collection: String) async throws -> VectorCollection? {
         kept.withLock { $0[collection]?.collection }
     }
 
-    func create(_ collection: VectorCollection) async throws -> VectorCollection {
+    package func create(_ collection: VectorCollection) async throws -> VectorCollection {
         kept.withLock { kept in
             if let there = kept[collection.name] { return there.collection }
             kept[collection.name] = Kept(collection: collection)
@@ -32,52 +33,53 @@ final class MemoryVectorStore: VectorStore {
         }
     }
 
-    func deleteCollection(_ collection: String) async throws -> Bool {
+    package func deleteCollection(_ collection: String) async throws -> Bool {
         kept.withLock { $0.removeValue(forKey: collection) != nil }
     }
 
-    func upsert(_ points: [VectorPoint], into collection: String) async throws {
+    package func upsert(_ points: [VectorPoint], into collection: String) async throws {
         try change(collection) { kept in
-            for point in points { kept.points[point.id] = point }
+            for point in points { kept.points[ExactString(point.id)] = point }
         }
     }
 
-    func add(_ points: [VectorPoint], into collection: String) async throws {
+    package func add(_ points: [VectorPoint], into collection: String) async throws {
         try change(collection) { kept in
-            for point in points where kept.points[point.id] == nil { kept.points[point.id] = point }
+            for point in points where kept.points[ExactString(point.id)] == nil { kept.points[ExactString(point.id)] = point }
         }
     }
 
-    func points(_ ids: [String], in collection: String) async throws -> [VectorPoint] {
-        try change(collection) { kept in ids.compactMap { kept.points[$0] } }
+    package func points(_ ids: [String], in collection: String) async throws -> [VectorPoint] {
+        try change(collection) { kept in ids.compactMap { kept.points[ExactString($0)] } }
     }
 
-    func ids(in collection: String) async throws -> [String] {
-        try change(collection) { Array($0.points.keys) }
+    package func ids(in collection: String) async throws -> [String] {
+        try change(collection) { $0.points.keys.map(\.text) }
     }
 
-    func search(
+    package func search(
         _ vector: [Float],
         in collection: String,
         limit: Int,
         where filter: VectorFilter?
     ) async throws -> [VectorMatch] {
         let all = try change(collection) { kept in
-            kept.points.values.map { point in
-                VectorMatch(id: point.id, score: Self.cosine(vector, point.vector), document: point.document)
+            kept.points.values.filter { filter?.matches($0.metadata) ?? true }.map { point in
+                let score = Self.cosine(vector, point.vector)
+                return VectorMatch(id: point.id, score: score, document: point.document, metadata: point.metadata)
             }
         }
         // Which of equal scores come first is left to chance, as real stores do.
         return Array(all.shuffled().sorted { $0.score > $1.score }.prefix(limit))
     }
 
-    func delete(ids: [String], from collection: String) async throws {
+    package func delete(ids: [String], from collection: String) async throws {
         try change(collection) { kept in
-            for id in ids { kept.points[id] = nil }
+            for id in ids { kept.points[ExactString(id)] = nil }
         }
     }
 
-    func count(_ collection: String) async throws -> Int {
+    package func count(_ collection: String) async throws -> Int {
         try change(collection) { $0.points.count }
     }
 

@@ -24,6 +24,7 @@ package struct WatchedVectorStore: VectorStore {
 
     package var name: String { store.name }
     package var address: String { store.address }
+    package var recordStore: (any VectorRecordStore)? { store.recordStore }
 
     package func check() async throws { try await store.check() }
 

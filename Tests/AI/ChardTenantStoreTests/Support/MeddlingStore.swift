@@ -1,3 +1,5 @@
+import ChardAITesting
+
 @testable import ChardTenantStore
 
 /// A store in memory that runs a closure after each `add` and `delete`, as a faulty server or another program would.

@@ -1,3 +1,5 @@
+import ChardAITesting
+
 @testable import ChardTenantStore
 
 /// A store in memory, as a process with that life uses it.

@@ -1,4 +1,5 @@
 import ChardAIClients
+import ChardAITesting
 import Logging
 
 @testable import ChardTenantStore

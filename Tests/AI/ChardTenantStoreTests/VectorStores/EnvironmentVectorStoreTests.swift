@@ -1,3 +1,4 @@
+import ChardAITesting
 import Testing
 
 @testable import ChardTenantStore

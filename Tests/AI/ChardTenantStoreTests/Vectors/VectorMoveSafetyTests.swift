@@ -1,3 +1,4 @@
+import ChardAITesting
 import Logging
 import Testing
 
