@@ -26,6 +26,9 @@ struct MoveComparison: Sendable {
     func run(_ span: TenantSpan, handle: ([Difference]) async throws -> Void) async throws {
         var start = RowKey(tenant: span.range.first, id: .min)
         var limit = 200
+        // Where the current tenant ended when the comparison reached it. Later rows are in the log of changes, and
+        // following them here might never end.
+        var tenantEnd = RowKey(tenant: -1, id: .max)
         while start.tenant <= span.range.last {
             let rest = TenantRange(clamping: start.tenant, span.range.last)
             let other = try await target.spans(of: rest).span(of: start.tenant)
@@ -36,7 +39,13 @@ struct MoveComparison: Sendable {
 
             let differences = Self.differences(there.prefix { $0.key <= end }, here.prefix { $0.key <= end })
             if !differences.isEmpty { try await handle(differences) }
-            start = end.next
+            if end.id < .max, tenantEnd.tenant != end.tenant {
+                let sourceID = try await lastID(of: end.tenant, in: span.table, on: source)
+                let targetID = try await lastID(of: end.tenant, in: other.table, on: target)
+                tenantEnd = RowKey(tenant: end.tenant, id: max(sourceID, targetID))
+            }
+            let isTenantDone = end.tenant == tenantEnd.tenant && end >= tenantEnd
+            start = isTenantDone ? RowKey(tenant: end.tenant + 1, id: .min) : end.next
             // A server hashes about 64 MB for a page.
             let average = there.reduce(0) { $0 + $1.bytes } / max(1, there.count)
             limit = min(5_000, max(10, 64_000_000 / max(1, average)))
@@ -49,6 +58,12 @@ struct MoveComparison: Sendable {
             .map { Difference(key: $0.key, bytes: $0.bytes) }
         guard !hashes.isEmpty else { return changed }
         return (changed + hashes.keys.map { Difference(key: $0, bytes: nil) }).sorted { $0.key < $1.key }
+    }
+
+    private func lastID(of tenant: Int, in table: String?, on server: MoveServer) async throws -> Int {
+        guard let table else { return .min }
+        let sql = "SELECT id FROM \(table) WHERE tenant_id = $1 ORDER BY id DESC LIMIT 1"
+        return try await server.lookUp(sql, [.int(tenant)]).first?.int(0) ?? .min
     }
 
     private func page(
