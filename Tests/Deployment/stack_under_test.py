@@ -28,6 +28,7 @@ ROUTES = {
     "ai.inference.*": {"queue": "inference", "routing_key": "ai.inference"},
     "data.processing.*": {"queue": "processing", "routing_key": "data.proc"},
     "system.health.*": {"queue": "health", "routing_key": "system.health"},
+    "ai.training.*": {"queue": "training", "routing_key": "ai.training"},
 }
 
 
@@ -46,7 +47,7 @@ class Stack:
     def install(self):
         copy_files(self.folder)
         self.secrets.mkdir(exist_ok=True)
-        (self.secrets / "public_names").write_text(self.host)
+        (self.secrets / "public_names").write_text(f"{self.host} localhost")
         self.prepare().check_returncode()
 
     def prepare(self):
@@ -92,6 +93,8 @@ class Stack:
         return self.engine.docker(*words, **options)
 
     def deploy(self, files=("swarm-stack.yml", "deploy/admin-ports.yml"), **settings):
+        if "WORKER_IMAGE" in self.settings:
+            files = (*files, "deploy/own-workers.yml")
         done = subprocess.run(["docker", "stack", "deploy", "--resolve-image", "never", "-c", ",".join(files), NAME],
                               cwd=self.folder, env={**os.environ, **self.engine.environment, **self.settings, **settings},
                               stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=300)
@@ -210,9 +213,14 @@ class Stack:
         """Removes the stack, and keeps its volumes."""
         self.docker("stack", "rm", NAME, check=False)
         eventually(lambda: not self.containers(), 180, 1, what="the end of the stack's containers")
-        ended = self.docker("ps", "-aq", "--filter", f"name=^{NAME}_").split()         # jobs leave theirs behind
-        if ended:
-            self.docker("rm", "--force", "--volumes", *ended)
+
+        def are_removed():
+            """Jobs leave their containers behind. Removing one fails while Swarm is removing it too."""
+            ended = self.docker("ps", "-aq", "--filter", f"name=^{NAME}_").split()
+            if ended:
+                self.docker("rm", "--force", "--volumes", *ended, check=False)
+            return not ended
+        eventually(are_removed, 120, 1, what="the removal of the stopped containers")
         eventually(lambda: not self.docker("network", "ls", "-q", "--filter", f"name={NAME}_"), 60, 1,
                    what="the end of its networks")
 
@@ -244,6 +252,8 @@ def running_engine():
 def deployed(folder, **settings):
     """A generator for a fixture: deploys the stack, and removes it in the end."""
     with running_engine() as engine:
+        if settings.get("WORKER_IMAGE") == images.HELPDESK:
+            images.build(engine, [images.HELPDESK])
         stack = Stack(engine, folder, **settings)
         stack.install()
         try:

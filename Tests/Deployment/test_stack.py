@@ -4,6 +4,7 @@ import json
 import re
 import secrets
 import socket
+import subprocess
 import time
 import urllib.error
 import urllib.request
@@ -12,11 +13,13 @@ import uuid
 import pytest
 import redis
 from amqp.exceptions import AccessRefused
+from engines import images
 from interop_fixtures import close
 from support.services import ROOT
 from support.stack_files import copy_files, prepare
 from support.waiting import eventually
 
+import foreign_clients
 import stack_under_test
 from stack_capture import Capture
 from stack_load import Load
@@ -27,8 +30,11 @@ pytestmark = pytest.mark.limit(900)
 
 @pytest.fixture(scope="module")
 def stack(tmp_path_factory):
-    """The stack, deployed from nothing and removed in the end; skipped where no engine can run."""
-    yield from stack_under_test.deployed(tmp_path_factory.mktemp("stack"), PROCESSING_REPLICAS="2")
+    """The stack, deployed from nothing and removed in the end; skipped where no engine can run.
+
+    Its workers run the image of Examples/helpdesk, until the rolling update gives one service Chard's own.
+    """
+    yield from stack_under_test.deployed(tmp_path_factory.mktemp("stack"), PROCESSING_REPLICAS="2", WORKER_IMAGE=images.HELPDESK)
 
 
 @pytest.fixture
@@ -85,12 +91,55 @@ def test_the_clusters_are_whole(stack, client):
     assert peers.count("leader") == 1 and peers.count("true") == 3, peers
     stack.wait_for_replicas()
     # Plain clients declare a queue without a type, and get one that is replicated.
-    client.send_task("nobody.takes.it", queue="celery")
+    client.send_task("ai.inference.echo", ["no worker takes it yet"], queue="celery", routing_key="celery")
     def behind():
         """The first queues were declared before all nodes were there."""
         return {name: nodes for name, nodes in stack.copies().items() if len(nodes) < 3} or "none"
     eventually(lambda: behind() == "none", 120, 1, what="three copies of every queue")
     assert {"inference", "inference.dead", "celery"} <= stack.copies().keys()
+
+
+ARTICLES = [
+    {"id": "a1", "title": "Passwords", "text": "To reset your password, open Settings and choose Security."},
+    {"id": "a2", "title": "Invoices", "text": "Invoices are sent by email on the first day of each month."},
+]
+
+
+@pytest.mark.short
+def test_your_own_tasks_run_on_the_four_queues(stack, client):
+    """docs/swift/deploying.md, with the workers' real permissions on the stores."""
+    listed = stack.docker("stack", "services", "--format", "{{.Name}} {{.Image}}", stack_under_test.NAME).splitlines()
+    own = {line.split()[0] for line in listed if line.endswith(images.HELPDESK)}
+    assert own == {line.split()[0] for line in listed if "_worker-" in line}
+
+    def run(name, *args):
+        return client.send_task(name, [42, *args]).get(timeout=180)
+
+    assert run("system.health.tenant") == {"has_articles": False}
+    assert run("data.processing.add_articles", ARTICLES) == 2
+    assert run("system.health.tenant") == {"has_articles": True}
+    assert stack.sql("select count(*) from agent_data where tenant_id = 42") == "2"
+    assert run("ai.training.reindex") == 2
+    answer = run("ai.inference.answer", "How do I reset my password?", "chard-test")
+    assert answer["text"] and answer["sources"][0] == "a1"
+
+
+@pytest.mark.short
+@pytest.mark.parametrize("send", foreign_clients.SENDERS, ids=lambda send: send.__name__)
+def test_a_client_in_another_language_gets_its_result(stack, send):
+    replicas = int(send is foreign_clients.gocelery)
+    stack.scale("worker-default", replicas)
+    try:
+        with foreign_clients.channel_to(stack) as channel:
+            task_id = send(channel, "ai.inference.echo", "inference", "héllo")
+        stored = foreign_clients.result_of(stack, task_id)
+        assert (stored["status"], stored["result"], stored["task_id"]) == ("SUCCESS", "héllo", task_id)
+        assert eventually(lambda: stack.page("MONITOR", f"/tasks/{task_id}"), 60, 1, what="its page in the monitor")
+        if replicas:
+            eventually(lambda: any(name.startswith("default@") for name in workers(stack)), 120, 1, what="a healthy worker")
+    finally:
+        stack.scale("worker-default", 0)
+        eventually(lambda: not stack.containers("worker-default"), 120, 1, what="the end of the default queue's worker")
 
 
 def call_gateway(stack, text):
@@ -458,6 +507,47 @@ def test_all_containers_are_killed_at_once(stack, new_client, tell):
     assert json.loads(stack.run("rabbitmq1", "rabbitmqctl", "-q", "list_vhosts", "default_queue_type", "--formatter", "json")) == [
         {"default_queue_type": "quorum"}]                          # importing the users did not reset it
     tell(f"works again {time.monotonic() - begun:.0f} s after every container was killed")
+
+
+@pytest.mark.faults
+@pytest.mark.limit(1500)
+def test_a_second_shard_is_added(stack, new_client, tell):
+    """The recipe of deploy/README.md. It is the last test, because the stack is larger afterwards."""
+    def ingest(tenant):
+        row = {"agent_id": str(uuid.uuid4()), "data": {}}
+        assert new_client().send_task("data.processing.ingest", [tenant, [row]]).get(timeout=180)["inserted"] == 1
+
+    def rows(tenant, node):
+        return stack.sql(f"select count(*) from agent_data where tenant_id = {tenant}", node)
+
+    ingest(500_000)
+    old = {name: set(stack.containers(name)) for name in ("postgres1", "haproxy", "worker-processing")}
+    subprocess.run([stack.folder / "deploy" / "add-shard", "b", "1000000..1999999"], check=True)
+    stack.prepare().check_returncode()
+    begun = time.monotonic()
+    stack.deploy()
+    for name in ("haproxy", "worker-processing"):
+        eventually(lambda name=name: not old[name] & set(stack.containers(name)), 600, 2, what=f"new containers of {name}")
+    stack.converge(600)
+    tell(f"the shard was added in {time.monotonic() - begun:.0f} s")
+    assert set(stack.containers("postgres1")) == old["postgres1"]
+
+    ingest(1_000_000)
+    with admin_container(stack):
+        moved = stack.command("admin", "chard", "shards", "move", "--tenants", "500000..999999", "--to", "b")
+        assert moved.returncode == 0, moved.stdout + moved.stderr
+    ingest(500_000)
+    nodes = [f"postgres-b{number}" for number in (1, 2, 3)]
+    for node in nodes:
+        eventually(lambda node=node: (rows(500_000, node), rows(1_000_000, node)) == ("2", "1"), 180, 1, what=f"rows on {node}")
+    assert rows(500_000, None) == "0"
+    eventually(lambda: [one["problem"] for one in stack.page("MONITOR", "/api/v1/shards")["servers"]] == [None] * 4, 90, 1,
+               what="both shards and both vector stores in the monitor")
+
+    [primary] = [node for node in nodes if stack.sql("select pg_is_in_recovery()", node) == "f"]
+    stack.docker("kill", "--signal", "KILL", *stack.containers(primary))
+    stack.scale(primary, 0)
+    ingest(1_000_000)
 
 
 def accepted(client, name, args):
