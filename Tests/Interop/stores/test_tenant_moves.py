@@ -118,6 +118,18 @@ def test_a_killed_move_is_finished_by_the_next(shards: ShardPair, point: str) ->
     assert (shards.rows("a"), shards.rows("b")) == ([], before)
 
 
+@pytest.mark.parametrize("change", ["{}", "ALTER TABLE agent_data DISABLE TRIGGER USER; {}; "
+                                          "ALTER TABLE agent_data ENABLE TRIGGER USER"], ids=["logged", "unseen"])
+def test_a_resumed_move_copies_what_changed_meanwhile(shards: ShardPair, change: str) -> None:
+    with shards.move_stopped("before the pause") as mover:
+        shards.kill(mover)
+    assert shards.sql("a", "SELECT count(*) FROM chard.move_progress") == [(1,)]
+    shards.sql("a", change.format("UPDATE agent_data SET data = '[]' WHERE id % 7 = 0"))
+    before = shards.rows("a")
+    shards.move()
+    assert (shards.rows("a"), shards.rows("b")) == ([], before)
+
+
 def test_a_move_that_cannot_be_exact_leaves_the_source_alone(shards: ShardPair) -> None:
     before = shards.rows("a")
     shards.ddl("ab", """

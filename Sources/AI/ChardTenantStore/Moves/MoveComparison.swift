@@ -22,9 +22,14 @@ struct MoveComparison: Sendable {
 
     /// - Parameters:
     ///   - span: Of the source.
-    ///   - handle: Gets each page's differences in the order of their keys.
-    func run(_ span: TenantSpan, handle: ([Difference]) async throws -> Void) async throws {
-        var start = RowKey(tenant: span.range.first, id: .min)
+    ///   - first: Where to resume.
+    ///   - handle: Gets each page's differences in the order of their keys, and where the next page starts.
+    func run(
+        _ span: TenantSpan,
+        from first: RowKey? = nil,
+        handle: ([Difference], _ next: RowKey) async throws -> Void
+    ) async throws {
+        var start = first ?? RowKey(tenant: span.range.first, id: .min)
         var limit = 200
         // Where the current tenant ended when the comparison reached it. Later rows are in the log of changes, and
         // following them here might never end.
@@ -32,13 +37,14 @@ struct MoveComparison: Sendable {
         while start.tenant <= span.range.last {
             let rest = TenantRange(clamping: start.tenant, span.range.last)
             let other = try await target.spans(of: rest).span(of: start.tenant)
-            let there = try await page(of: span.table, on: source, from: start, through: other.range.last, limit)
-            let here = try await page(of: other.table, on: target, from: start, through: other.range.last, limit)
+            let (key, count) = (start, limit)
+            async let sourcePage = page(of: span.table, on: source, from: key, through: other.range.last, count)
+            let here = try await page(of: other.table, on: target, from: key, through: other.range.last, count)
+            let there = try await sourcePage
             let ends = [there, here].filter { $0.count == limit }.compactMap { $0.last?.key }
             let end = ends.min() ?? RowKey(tenant: other.range.last, id: .max)
 
             let differences = Self.differences(there.prefix { $0.key <= end }, here.prefix { $0.key <= end })
-            if !differences.isEmpty { try await handle(differences) }
             if end.id < .max, tenantEnd.tenant != end.tenant {
                 let sourceID = try await lastID(of: end.tenant, in: span.table, on: source)
                 let targetID = try await lastID(of: end.tenant, in: other.table, on: target)
@@ -46,6 +52,7 @@ struct MoveComparison: Sendable {
             }
             let isTenantDone = end.tenant == tenantEnd.tenant && end >= tenantEnd
             start = isTenantDone ? RowKey(tenant: end.tenant + 1, id: .min) : end.next
+            try await handle(differences, start)
             // A server hashes about 64 MB for a page.
             let average = there.reduce(0) { $0 + $1.bytes } / max(1, there.count)
             limit = min(5_000, max(10, 64_000_000 / max(1, average)))

@@ -32,7 +32,7 @@ extension MovePart {
         try await MoveWatch(server: source).update(for: range, within: patience)
         let columns = try await MoveColumns(from: source, to: target, range)
         for span in doubtful {
-            try await MoveComparison(source: source, target: target, columns: columns).run(span) { differences in
+            try await MoveComparison(source: source, target: target, columns: columns).run(span) { differences, _ in
                 guard let row = differences.first(where: { $0.bytes != nil }), let table = span.table else { return }
                 throw TenantError.conflict(
                     "tenants \(range) are on \(target.name), but their rows on \(source.name) were kept, because "

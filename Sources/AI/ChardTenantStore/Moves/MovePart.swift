@@ -41,6 +41,7 @@ struct MovePart: Sendable {
             )
         }
         _ = try await source.pool.query("DELETE FROM chard.verified_partitions WHERE move_id = $1", [.text(record.id)])
+        try await MoveProgress.forget(self)
         return TenantMoveReport.Part(
             range: range,
             source: source.name,
@@ -72,10 +73,11 @@ struct MovePart: Sendable {
     }
 
     private func copyAndSwitch(_ token: Int) async throws -> Duration {
+        let columns = try await MoveColumns(from: source, to: target, range)
+        let progress = try await MoveProgress(self, columns)
         try await receive(token)
         try await MoveWatch(server: source).update(for: range, within: patience)
-        let columns = try await MoveColumns(from: source, to: target, range)
-        var change = MoveSwitch(MoveCopy(part: self, token: token, columns: columns))
+        var change = MoveSwitch(MoveCopy(part: self, token: token, columns: columns), progress)
         return try await change.run()
     }
 

@@ -8,10 +8,7 @@ struct MoveSwitch {
     private static var maxRounds: Int { 8 }
 
     private let copy: MoveCopy
-    /// The spans that were compared, as they were before that.
-    private var verified: Set<TenantSpan> = []
-    /// The target's partitions that have received rows.
-    private var filled: Set<String> = []
+    private var progress: MoveProgress
 
     private var part: MovePart { copy.part }
     private var source: MoveServer { copy.source }
@@ -19,12 +16,16 @@ struct MoveSwitch {
     private var range: TenantRange { copy.range }
     private var move: [PostgresValue] { [.text(part.record.id), .int(copy.token)] }
 
-    init(_ copy: MoveCopy) { self.copy = copy }
+    init(_ copy: MoveCopy, _ progress: MoveProgress) { (self.copy, self.progress) = (copy, progress) }
 
     /// - Returns: How long writes were paused for the switch.
     mutating func run() async throws -> Duration {
-        try await copy.forgetChanges()
-        try await copy.copyAllWrites()
+        if !progress.hasCopiedWrites {
+            try await copy.forgetChanges()
+            try await copy.copyAllWrites()
+            progress.hasCopiedWrites = true
+            try await progress.save(part, token: copy.token)
+        }
         var failure = TenantError.moveFailed(range, reason: "the write pause did not complete")
         for attempt in 0..<5 {
             if attempt > 0 { try await Task.sleep(for: .seconds(1)) }
@@ -49,20 +50,38 @@ struct MoveSwitch {
 
     private mutating func copyAndVerify() async throws {
         let comparison = MoveComparison(source: source, target: target, columns: copy.columns)
-        for span in try await watchedSpans(on: source) where !verified.contains(span) {
-            try await comparison.run(span) { try await copy.copy($0) }
-            filled.formUnion(try await watchedSpans(on: target, of: span.range).compactMap(\.stamp))
-            try await comparison.run(span) { differences in
-                guard let key = try await copy.firstUnchanged(of: differences.map(\.key)) else { return }
-                throw TenantError.moveFailed(
-                    range,
-                    reason: "\(key) differs between servers \(source.name) and \(target.name) after it was copied; "
-                        + "check for a TRUNCATE, or a trigger on \(target.name) that changes agent_data"
-                )
+        for span in try await watchedSpans(on: source) where !progress.isVerified(span) {
+            if progress.spans[span.key]?.pass != .comparing {
+                try await comparison.run(span, from: progress.spans[span.key]?.next) { differences, next in
+                    try await copy.copy(differences)
+                    try await advance(span, to: .init(pass: .copying, next: next))
+                }
+                try await advance(span, to: .init(pass: .comparing))
             }
-            verified.insert(span)
+            try await comparison.run(span, from: progress.spans[span.key]?.next) { differences, next in
+                try await checkAreChanges(differences)
+                try await advance(span, to: .init(pass: .comparing, next: next))
+            }
+            try await advance(span, to: .init(pass: .verified))
         }
-        filled.formUnion(try await watchedSpans(on: target).compactMap(\.stamp))
+        progress.filled.formUnion(try await watchedSpans(on: target).compactMap(\.stamp))
+    }
+
+    private mutating func advance(_ span: TenantSpan, to position: MoveProgress.Position) async throws {
+        progress.filled.formUnion(try await watchedSpans(on: target, of: span.range).compactMap(\.stamp))
+        progress.spans[span.key] = position
+        try await progress.save(part, token: copy.token)
+    }
+
+    /// After the copy, only rows in the log of changes may differ.
+    private func checkAreChanges(_ differences: [MoveComparison.Difference]) async throws {
+        guard !differences.isEmpty, let key = try await copy.firstUnchanged(of: differences.map(\.key)) else { return }
+        try await MoveProgress.forget(part)
+        throw TenantError.moveFailed(
+            range,
+            reason: "\(key) differs between servers \(source.name) and \(target.name) after it was copied; "
+                + "check for a TRUNCATE, or a trigger on \(target.name) that changes agent_data"
+        )
     }
 
     private func watchedSpans(on server: MoveServer, of tenants: TenantRange? = nil) async throws -> [TenantSpan] {
@@ -114,10 +133,10 @@ struct MoveSwitch {
         )
         guard try await copy.copyChanges(until: deadline) != nil else { return tooSlow }
         let spans = try await watchedSpans(on: source)
-        guard verified.isSuperset(of: spans) else {
+        guard spans.allSatisfy(progress.isVerified) else {
             return .moveFailed(range, reason: "the partitions on server \(source.name) kept changing")
         }
-        guard filled.isSubset(of: try await watchedSpans(on: target).compactMap(\.stamp)),
+        guard progress.filled.isSubset(of: try await watchedSpans(on: target).compactMap(\.stamp)),
             try await MoveColumns(from: source, to: target, range) == copy.columns
         else {
             throw TenantError.moveFailed(range, reason: "agent_data was altered or truncated during the copy")

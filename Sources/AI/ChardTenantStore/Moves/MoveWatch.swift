@@ -69,6 +69,7 @@ struct MoveWatch: Sendable {
             CREATE TABLE chard.changes (tenant_id int, id bigint, number bigserial, PRIMARY KEY (tenant_id, id, number));
             -- The source's partitions as they were at the switch.
             CREATE TABLE chard.verified_partitions (move_id uuid NOT NULL, stamp text NOT NULL);
+            CREATE TABLE chard.move_progress (move_id uuid PRIMARY KEY, progress text NOT NULL);
 
             CREATE FUNCTION chard.note_change() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER
                 SET search_path = pg_catalog, pg_temp AS $$
@@ -110,6 +111,7 @@ struct MoveWatch: Sendable {
             REVOKE ALL ON FUNCTION chard.note_change FROM PUBLIC;
             EXECUTE format('ALTER TABLE chard.changes OWNER TO %1$s;
                 ALTER TABLE chard.verified_partitions OWNER TO %1$s;
+                ALTER TABLE chard.move_progress OWNER TO %1$s;
                 ALTER FUNCTION chard.note_change OWNER TO %1$s', owner);
         END $do$;
         """

@@ -1,7 +1,7 @@
 import ChardPostgres
 
 /// The primary key of a row of `agent_data`.
-struct RowKey: Sendable, Hashable, Comparable {
+struct RowKey: Sendable, Hashable, Comparable, Codable {
     let tenant: Int
     let id: Int
 

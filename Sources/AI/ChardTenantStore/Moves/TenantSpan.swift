@@ -9,6 +9,8 @@ struct TenantSpan: Sendable, Hashable {
     /// Identifies the table's files. It changes with whatever replaces rows without firing triggers, such as TRUNCATE.
     /// Nil if the triggers of `MoveWatch` are missing or were disabled.
     var stamp: String?
+
+    var key: String { "\(range) \(table ?? "") \(stamp ?? "")" }
 }
 
 extension MoveServer {
