@@ -50,7 +50,12 @@ extension Tenant {
                 let metadata = try VectorArguments.metadata(document.metadata) {
                     .valueError("document \"\(document.id.prefix(60))\": \($0)")
                 }
-                return VectorPoint(id: document.id, vector: document.vector ?? [], document: document.text, metadata: metadata)
+                return VectorPoint(
+                    id: document.id,
+                    vector: document.vector ?? [],
+                    document: document.text,
+                    metadata: metadata
+                )
             }
             let missing = documents.indices.filter { documents[$0].vector == nil }
             let vectors = try await Inference(access: access).embed(missing.map { documents[$0].text }, model: model)
@@ -76,7 +81,8 @@ extension Tenant {
         }
 
         /// The same for a vector.
-        public func search(vector: [Float], limit: Int = 10, where conditions: CeleryMap = [:]) async throws -> [Match] {
+        public func search(vector: [Float], limit: Int = 10, where conditions: CeleryMap = [:]) async throws -> [Match]
+        {
             let filter = try VectorArguments.filter(conditions)
             let found = try await ifExists { try await $0.search(vector, in: $1, limit: limit, where: filter) }
             return (found ?? []).map {

@@ -75,7 +75,8 @@ public struct Tenant: Sendable {
             try await stores.rows(for: access.queue).query(
                 tenant: id,
                 agent: agent,
-                containing: containing.isEmpty ? nil : String(decoding: JSONWriter.bytes(.map(containing)), as: UTF8.self),
+                containing: containing.isEmpty
+                    ? nil : String(decoding: JSONWriter.bytes(.map(containing)), as: UTF8.self),
                 since: since.map { Timestamp($0) },
                 until: until.map { Timestamp($0) },
                 after: after.map { Int64($0) },
@@ -95,7 +96,9 @@ public struct Tenant: Sendable {
     /// Deletes the rows with these IDs, if they exist.
     public func delete(rows ids: [Int]) async throws {
         guard !ids.isEmpty else { return }
-        _ = try await access.call { try await $0.rows(for: access.queue).delete(tenant: id, ids: ids.map { Int64($0) }) }
+        _ = try await access.call {
+            try await $0.rows(for: access.queue).delete(tenant: id, ids: ids.map { Int64($0) })
+        }
     }
 
     /// One of the tenant's vector collections. Its first document creates it.

@@ -87,9 +87,11 @@ final class MemoryRows: RowStore {
     /// The operator `@>` of `jsonb`.
     private static func contains(_ value: CeleryValue, _ part: CeleryValue) -> Bool {
         switch (value, part) {
-        case (.map(let map), .map(let parts)): parts.allSatisfy { key, part in map[key].map { contains($0, part) } ?? false }
+        case (.map(let map), .map(let parts)):
+            parts.allSatisfy { key, part in map[key].map { contains($0, part) } ?? false }
         case (.array(let items), .array(let parts)): parts.allSatisfy { part in items.contains { contains($0, part) } }
-        case (.int(let whole), .double(let number)), (.double(let number), .int(let whole)): Int(exactly: number) == whole
+        case (.int(let whole), .double(let number)), (.double(let number), .int(let whole)):
+            Int(exactly: number) == whole
         case (.string(let text), .string(let other)): text.utf8.elementsEqual(other.utf8)
         default: value == part
         }

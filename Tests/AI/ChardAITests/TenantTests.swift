@@ -19,7 +19,9 @@ import Testing
         try await stores.run { try await $0.tenant(7).insert([first, second]) }
         #expect(try await stores.values(Reading.self) == [first, second])
         #expect(try await stores.values(Reading.self, of: 8).isEmpty)
-        for filter: CeleryMap in [["serial": .int(Int(second.serial))], ["device": try CeleryEncoder().encode(second.device)]] {
+        for filter: CeleryMap in [
+            ["serial": .int(Int(second.serial))], ["device": try CeleryEncoder().encode(second.device)],
+        ] {
             #expect(try await stores.tenant(7).rows(of: Reading.self, containing: filter).map(\.value) == [second])
         }
     }
@@ -62,7 +64,9 @@ import Testing
             return digest.value
         }
         #expect(digest(#"{"a": [1, 2], "b": {"c": "\"}"}}"#) == digest(#"{"b": {"c": "\"}"}, "a": [2, 1]}"#))
-        let others = [#"{"a": 1, "b": 2}"#, #"{"a": 2, "b": 1}"#, #"["a,b"]"#, #"["b,a"]"#, #"["a, b"]"#, "[]", "{}", "[[]]"]
+        let others = [
+            #"{"a": 1, "b": 2}"#, #"{"a": 2, "b": 1}"#, #"["a,b"]"#, #"["b,a"]"#, #"["a, b"]"#, "[]", "{}", "[[]]",
+        ]
         #expect(Set(others.map(digest)).count == others.count)
     }
 
@@ -94,7 +98,10 @@ import Testing
             ("limit must be", { _ = try await tenant.rows(of: Int.self, limit: 0) }),
             ("U+0000", { try await tenant.insert(["a\0"]) }),
             ("not a valid collection name", { _ = try await tenant.collection("../8").search("x") }),
-            ("metadata \"a\"", { try await tenant.collection("c").index([.init(id: "x", text: "x", metadata: ["a": [1]])]) }),
+            (
+                "metadata \"a\"",
+                { try await tenant.collection("c").index([.init(id: "x", text: "x", metadata: ["a": [1]])]) }
+            ),
         ]
         for (text, mistake) in mistakes {
             let error = await #expect(throws: ExceptionRecord.self) { try await mistake() }
@@ -104,7 +111,9 @@ import Testing
     }
 
     @Test func aWorkerWithoutStoresSaysHowToAddThem() async throws {
-        let worker = try TestWorker { $0.register(ScriptedTask.self) { _, context in try await context.tenant(7).insert([1]) } }
+        let worker = try TestWorker {
+            $0.register(ScriptedTask.self) { _, context in try await context.tenant(7).insert([1]) }
+        }
         let failure = await #expect(throws: TaskFailure.self) { try await worker.run(ScriptedTask()) }
         #expect(failure?.exception?.message.first?.stringValue?.contains("ChardWorker.run") == true)
     }

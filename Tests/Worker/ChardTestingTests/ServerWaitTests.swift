@@ -6,7 +6,9 @@ import Testing
 @Suite struct ServerWaitTests {
     struct Write: CeleryTask {
         static let name = "write"
-        static let options = TaskOptions(retry: RetryPolicy(maxRetries: 1, backoff: .exponential(), retries: { _ in false }))
+        static let options = TaskOptions(
+            retry: RetryPolicy(maxRetries: 1, backoff: .exponential(), retries: { _ in false })
+        )
     }
 
     /// Is unavailable for a number of checks.
@@ -52,7 +54,8 @@ import Testing
     }
 
     @Test func waitsUseUpNoRetriesAndAddNone() async throws {
-        let worker = try worker { start, context in throw start.isMultiple(of: 3) ? context.retry() : Self.wait(context) }
+        let worker = try worker { start, context in throw start.isMultiple(of: 3) ? context.retry() : Self.wait(context)
+        }
         let failure = await #expect(throws: TaskFailure.self) { try await worker.run(Write()) }
         #expect(failure?.exception?.type == "MaxRetriesExceededError")
         #expect(server.starts.withLock { $0 } == [0, 0, 0, 1, 1, 1])
@@ -61,7 +64,9 @@ import Testing
     @Test func aWaitingTaskExpires() async throws {
         server.checksLeft.withLock { $0 = 1_000 }
         let worker = try worker { _, context in throw Self.wait(context) }
-        let failure = await #expect(throws: TaskFailure.self) { try await worker.run(Write(), SendOptions(expires: .seconds(300))) }
-        #expect(failure?.state == .revoked)
+        let failure = await #expect(throws: TaskFailure.self) {
+            try await worker.run(Write(), SendOptions(expires: .seconds(300)))
+        }
+        #expect(failure?.exception?.type == "TaskRevokedError")
     }
 }

@@ -1,6 +1,6 @@
 import ChardAI
 
-/// Stores articles, and makes them searchable.
+/// Stores a new version of articles, and makes them searchable. The rows keep earlier versions.
 struct AddArticles: RunnableTask {
     static let name = "data.processing.add_articles"
 

@@ -9,7 +9,8 @@ package enum VectorArguments {
     }
 
     /// - Parameter wrong: Makes the error, which should say where the metadata is.
-    package static func metadata(_ map: CeleryMap, _ wrong: (String) -> ExceptionRecord) throws -> [String: VectorValue] {
+    package static func metadata(_ map: CeleryMap, _ wrong: (String) -> ExceptionRecord) throws -> [String: VectorValue]
+    {
         var metadata: [String: VectorValue] = [:]
         for (key, value) in map {
             guard let single = VectorValue(value) else {

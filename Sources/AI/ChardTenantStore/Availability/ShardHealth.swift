@@ -70,7 +70,11 @@ package final class ShardHealth: Sendable {
                     settings: ["application_name": "chard probe"]
                 )
                 (options.idleTimeout, options.preparesStatements) = (.seconds(5), false)
-                let pool = PostgresPool(url, options: options, logger: Logger(label: "probe") { _ in SwiftLogNoOpLogHandler() })
+                let pool = PostgresPool(
+                    url,
+                    options: options,
+                    logger: Logger(label: "probe") { _ in SwiftLogNoOpLogHandler() }
+                )
                 opened = pool
                 return pool
             }

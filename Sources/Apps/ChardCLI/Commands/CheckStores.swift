@@ -14,7 +14,9 @@ enum CheckStores {
         let writes = !configuration.section(MonitorSettings.self).isReadOnly
         let servers = MonitoredDependencies.stores(configuration, writes: writes)
         let discover = configuration.consul.discover
-        let discovered = Set(discover.shards.keys.map { "postgres:shard:\($0)" } + discover.vectors.keys.map { "vectors:\($0)" })
+        let discovered = Set(
+            discover.shards.keys.map { "postgres:shard:\($0)" } + discover.vectors.keys.map { "vectors:\($0)" }
+        )
         let checks = servers.map { server in
             Task { await finding(server, isDiscovered: discovered.contains(server.id.text), configuration) }
         }
@@ -28,7 +30,9 @@ enum CheckStores {
         isDiscovered: Bool,
         _ configuration: WorkerConfiguration
     ) async -> SettingsCheck.Finding {
-        let (subject, address) = (server.name.prefix(1).lowercased() + server.name.dropFirst(), server.server?.address ?? "")
+        let (subject, address) = (
+            server.name.prefix(1).lowercased() + server.name.dropFirst(), server.server?.address ?? ""
+        )
         do {
             let condition = try await within(.seconds(10), server.check)
             if let problem = condition.problem { return .init(.problem, subject, "\(problem) \(condition.advice)") }

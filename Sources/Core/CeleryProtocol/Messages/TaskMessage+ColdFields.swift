@@ -12,6 +12,15 @@ extension TaskMessage {
     public var argsRepr: String { text("argsrepr", at: argsReprRange) }
     /// The keyword arguments as the sender printed them; empty if it did not.
     public var kwargsRepr: String { text("kwargsrepr", at: kwargsReprRange) }
+    /// False for clients in other languages, most of which send neither header. An empty one hides the arguments.
+    package var hasPrintedArguments: Bool {
+        argsReprRange?.isEmpty == false || header("argsrepr")?.unlessNull != nil || header("kwargsrepr")?.unlessNull != nil
+    }
+    /// As the sender printed them, or else as Python would.
+    package var printedArguments: (args: String, kwargs: String) {
+        guard !hasPrintedArguments, !isOpaque, let values = try? body.values() else { return (argsRepr, kwargsRepr) }
+        return (PythonRepr.arguments(values.args), PythonRepr.keywords(values.kwargs))
+    }
     /// `gen<pid>@<hostname>` of the sender; kept by retries.
     public var origin: String? { text("origin") }
     /// The sender's language.

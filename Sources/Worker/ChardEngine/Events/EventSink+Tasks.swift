@@ -9,7 +9,7 @@ extension EventSink {
     /// - Parameter queue: The name of the queue that it came from.
     func received(_ message: TaskMessage, from queue: String) {
         guard isEnabled else { return }
-        guard keys == nil, message.shadow == nil, EventFormat.isUsual(message) else {
+        guard keys == nil, message.shadow == nil, EventFormat.isUsual(message), message.hasPrintedArguments else {
             return add(message.id, .received(TaskEvent.Description(message, from: queue))) {
                 message.writeRealName(into: &$0)
             }
@@ -163,10 +163,11 @@ extension EventSink {
 extension TaskEvent.Description {
     /// - Parameter queue: The name of the queue that it came from.
     init(_ message: TaskMessage, from queue: String) {
+        let printed = message.printedArguments
         self.init(
             name: message.name,
-            args: message.argsRepr,
-            kwargs: message.kwargsRepr,
+            args: printed.args,
+            kwargs: printed.kwargs,
             rootID: message.rootID,
             parentID: message.parentID,
             retries: message.retries

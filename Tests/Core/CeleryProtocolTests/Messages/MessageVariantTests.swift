@@ -26,7 +26,9 @@ import Testing
         var properties = BasicProperties()
         (properties.contentType, properties.headers) = (type, hasHeaders ? ["task": "t", "id": "1"] : [:])
         var accept = try AcceptContent(["json", "msgpack", "yaml"])
-        if let swiftTasks { (accept.opaqueTypes, accept.nativeTasks) = (["application/x-python-serialize"], swiftTasks) }
+        if let swiftTasks {
+            (accept.opaqueTypes, accept.nativeTasks) = (["application/x-python-serialize"], swiftTasks)
+        }
         let head = try properties.encoded()
         return try TaskMessage.decode(
             properties: 0..<head.count,
@@ -41,10 +43,13 @@ import Testing
     @Test(arguments: variants)
     func onlyASwiftTaskAcceptsAVariant(type: String, body: String, hasHeaders: Bool) throws {
         for swiftTasks in [nil, Set(["t"])] {
-            let values = try decode(type, Array(body.utf8), hasHeaders: hasHeaders, besidePython: swiftTasks).body.values()
+            let values = try decode(type, Array(body.utf8), hasHeaders: hasHeaders, besidePython: swiftTasks).body
+                .values()
             #expect(values.args.isEmpty && values.kwargs.isEmpty)
         }
-        #expect(throws: MessageError.self) { try decode(type, Array(body.utf8), hasHeaders: hasHeaders, besidePython: []) }
+        #expect(throws: MessageError.self) {
+            try decode(type, Array(body.utf8), hasHeaders: hasHeaders, besidePython: [])
+        }
     }
 
     @Test(arguments: [("application/json; charset=latin-1", "[[], {}, null]"), ("application/json", "[[], [1], null]")])
@@ -55,7 +60,9 @@ import Testing
     @Test(arguments: [equivalentKeys, #"{"\u00e9": 1, "e\u0301": 2}"#])
     func aSwiftTaskRejectsKeysThatItWouldMerge(map: String) throws {
         let body = try decode("application/json", Array("[[\(map)], {}, null]".utf8)).body
-        let error = #expect(throws: JSONError.self) { try ArgumentsDecoder.decode(Counts.self, from: body, taskName: "t") }
+        let error = #expect(throws: JSONError.self) {
+            try ArgumentsDecoder.decode(Counts.self, from: body, taskName: "t")
+        }
         #expect(error?.reason.contains("Unicode normalization") == true)
     }
 
@@ -66,6 +73,11 @@ import Testing
             #expect(throws: MessageError.self) { try decode(type, body, hasHeaders: hasHeaders) }
             #expect(try decode(type, body, hasHeaders: hasHeaders, besidePython: []).task == "t")
         }
+    }
+
+    @Test func argumentsArePrintedForASenderThatDoesNot() throws {
+        let message = try decode("application/json", Array(#"[[7, "tea"], {"limit": 3}, null]"#.utf8))
+        #expect(message.printedArguments == ("(7, 'tea')", "{'limit': 3}"))
     }
 
     @Test func aRepeatedKeyStillTakesItsLastValue() throws {
