@@ -32,7 +32,8 @@ package enum StoreAccess: Sendable {
     func writeID(key: String?, digest: () -> String) -> String {
         guard case .task(let context) = self else { return TaskID.make() }
         let name = key.map { "key \($0)" } ?? context.nameWrite(of: digest())
-        return "\(context.id)/" + Digest.hex(Digest.sha256(Array("\(context.message.task) \(name)".utf8)).prefix(16))
+        return "\(context.writer)/"
+            + Digest.hex(Digest.sha256(Array("\(context.message.task) \(name)".utf8)).prefix(16))
     }
 
     private static var noStores: ExceptionRecord {

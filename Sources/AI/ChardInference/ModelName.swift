@@ -1,5 +1,5 @@
 /// Names of models as Ollama compares them.
-enum ModelName {
+package enum ModelName {
     /// The name with its tag: `all-minilm` means `all-minilm:latest`.
     static func full(_ name: String) -> String {
         let last = name.split(separator: "/").last ?? ""
@@ -7,7 +7,7 @@ enum ModelName {
     }
 
     /// Equal for names of the same model: case does not matter.
-    static func key(_ name: String) -> String { full(name).lowercased() }
+    package static func key(_ name: String) -> String { full(name).lowercased() }
 
     /// The name as people write it.
     static func short(_ name: String) -> String {

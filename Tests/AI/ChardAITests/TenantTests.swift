@@ -57,6 +57,19 @@ import Testing
         #expect(try await stores.values(Int.self) == [0, 9])
     }
 
+    @Test func messagesThatShareACustomIDAllInsert() async throws {
+        let worker = try TestWorker(stores: stores) { celery in
+            celery.register(ScriptedTask.self) { _, context in
+                try await context.tenant(7).insert(["same"], key: "state")
+                if context.retries < 2 { throw context.retry() }
+            }
+        }
+        var options = SendOptions()
+        options.id = "sync-77"
+        for _ in 0..<2 { try await worker.run(ScriptedTask(), options) }
+        #expect(try await stores.values(String.self) == ["same", "same"])
+    }
+
     @Test func theDigestIgnoresOnlyOrder() {
         func digest(_ json: String) -> UInt64 {
             var digest = RowsDigest()

@@ -19,13 +19,13 @@ import Testing
         #expect(pass(7, &state) == 1)
         #expect(state.problem == nil)
         _ = pass(1, &state)
-        #expect(state.problem != nil)
+        #expect(state.problem != nil && state.isSilent && state.isOnlySilent)
     }
 
     @Test func aLongCallOnAServerThatRespondsGoesOn() {
         var state = ServerState()
         for _ in 0..<1_000 {
-            if state.advance(hasCalls: true) { state.probeEnded(.ready) }
+            if state.advance(hasCalls: true) { state.probeEnded(failure: nil) }
             #expect(state.problem == nil)
         }
     }
@@ -33,28 +33,29 @@ import Testing
     @Test func aSlowServerIsNotTakenForDeadAgain() {
         var state = ServerState()
         _ = pass(18, &state)
-        state.probeEnded(.ready)
+        state.probeEnded(failure: nil)
         for _ in 0..<10 {
             #expect(pass(18, &state) == 1)
             #expect(state.problem == nil)
-            state.probeEnded(.ready)
+            state.probeEnded(failure: nil)
         }
     }
 
-    @Test func aRejectedProbeCountsOnlyAfterAFailedCall() {
+    @Test func aFailedProbeCountsOnlyAfterAFailedCall() {
         var state = ServerState()
         _ = pass(2, &state)
-        state.probeEnded(.rejects("too many clients"))
+        state.probeEnded(failure: "too many clients")
         #expect(state.problem == nil)
         _ = state.callFailed()
-        state.probeEnded(.rejects("wrong password"))
+        state.probeEnded(failure: "wrong password")
         #expect(state.problem == "wrong password")
+        #expect(!state.isSilent && !state.isOnlySilent)
     }
 
     @Test func aFailedCallOnAHealthyServerAffectsNoOther() {
         var state = ServerState()
         _ = state.callFailed()
-        state.probeEnded(.ready)
+        state.probeEnded(failure: nil)
         #expect(state.problem == nil)
     }
 
@@ -62,11 +63,11 @@ import Testing
         var state = ServerState()
         _ = state.callFailed()
         for _ in 0..<600 {
-            state.probeEnded(.unreachable("refused"))
+            state.probeEnded(failure: "refused")
             #expect(pass(4, &state, hasCalls: false) == 1)
         }
         #expect(state.timeDown == .seconds(600))
-        state.probeEnded(.ready)
+        state.probeEnded(failure: nil)
         #expect(state.problem == nil)
     }
 }

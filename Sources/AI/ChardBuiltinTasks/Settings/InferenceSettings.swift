@@ -10,7 +10,7 @@ package struct InferenceSettings: SettingsSection {
 
     package var service = InferenceConfiguration()
     /// What embeds documents and searches when a task names no model; nil: tasks must name one.
-    var embeddingModel: String?
+    package var embeddingModel: String?
     /// The shortest time between two PROGRESS states of one task, so that tokens do not flood Redis. Default 100 ms.
     var progressInterval = Duration.milliseconds(100)
     /// The budget for the history of a conversation, unless a task states one.

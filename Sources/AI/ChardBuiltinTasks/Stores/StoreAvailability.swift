@@ -5,7 +5,7 @@ import Synchronization
 
 /// Which of a worker's shards and vector stores are unavailable, and how long their tasks wait in the broker.
 final class StoreAvailability: AwaitedServers {
-    /// A missing server is looked for again after this time, because its data may have moved on.
+    /// A missing server is looked for again after this time, by letting a task start.
     private static let missingTime = Duration.seconds(30)
 
     let patience: Duration
@@ -15,7 +15,7 @@ final class StoreAvailability: AwaitedServers {
 
     private struct State {
         var servers: [String: ServerHealth] = [:]
-        /// Servers that have data, but are not in this worker's settings.
+        /// Servers that cannot be probed: those that this worker's settings lack, and the primary of a read-only shard.
         var missing: [String: (outage: ServerOutage, until: ContinuousClock.Instant)] = [:]
         var delays = OutageDelays()
     }
@@ -47,11 +47,14 @@ final class StoreAvailability: AwaitedServers {
 
     /// The outage behind an error, if waiting can end it. Settings that lack a server count, because a deploy fixes them.
     func outage(behind error: any Error) -> ServerOutage? {
-        if let outage = error as? ServerOutage { return outage }
+        if let outage = error as? ServerOutage {
+            let isWatched = state.withLock { $0.servers[outage.server] != nil }
+            return isWatched ? outage : missing(outage.server, outage.cause)
+        }
         switch (error as? TenantError, (error as? VectorError)?.kind) {
         case (.unknownServer(let name, _)?, _): return missing(ShardHealth.serverName(name), error)
         case (_, .layout?): return missing("a new vector store", error)
-        case (.beingMoved?, _), (_, .moving?): return ServerOutage(server: "a move", cause: error, duration: .zero)
+        case (.beingMoved?, _), (_, .moving?): return ServerOutage(server: "a move", cause: error)
         default: return nil
         }
     }

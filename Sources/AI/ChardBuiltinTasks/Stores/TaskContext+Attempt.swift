@@ -30,7 +30,8 @@ extension TaskContext {
     ///   - body: It must be safe to repeat.
     package func attempt<Value>(isIdempotent: Bool = true, _ body: () async throws -> Value) async throws -> Value {
         let availability = celery.awaitedServers as? StoreAvailability
-        let end = ContinuousClock.now + timeToKeepSlot(atMost: availability?.patience ?? .zero)
+        let mayLeave = isIdempotent || allowsRetries
+        let (now, times) = (ContinuousClock.now, timesToKeepSlot(atMost: availability?.patience ?? .zero))
         while true {
             do {
                 return try await body()
@@ -39,9 +40,10 @@ extension TaskContext {
                     guard let error = error as? any RetriableError, error.isRetriable else { throw error }
                     throw retry(after: error.retryAfter, cause: error)
                 }
-                let left = ContinuousClock.now.duration(to: end)
+                // Slow is not dead, and a task that cannot leave its slot would fail.
+                let left = ContinuousClock.now.duration(to: now + (outage.mayBeSlow && !mayLeave ? times.most : times.usual))
                 guard left > .zero else {
-                    guard isIdempotent || allowsRetries else { throw outage.cause }
+                    guard mayLeave else { throw outage.cause }
                     throw retry(whenAvailable: outage.server, after: availability.delay(after: outage), cause: outage.cause)
                 }
                 try await Task.sleep(for: min(left, .milliseconds(200)))

@@ -4,12 +4,10 @@ import Synchronization
 ///
 /// A failed or slow call does not decide that, because the fault may be its own. It causes a probe, and the probe decides.
 package final class ServerHealth: Sendable {
-    package enum Answer: Sendable {
-        case ready
-        /// It responds, but denies the login or cannot work.
-        case rejects(String)
-        case unreachable(String)
-    }
+    /// Returns why the server cannot be used, or nil. It must end by itself.
+    ///
+    /// - Parameter isSuspect: Whether a failure would keep calls from the server.
+    package typealias Probe = @Sendable (_ isSuspect: Bool) async -> String?
 
     private struct State {
         var server = ServerState()
@@ -21,26 +19,25 @@ package final class ServerHealth: Sendable {
     }
 
     package let name: String
-    private let probe: @Sendable () async -> Answer
+    private let probe: Probe
     private let error: @Sendable (_ reason: String) -> any Error
     private let report: @Sendable (ServerOutage) -> Void
     private let state = Mutex(State())
 
     /// - Parameters:
     ///   - name: The same in every worker, because waiting messages carry it.
-    ///   - probe: It must end by itself.
     ///   - error: Makes the error that callers see.
     ///   - report: Called repeatedly during an outage.
     package init(
         name: String,
-        probe: @escaping @Sendable () async -> Answer,
+        probe: @escaping Probe,
         error: @escaping @Sendable (_ reason: String) -> any Error,
         report: @escaping @Sendable (ServerOutage) -> Void
     ) {
         (self.name, self.probe, self.error, self.report) = (name, probe, error, report)
     }
 
-    /// Runs a call that is safe to repeat. It is cancelled if the server is found to be down meanwhile.
+    /// Runs a call that is safe to repeat. It is cancelled if the server falls silent meanwhile.
     ///
     /// - Parameter isFailure: Whether an error may mean that the server is down.
     package func call<Value: Sendable>(
@@ -63,7 +60,7 @@ package final class ServerHealth: Sendable {
         state.withLock { $0.calls[number] = nil }
         if case .failure(let error) = result {
             try Task.checkCancellation()
-            if task.isCancelled { throw state.withLock { outage($0) } ?? outage("it did not respond", for: .zero) }
+            if task.isCancelled { throw state.withLock { outage($0) } ?? outage("it did not respond") }
             if isFailure(error) { throw await outageAfterProbe() ?? error }
         }
         state.withLock { state in
@@ -84,7 +81,7 @@ package final class ServerHealth: Sendable {
 
     private func outageAfterProbe() async -> ServerOutage? {
         state.withLock { state in
-            if state.server.problem == nil, state.server.callFailed() { startProbe() }
+            if state.server.problem == nil, state.server.callFailed() { startProbe(state) }
             startWatch(&state)
         }
         while state.withLock({ $0.server.isProbing && $0.server.problem == nil }) {
@@ -94,19 +91,19 @@ package final class ServerHealth: Sendable {
     }
 
     private func outage(_ state: State) -> ServerOutage? {
-        state.server.problem.map { outage($0, for: state.server.timeDown) }
+        state.server.problem.map { outage($0, for: state.server.timeDown, mayBeSlow: state.server.isOnlySilent) }
     }
 
-    private func outage(_ reason: String, for duration: Duration) -> ServerOutage {
-        ServerOutage(server: name, cause: error(reason), duration: duration)
+    private func outage(_ reason: String, for duration: Duration = .zero, mayBeSlow: Bool = true) -> ServerOutage {
+        ServerOutage(server: name, cause: error(reason), duration: duration, mayBeSlow: mayBeSlow)
     }
 
-    private func startProbe() {
-        Task.detached { [self] in
-            let answer = await probe()
+    private func startProbe(_ state: State) {
+        Task.detached { [self, isSuspect = state.server.isSuspect] in
+            let failure = await probe(isSuspect)
             update { state in
-                state.server.probeEnded(answer)
-                if case .ready = answer { state.lastResponse = .now }
+                state.server.probeEnded(failure: failure)
+                if failure == nil { state.lastResponse = .now }
             }
         }
     }
@@ -122,7 +119,7 @@ package final class ServerHealth: Sendable {
     /// Returns whether the watch goes on.
     private func advance() -> Bool {
         update { state in
-            if state.server.advance(hasCalls: !state.calls.isEmpty) { startProbe() }
+            if state.server.advance(hasCalls: !state.calls.isEmpty) { startProbe(state) }
             if state.calls.isEmpty, !state.server.isProbing, state.server.problem == nil { state.watch = nil }
             return state.watch != nil
         }
@@ -132,7 +129,7 @@ package final class ServerHealth: Sendable {
         let (result, found, calls) = state.withLock { state in
             let result = change(&state)
             let found = outage(state)
-            return (result, found, found == nil ? [] : Array(state.calls.values))
+            return (result, found, found != nil && state.server.isSilent ? Array(state.calls.values) : [])
         }
         if let found { report(found) }
         for cancel in calls { cancel() }

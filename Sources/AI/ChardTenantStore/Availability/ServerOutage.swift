@@ -6,9 +6,11 @@ package struct ServerOutage: Error, Sendable, CustomStringConvertible {
     package let cause: any Error
     /// How long the outage has lasted.
     package let duration: Duration
+    /// Whether the server has only been silent so far.
+    package let mayBeSlow: Bool
 
-    package init(server: String, cause: any Error, duration: Duration) {
-        (self.server, self.cause, self.duration) = (server, cause, duration)
+    package init(server: String, cause: any Error, duration: Duration = .zero, mayBeSlow: Bool = false) {
+        (self.server, self.cause, self.duration, self.mayBeSlow) = (server, cause, duration, mayBeSlow)
     }
 
     package var description: String { "\(cause)" }

@@ -10,6 +10,8 @@ struct ServerState {
 
     /// Why the server is down; nil while it is not.
     private(set) var problem: String?
+    /// Whether only silence shows that it is down, so that it may just be slow.
+    private(set) var isOnlySilent = false
     private(set) var isProbing = false
     private var ticksDown = 0
     private var silentTicks = 0
@@ -17,11 +19,15 @@ struct ServerState {
     /// Slow is not dead: a server that was late for a probe gets twice that time. It shrinks with each prompt probe.
     private var extraTicks = 0
     private var hasFailedCall = false
-    private var hasRespondedDuringProbe = false
 
     var timeDown: Duration { Self.tick * ticksDown }
 
-    mutating func responded() { (silentTicks, hasRespondedDuringProbe) = (0, true) }
+    /// Whether a failed probe counts. Otherwise open connections may work although a new one does not.
+    var isSuspect: Bool { hasFailedCall || problem != nil }
+    /// Whether running calls should be cancelled.
+    var isSilent: Bool { silentTicks >= Self.ticksUntilDown + extraTicks }
+
+    mutating func responded() { silentTicks = 0 }
 
     /// Returns whether to start a probe.
     mutating func callFailed() -> Bool {
@@ -32,32 +38,29 @@ struct ServerState {
     /// Returns whether to start a probe.
     mutating func advance(hasCalls: Bool) -> Bool {
         if isProbing { probeTicks += 1 }
+        silentTicks = hasCalls || isProbing ? silentTicks + 1 : 0
         guard problem == nil else {
             ticksDown += 1
             return ticksDown.isMultiple(of: Self.ticksBetweenProbes) && beginProbe()
         }
-        silentTicks = hasCalls || isProbing ? silentTicks + 1 : 0
-        if isProbing, silentTicks >= Self.ticksUntilDown + extraTicks { problem = "it does not respond" }
+        if isProbing, isSilent { (problem, isOnlySilent) = ("it does not respond", true) }
         return silentTicks >= Self.ticksUntilProbe && beginProbe()
     }
 
-    mutating func probeEnded(_ answer: ServerHealth.Answer) {
-        defer { (isProbing, hasFailedCall) = (false, false) }
-        let isSuspect = hasFailedCall || problem != nil
-        switch answer {
-        case .ready:
+    /// - Parameter failure: Nil if the probe has succeeded.
+    mutating func probeEnded(failure: String?) {
+        defer { (isProbing, hasFailedCall, isOnlySilent) = (false, false, false) }
+        guard let failure else {
             extraTicks = max(2 * probeTicks, extraTicks - 1)
             (problem, ticksDown, silentTicks) = (nil, 0, 0)
-        case .rejects(let reason) where isSuspect: problem = reason
-        case .unreachable(let reason) where isSuspect || !hasRespondedDuringProbe: problem = reason
-        // Connections that are open may work although a new one does not.
-        case .rejects, .unreachable: silentTicks = 0
+            return
         }
+        if isSuspect { problem = failure } else { silentTicks = 0 }
     }
 
     private mutating func beginProbe() -> Bool {
         guard !isProbing else { return false }
-        (isProbing, probeTicks, hasRespondedDuringProbe) = (true, 0, false)
+        (isProbing, probeTicks) = (true, 0)
         return true
     }
 }

@@ -5,15 +5,16 @@ import Synchronization
 /// Whether a PostgreSQL server is down. All queues of a worker share it.
 package final class ShardHealth: Sendable {
     package let server: ServerHealth
+    private let name: String
     private let probe: Probe
 
     /// - Parameter name: As in `shards.servers`.
     package init(_ name: String, url: PostgresURL, report: @escaping @Sendable (ServerOutage) -> Void) {
         let probe = Probe(url)
-        self.probe = probe
+        (self.name, self.probe) = (name, probe)
         server = ServerHealth(
             name: Self.serverName(name),
-            probe: { await probe.answer() },
+            probe: { await probe.failure(triesAllPools: $0) },
             error: { TenantError.unavailable(server: name, reason: $0) },
             report: report
         )
@@ -21,8 +22,17 @@ package final class ShardHealth: Sendable {
 
     package static func serverName(_ shard: String) -> String { "shard \(shard)" }
 
+    /// Adds a pool that tasks use.
+    func add(_ pool: PostgresPool) { probe.taskPools.withLock { $0.append(pool) } }
+
     func call<Value: Sendable>(_ body: @escaping @Sendable () async throws -> Value) async throws -> Value {
-        try await server.call(isFailure: isFailure, body)
+        do {
+            return try await server.call(isFailure: isFailure, body)
+        } catch let error as PostgresError where error.sqlState == "25006" {
+            // The server is read-only, so only this write must wait.
+            let cause = TenantError.unavailable(server: name, reason: "it is read-only")
+            throw ServerOutage(server: "the primary of \(server.name)", cause: cause)
+        }
     }
 
     package func close() async {
@@ -31,35 +41,33 @@ package final class ShardHealth: Sendable {
     }
 
     private func isFailure(_ error: any Error) -> Bool {
-        if (error as? PostgresError)?.sqlState == "25006" { probe.needsWrites.store(true, ordering: .relaxed) }
-        guard case .away = TenantRefusal(error, server: server.name) else { return false }
-        return true
+        if case .away = TenantRefusal(error, server: name) { true } else { false }
     }
 
     /// Has a connection of its own, because busy tasks may hold all others.
     private final class Probe: Sendable {
-        /// Set when a write has met a standby. A worker that only reads may use one.
-        let needsWrites = Atomic<Bool>(false)
+        let taskPools = Mutex<[PostgresPool]>([])
         private let url: PostgresURL
         private let opened = Mutex<PostgresPool?>(nil)
 
         init(_ url: PostgresURL) { self.url = url }
 
-        func answer() async -> ServerHealth.Answer {
-            let sql = "SELECT current_setting('transaction_read_only')::bool AS read_only"
+        /// - Parameter triesAllPools: Open connections still work when the server is full or the password has changed.
+        func failure(triesAllPools: Bool) async -> String? {
             do {
-                let isReadOnly = try await pool.query(sql).first?.bool("read_only") == true
-                return isReadOnly && needsWrites.load(ordering: .relaxed) ? .rejects("it is read-only") : .ready
+                _ = try await ownPool.query("SELECT 1")
+                return nil
             } catch {
-                // libpq gives no SQLSTATE for a rejected login, only the server's text.
-                let isRejection = error.sqlState != nil || error.message.contains("FATAL")
-                return isRejection ? .rejects(error.message) : .unreachable(error.message)
+                for pool in taskPools.withLock({ $0 }) where triesAllPools {
+                    if (try? await pool.query("SELECT 1", timeout: .seconds(2))) != nil { return nil }
+                }
+                return error.message
             }
         }
 
         func close() async { await opened.withLock { $0 }?.close() }
 
-        private var pool: PostgresPool {
+        private var ownPool: PostgresPool {
             opened.withLock { opened in
                 if let opened { return opened }
                 var options = PostgresPoolOptions(
@@ -70,11 +78,8 @@ package final class ShardHealth: Sendable {
                     settings: ["application_name": "chard probe"]
                 )
                 (options.idleTimeout, options.preparesStatements) = (.seconds(5), false)
-                let pool = PostgresPool(
-                    url,
-                    options: options,
-                    logger: Logger(label: "probe") { _ in SwiftLogNoOpLogHandler() }
-                )
+                let silent = Logger(label: "probe") { _ in SwiftLogNoOpLogHandler() }
+                let pool = PostgresPool(url, options: options, logger: silent)
                 opened = pool
                 return pool
             }

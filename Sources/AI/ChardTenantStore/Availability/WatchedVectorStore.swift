@@ -7,14 +7,14 @@ package struct WatchedVectorStore: VectorStore {
         self.store = store
         health = ServerHealth(
             name: "vector store \(store.name)",
-            probe: {
+            probe: { _ in
                 do {
                     try await store.check()
-                    return .ready
+                    return nil
                 } catch {
                     // Calls report a denial themselves.
-                    guard let error = error as? VectorError, error.isRetriable else { return .ready }
-                    return .unreachable(String(error.description.trimmingPrefix("vector store \(store.name): ")))
+                    guard let error = error as? VectorError, error.isRetriable else { return nil }
+                    return String(error.description.trimmingPrefix("vector store \(store.name): "))
                 }
             },
             error: { VectorError(.unreachable(store: store.name), "vector store \(store.name): \($0)") },

@@ -27,11 +27,13 @@ struct MoveProgress: Sendable, Codable {
 
     /// What earlier movers have done, if it still holds. Call it before `MoveWatch` enables the triggers again.
     init(_ part: MovePart, _ columns: MoveColumns) async throws {
-        var basis = "\(columns)"
+        var basis = columns.text + columns.copyStatement(into: "agent_data")
         var isWatched = true
         var stamps: Set<String> = []
         for server in [part.source, part.target] {
-            basis += try await server.pool.query("SELECT extract(epoch FROM pg_postmaster_start_time())::text")[0].text(0)
+            basis += try await server.pool.query("SELECT extract(epoch FROM pg_postmaster_start_time())::text")[0].text(
+                0
+            )
             let spans = try await server.spans(of: part.range)
             isWatched = isWatched && spans.allSatisfy { $0.table == nil || $0.stamp != nil }
             if server.name == part.target.name { stamps = Set(spans.compactMap(\.stamp)) }
@@ -55,20 +57,28 @@ struct MoveProgress: Sendable, Codable {
             INSERT INTO chard.move_progress SELECT id, $3 FROM chard.moves WHERE id = $1 AND epoch = $2 FOR SHARE
             ON CONFLICT (move_id) DO UPDATE SET progress = excluded.progress
             """,
-            [.text(part.record.id), .int(token), .text(String(decoding: try JSONEncoder().encode(self), as: UTF8.self))]
+            [
+                .text(part.record.id), .int(token),
+                .text(String(decoding: try JSONEncoder().encode(self), as: UTF8.self)),
+            ]
         )
     }
 
     static func forget(_ part: MovePart) async throws {
-        _ = try await part.source.pool.query("DELETE FROM chard.move_progress WHERE move_id = $1", [.text(part.record.id)])
+        _ = try await part.source.pool.query(
+            "DELETE FROM chard.move_progress WHERE move_id = $1",
+            [.text(part.record.id)]
+        )
     }
 
     private static func stored(_ part: MovePart) async throws -> MoveProgress? {
         do {
             let sql = "SELECT progress FROM chard.move_progress WHERE move_id = $1"
-            guard let text = try await part.source.pool.query(sql, [.text(part.record.id)]).first?.text(0) else { return nil }
+            guard let text = try await part.source.pool.query(sql, [.text(part.record.id)]).first?.text(0) else {
+                return nil
+            }
             return try? JSONDecoder().decode(MoveProgress.self, from: Data(text.utf8))
-        } catch where error.isMissingTable {
+        } catch  where error.isMissingTable {
             return nil
         }
     }

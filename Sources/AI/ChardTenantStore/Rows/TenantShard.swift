@@ -23,8 +23,12 @@ package final class TenantShard: Sendable {
             size: size,
             settings: ["role": "chard_tenant", "application_name": "chard \(pool)", "datestyle": "ISO"]
         )
+        // `health` reports an outage. Its probes would make each pool repeat that every second.
+        var logger = logger
+        if !health.isEmpty { logger.logLevel = max(logger.logLevel, .error) }
         primary = PostgresPool(server.url, options: options, logger: logger)
         replicas = server.replicas.map { PostgresPool($0, options: options, logger: logger) }
+        for pool in [primary] + replicas { health[pool.url]?.add(pool) }
     }
 
     /// The next replica in turn; nil without any.

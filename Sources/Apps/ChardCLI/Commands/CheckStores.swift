@@ -20,8 +20,10 @@ enum CheckStores {
         let checks = servers.map { server in
             Task { await finding(server, isDiscovered: discovered.contains(server.id.text), configuration) }
         }
+        let model = try? await within(.seconds(10)) { await EmbeddingModelCheck.problem(configuration) }
         var findings: [SettingsCheck.Finding] = []
         for check in checks { findings.append(await check.value) }
+        if let model { findings.append(.init(.problem, "embedding model", model)) }
         return findings
     }
 

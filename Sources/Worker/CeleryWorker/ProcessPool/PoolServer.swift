@@ -126,11 +126,11 @@ final class PoolServer: Sendable {
 
     private func answer(_ job: PoolJob, _ run: TaskRun, _ outcome: Outcome) {
         current.withLock { $0 = nil }
-        let state = run.state.withLock { ($0.children, $0.hasStoredState, $0.retryArguments, $0.awaitedServer) }
+        let state = run.state.withLock { ($0.children, $0.hasStoredState, $0.retryArguments, $0.retryHeaders) }
         // What the task has printed shall be there when its result is.
         socket.flushStandardOutput()
         var answer = PoolAnswer(job: job.number, outcome: outcome, children: state.0, hasStoredState: state.1)
-        (answer.retryArguments, answer.awaitedServer) = (state.2, state.3)
+        (answer.retryArguments, answer.retryHeaders) = (state.2, state.3)
         socket.send(answer.frame)
     }
 

@@ -7,7 +7,7 @@ struct ServerGate: Gate {
     let celery: Celery
     let clock: any EngineClock
 
-    func applies(to run: TaskRun) -> Bool { run.message.retries > 0 && run.message.awaitedServer != nil }
+    func applies(to run: TaskRun) -> Bool { run.message.awaitedServer != nil }
 
     func check(_ run: TaskRun) async -> Verdict {
         guard let server = run.message.awaitedServer, let delay = await celery.awaitedServers?.delay(for: server) else {

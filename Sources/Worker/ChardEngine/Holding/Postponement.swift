@@ -148,8 +148,10 @@ package final class Postponement: EngineComponent {
             kwargs: arguments,
             ignoreResult: run.ignoresResult
         )
-        if let step = run.message.header(FlowArguments.stepHeader) { retry.headers[FlowArguments.stepHeader] = step }
-        retry.headers.merge(run.serverWaitHeaders) { $1 }
+        for name in [FlowArguments.stepHeader, TaskMessage.waitsHeader, TaskContext.writerHeader] {
+            if let value = run.message.header(name) { retry.headers[name] = value }
+        }
+        retry.headers.merge(run.state.withLock { $0.retryHeaders }) { $1 }
         let queue = run.delivery.lane.queue.name
         try await SendSpans.during { spans in
             spans?.begin(&retry, routingKey: queue)

@@ -23,23 +23,22 @@ extension Celery {
 }
 
 extension TaskMessage {
-    fileprivate static let waitsHeader = "x-chard-waits"
+    static let waitsHeader = "x-chard-waits"
     fileprivate static let serverHeader = "x-chard-waits-for"
 
     fileprivate var waits: Int { retries > 0 ? min(max(header(Self.waitsHeader)?.intValue ?? 0, 0), retries) : 0 }
 
     var countedRetries: Int { retries - waits }
-    var awaitedServer: String? { header(Self.serverHeader)?.stringValue }
+    var awaitedServer: String? { retries > 0 ? header(Self.serverHeader)?.stringValue : nil }
 }
 
 extension TaskRun {
-    /// For the message of its next attempt.
-    var serverWaitHeaders: CeleryMap {
-        let waits = message.waits
-        guard let server = state.withLock(\.awaitedServer) else {
-            return waits > 0 ? [TaskMessage.waitsHeader: .int(waits)] : [:]
-        }
-        return [TaskMessage.waitsHeader: .int(waits &+ 1), TaskMessage.serverHeader: .string(server)]
+    /// Makes the next attempt a wait for this server.
+    func waitNext(for server: String) {
+        let headers: CeleryMap = [
+            TaskMessage.waitsHeader: .int(message.waits &+ 1), TaskMessage.serverHeader: .string(server),
+        ]
+        state.withLock { $0.retryHeaders.merge(headers) { $1 } }
     }
 }
 
@@ -49,13 +48,12 @@ extension TaskContext {
 
     /// How long the task should keep its slot for an unavailable server, before it waits in the broker and starts again.
     ///
-    /// That is as long as it has run, so a short outage does not discard long work. An ordered task would lose its place, and
+    /// That is usually as long as it has run, so a short outage does not discard long work. An ordered task would lose its place, and
     /// shares its slot with nothing else.
-    package func timeToKeepSlot(atMost patience: Duration) -> Duration {
+    package func timesToKeepSlot(atMost patience: Duration) -> (usual: Duration, most: Duration) {
         let elapsed = Duration.nanoseconds(run.elapsed(at: .now))
-        let wanted = run.delivery.lane.isPartition ? patience : min(patience, elapsed)
-        guard let limit = run.softTimeLimit ?? run.hardTimeLimit else { return wanted }
-        return min(wanted, (limit - elapsed) / 2)
+        let most = (run.softTimeLimit ?? run.hardTimeLimit).map { min(patience, ($0 - elapsed) / 2) } ?? patience
+        return (run.delivery.lane.isPartition ? most : min(most, elapsed), most)
     }
 
     /// Ends this attempt, to start again when the server is available. Throw what it returns.

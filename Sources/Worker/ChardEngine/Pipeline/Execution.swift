@@ -60,7 +60,7 @@ package enum Execution {
         let retries = run.message.countedRetries
         let exception = retry.cause.map { ExceptionRecord($0, run) }
         if let server = retry.awaitedServer {
-            run.state.withLock { $0.awaitedServer = server }
+            run.waitNext(for: server)
         } else if let limit = retry.maxRetries ?? policy.maxRetries, retries >= limit {
             return failed(exception ?? maxRetriesExceeded(run.message), run)
         }

@@ -142,6 +142,8 @@ package final class Intake: WorkerComponent {
                 entry.message = message
             }
             guard delivery.lane.task(named: message.task)?.rules.sendsEvents == true else { return }
+            // It is only checked, and stays a retry for monitors until its server is back.
+            guard message.awaitedServer == nil else { return }
             parts.runs.events.received(message, from: delivery.lane.queue.name)
         }
     }

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardIO
+import OrderedCollections
 import Synchronization
 
 /// One start of a task: from its admission until it is settled.
@@ -45,8 +46,8 @@ package final class TaskRun: Sendable {
         package var children: [CeleryValue] = []
         /// Other arguments for the next try; nil for the same.
         package var retryArguments: CeleryMap?
-        /// The server that the next attempt waits for.
-        package var awaitedServer: String?
+        /// More headers for the next try.
+        package var retryHeaders = CeleryMap()
         /// The process that the body runs in, when it is not this one.
         var process: (any RunProcess)?
         /// What a Python task has used, and the process that it ran in.

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import OrderedCollections
 
 /// What a child says about a job that has ended.
 package struct PoolAnswer: Sendable {
@@ -10,8 +11,8 @@ package struct PoolAnswer: Sendable {
     var hasStoredState: Bool
     /// Other arguments for the next try.
     package var retryArguments: CeleryMap?
-    /// The server that the next attempt waits for.
-    package var awaitedServer: String?
+    /// More headers for the next try.
+    package var retryHeaders = CeleryMap()
 
     private enum Kind: UInt8 {
         case succeeded = 1
@@ -38,7 +39,7 @@ package struct PoolAnswer: Sendable {
         frame.add(hasStoredState)
         frame.add(children.isEmpty ? [] : JSONWriter.bytes(.array(children)))
         frame.add(retryArguments.map { JSONWriter.bytes(.map($0)) } ?? [])
-        frame.add(awaitedServer ?? "")
+        frame.add(retryHeaders.isEmpty ? [] : JSONWriter.bytes(.map(retryHeaders)))
         switch outcome {
         case .succeeded(let value):
             frame.add(Kind.succeeded.rawValue)
@@ -72,14 +73,14 @@ package struct PoolAnswer: Sendable {
         var frame = PoolFrameReader(bytes)
         guard frame.byte() == PoolFrame.Report.answer.rawValue, let job = frame.uint32(),
             let hasStoredState = frame.flag(), let children = frame.content(),
-            let retryArguments = frame.content(), let awaitedServer = frame.text(),
+            let retryArguments = frame.content(), let retryHeaders = frame.content(),
             let kind = frame.byte().flatMap(Kind.init), let outcome = Self.outcome(kind, &frame)
         else { return nil }
         self.job = job
         self.hasStoredState = hasStoredState
         self.outcome = outcome
         self.retryArguments = retryArguments.isEmpty ? nil : (try? JSONParser.parse(retryArguments))?.mapValue
-        self.awaitedServer = awaitedServer.isEmpty ? nil : awaitedServer
+        self.retryHeaders = retryHeaders.isEmpty ? [:] : (try? JSONParser.parse(retryHeaders))?.mapValue ?? [:]
         self.children = children.isEmpty ? [] : (try? JSONParser.parse(children))?.arrayValue ?? []
     }
 

@@ -16,7 +16,7 @@ extension ProcessPool {
                     state.children += answer.children
                     state.hasStoredState = state.hasStoredState || answer.hasStoredState
                     state.retryArguments = answer.retryArguments
-                    state.awaitedServer = answer.awaitedServer
+                    state.retryHeaders = answer.retryHeaders
                 }
                 return answer.outcome
             case .lost(let status):

@@ -1,6 +1,5 @@
 import CeleryProtocol
 import ChardState
-import Synchronization
 
 extension TaskContext {
     /// The task's session ID: its header `session_id`, or else its keyword argument `session_id`.
@@ -26,14 +25,6 @@ extension TaskContext {
     public var models: ModelStore { services.celery.models }
     /// Shared counters.
     public var metrics: MetricStore { services.celery.metrics }
-
-    /// Names a write so that every attempt and delivery of the task gives it the same name, but a second write of the same
-    /// `content` in this run gets another.
-    package func nameWrite(of content: String) -> String {
-        let series = WriteNumbers.Series(key: content, operation: .write, step: "", within: Self.enclosingSteps.last ?? "")
-        let place = run.state.withLock { $0.writes.take(in: series) }
-        return "\(content) \(place.number) \(place.series)"
-    }
 
     /// Sends a task of a session as a child of this one.
     @discardableResult

@@ -1,0 +1,35 @@
+import CeleryProtocol
+import OrderedCollections
+import Synchronization
+
+/// Names a task's writes to a store, which applies each name once.
+extension TaskContext {
+    static let writerHeader = "x-chard-writer"
+
+    /// The same in every attempt of the task.
+    ///
+    /// A custom ID is often reused, so such a task gets a name of its own, which its retries carry. A redelivery of its first
+    /// attempt gets another: repeating a write is better than dropping one.
+    package var writer: String {
+        guard !TaskID.isUnique(id) else { return id }
+        if message.retries > 0, let name = message.header(Self.writerHeader)?.stringValue { return name }
+        return run.state.withLock { state in
+            let name = state.retryHeaders[Self.writerHeader]?.stringValue ?? TaskID.make()
+            state.retryHeaders[Self.writerHeader] = .string(name)
+            return name
+        }
+    }
+
+    /// Names a write so that every attempt and delivery of the task gives it the same name, but a second write of the same
+    /// `content` in this run gets another.
+    package func nameWrite(of content: String) -> String {
+        let series = WriteNumbers.Series(
+            key: content,
+            operation: .write,
+            step: "",
+            within: Self.enclosingSteps.last ?? ""
+        )
+        let place = run.state.withLock { $0.writes.take(in: series) }
+        return "\(content) \(place.number) \(place.series)"
+    }
+}
