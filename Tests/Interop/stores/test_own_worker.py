@@ -38,7 +38,7 @@ def helpdesk(worker, queue, make_app, sections, chard, tmp_path):  # noqa: F811
     return start
 
 
-def test_its_tasks_and_the_built_in_ones_share_the_stores(helpdesk, broker, queue):
+def test_its_tasks_and_the_built_in_ones_share_the_stores(helpdesk, bare, queue):
     send, tenant, task_id = helpdesk(), 100_000 + random.randrange(99_999), str(uuid.uuid4())
     for _ in range(2):                                            # the second time, as after a crash
         added = send("data.processing.add_articles", tenant, ARTICLES, task_id=task_id)
@@ -56,8 +56,8 @@ def test_its_tasks_and_the_built_in_ones_share_the_stores(helpdesk, broker, queu
         send("system.health.tenant", 900_000).get(timeout=WAIT)
 
     task_id = str(uuid.uuid4())                                   # as PHP writes it
-    broker.publish(queue, json.dumps([[tenant], [], []]), {"task": "system.health.tenant", "id": task_id},
-                   content_type="application/json; charset=utf-8")
+    bare.publish(queue, json.dumps([[tenant], [], []]), {"task": "system.health.tenant", "id": task_id},
+                 content_type="application/json; charset=utf-8")
     assert send.app.AsyncResult(task_id).get(timeout=WAIT) == {"has_articles": True}
 
 
@@ -79,13 +79,16 @@ def test_its_tasks_wait_for_a_dead_shard_unless_they_allow_no_retry(helpdesk, se
 
 
 def test_check_covers_shards_vector_stores_and_model_servers(chard, sections, tmp_path):  # noqa: F811
+    kinds = ("shard", "vector", "model", "embedding")
+
     def check(settings):
         config = catalogue.write(tmp_path / "queues.yaml", {"processing": {}}, **settings)
         findings = json.loads(chard("check", "--json", "--config", config, status=None)[0])
-        return {one["what"]: one["state"] for one in findings if one["what"].startswith(("shard", "vector", "model"))}
+        return {one["what"]: one["state"] for one in findings if one["what"].startswith(kinds)}
 
     chard("shards", "migrate", "--config", catalogue.write(tmp_path / "migrate.yaml", {"processing": {}}, **sections))
     assert check(sections) == dict.fromkeys(["shard a", "shard b", "vector store one", "vector store two", "model server"], "ok")
+    assert check({"inference": {**sections["inference"], "embedding_model": "nope"}})["embedding model"] == "problem"
     dead = {"shards": {"servers": {"a": {"url": "postgres://postgres@127.0.0.1:1/gone", "tenants": "0..9"}}},
             "vectors": {"stores": {"one": {"url": "chroma://127.0.0.1:1"}}},
             "inference": {"instances": ["http://127.0.0.1:1"]}}

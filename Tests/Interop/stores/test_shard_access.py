@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+import psycopg
 import pytest
 from celery import Celery
 from celery.result import AsyncResult
@@ -106,6 +107,32 @@ def test_tasks_wait_for_a_worker_that_knows_their_new_server(worker: Start, queu
     first.stop()
     worker(queues, program=[CHARD, "worker"], top={"shards": new})
     assert result.get(timeout=WAIT)["inserted"] == 1
+
+
+def test_a_full_or_read_only_server_does_what_it_can(worker: Start, queue: str, make_app: MakeApp, chard: Command,
+                                                     postgres: str, database: Callable[..., str],
+                                                     tmp_path: Path) -> None:
+    name, admin = database(), f"{postgres}/postgres"
+    shards = {"pool": 1, "servers": {"a": {"url": f"{postgres}/{name}", "tenants": "0..9999"}}}
+    queues, app = {queue: catalogue.queue(["data.processing.*"], retry={"max_retries": 0})}, make_app(queue)
+    chard("shards", "migrate", "--config", catalogue.write(tmp_path / "migrate.yaml", queues, shards=shards))
+    worker(queues, program=[CHARD, "worker"], top={"shards": shards})
+    app.send_task("data.processing.ingest", [1, [row(1)]]).get(timeout=WAIT)
+    sessions = f"FROM pg_stat_activity WHERE datname = '{name}'"
+
+    with psycopg.connect(f"{postgres}/{name}") as other:          # a call fails, and the probe cannot connect
+        other.execute("LOCK TABLE agent_data")
+        sql(admin, f"ALTER DATABASE {name} ALLOW_CONNECTIONS false")
+        blocked = app.send_task("data.processing.ingest", [1, [row(2)]])
+        eventually(lambda: sql(admin, f"SELECT pg_cancel_backend(pid) {sessions} AND wait_event_type = 'Lock'"), WAIT)
+    assert blocked.get(timeout=WAIT)["inserted"] == 1
+
+    sql(admin, f"ALTER DATABASE {name} ALLOW_CONNECTIONS true")
+    sql(admin, f"ALTER DATABASE {name} SET default_transaction_read_only = on")
+    sql(admin, f"SELECT pg_terminate_backend(pid, {WAIT * 1000}) {sessions}")
+    write = app.send_task("data.processing.ingest", [1, [row(3)]])
+    eventually(lambda: write.state == "RETRY" and "read-only" in str(write.result), WAIT)
+    assert len(app.send_task("data.processing.query", [1]).get(timeout=WAIT)["rows"]) == 2
 
 
 def test_a_write_without_its_synchronous_replica(worker: Start, queue: str, make_app: MakeApp, chard: Command,
