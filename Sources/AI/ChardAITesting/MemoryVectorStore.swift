@@ -45,7 +45,9 @@ package final class MemoryVectorStore: VectorStore {
 
     package func add(_ points: [VectorPoint], into collection: String) async throws {
         try change(collection) { kept in
-            for point in points where kept.points[ExactString(point.id)] == nil { kept.points[ExactString(point.id)] = point }
+            for point in points where kept.points[ExactString(point.id)] == nil {
+                kept.points[ExactString(point.id)] = point
+            }
         }
     }
 

@@ -106,7 +106,7 @@ INVALID = {
     "four elements": b"[[1, 2], {}, null, 1]",
     "args not a list": b'[5, {}, null]',
     "args a string": b'["ab", {}, null]',
-    "kwargs a list": b'[[1, 2], [], null]',
+    "kwargs a list": b'[[1, 2], [3], null]',
     "kwargs a string": b'[[1, 2], "x", null]',
     "kwargs a number": b'[[1, 2], 7, null]',
     "embed a list": b'[[1, 2], {}, [1]]',

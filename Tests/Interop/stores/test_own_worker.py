@@ -87,7 +87,8 @@ def test_check_covers_shards_vector_stores_and_model_servers(chard, sections, tm
         return {one["what"]: one["state"] for one in findings if one["what"].startswith(kinds)}
 
     chard("shards", "migrate", "--config", catalogue.write(tmp_path / "migrate.yaml", {"processing": {}}, **sections))
-    assert check(sections) == dict.fromkeys(["shard a", "shard b", "vector store one", "vector store two", "model server"], "ok")
+    servers = ["shard a", "shard b", "vector store one", "vector store two", "model server"]
+    assert check(sections) == dict.fromkeys(servers, "ok")
     assert check({"inference": {**sections["inference"], "embedding_model": "nope"}})["embedding model"] == "problem"
     dead = {"shards": {"servers": {"a": {"url": "postgres://postgres@127.0.0.1:1/gone", "tenants": "0..9"}}},
             "vectors": {"stores": {"one": {"url": "chroma://127.0.0.1:1"}}},
