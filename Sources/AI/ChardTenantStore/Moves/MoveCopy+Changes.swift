@@ -51,7 +51,7 @@ extension MoveCopy {
                 DELETE FROM chard.changes c USING unnest($1::int[], $2::bigint[], $3::bigint[]) AS k (tenant, id, number)
                 WHERE c.tenant_id = k.tenant AND c.id = k.id AND c.number = k.number
                 """,
-                RowKey.parameters(keys) + [.array(try entries.map { try $0.int(2) })]
+                RowKey.parameters(keys) + [ArrayText.of(try entries.map { try $0.int(2) })]
             )
             start = last
             count += keys.count

@@ -29,7 +29,7 @@ extension MoveCopy {
             WITH w AS MATERIALIZED (SELECT * FROM chard.task_writes WHERE id = ANY ($1::bigint[]))
             SELECT json_agg(w) AS writes FROM w WHERE tenant_id BETWEEN $2 AND $3
             """,
-            [.array(ids), .int(range.first), .int(range.last)]
+            [ArrayText.of(ids), .int(range.first), .int(range.last)]
         )
         if let writes = try rows[0].nullableText("writes") { try await store(writes) }
     }

@@ -11,7 +11,7 @@ struct RowKey: Sendable, Hashable, Comparable, Codable {
     }
 
     static func parameters(_ keys: some Collection<RowKey>) -> [PostgresValue] {
-        [.array(keys.map(\.tenant)), .array(keys.map(\.id))]
+        [ArrayText.of(keys.map(\.tenant)), ArrayText.of(keys.map(\.id))]
     }
 
     static func < (left: RowKey, right: RowKey) -> Bool {
@@ -29,10 +29,4 @@ extension RowKey {
 
 extension RowKey: CustomStringConvertible {
     var description: String { "row \(id) of tenant \(tenant)" }
-}
-
-extension PostgresValue {
-    static func array(_ numbers: [Int]) -> PostgresValue {
-        .text("{" + numbers.map { String($0) }.joined(separator: ",") + "}")
-    }
 }

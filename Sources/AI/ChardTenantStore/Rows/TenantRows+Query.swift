@@ -55,7 +55,7 @@ extension TenantRows {
     /// - Throws: `TenantError`, or `CancellationError`.
     package func delete(tenant: Int, ids: [Int64]? = nil) async throws -> Int {
         let all = "DELETE FROM public.agent_data WHERE tenant_id = $1"
-        let list = ids.map { PostgresValue.text("{\($0.map(String.init).joined(separator: ","))}") }
+        let list = ids.map { ArrayText.of($0.map { Int($0) }) }
         let delete =
             list.map { PostgresStatement(all + " AND id = ANY ($2::bigint[])", [.int(tenant), $0]) }
             ?? PostgresStatement(all, [.int(tenant)])
