@@ -5,6 +5,7 @@ CHARD_TEST_AGENTS is the number of agents of the large test (default 60; 30 step
 import json
 import os
 import signal
+import sys
 import threading
 
 import pytest
@@ -12,7 +13,11 @@ from amqp.exceptions import ChannelError, NotFound
 
 from support.broker import Bare
 from support.partitions import PARTITIONS, Partitions, moved, partition, route_by_agent
+from support.services import ROOT
 from support.waiting import eventually, stays
+
+sys.path.append(str(ROOT / "python"))
+from chard_worker.state import PartitionRouter  # noqa: E402
 
 pytestmark = pytest.mark.chard
 AGENTS, STEPS = int(os.environ.get("CHARD_TEST_AGENTS", "60")), 30
@@ -208,12 +213,19 @@ def test_without_redis_the_broker_alone_keeps_the_order(partitions, kind):
     assert {run.worker for run in shared.visits.runs()} == {first.name, second.name}
 
 
-def test_what_is_sent_once_a_worker_is_ready_is_not_lost(partitions):
-    shared = partitions()
+def test_nothing_is_lost_before_or_after_the_first_worker_starts(partitions, make_app):
+    shared, agents = partitions(), list(one_agent_per_partition().values())
+    early = make_app(broker=shared.vhost, task_routes=(PartitionRouter("agents.*"),))
+    shared.visits.send(early, agents[0], 0)
+    shared.visits.send(early, agents[1], 0)
     worker = shared.start()
-    for agent in one_agent_per_partition().values():
+    # This router's arguments differ from those of the queue, and the example's route declares nothing.
+    other = make_app(broker=shared.vhost, task_routes=(PartitionRouter("agents.*", queue_type="quorum"),))
+    shared.visits.send(other, agents[2], 0)
+    for agent in agents[3:]:
         shared.visits.send(shared.app, agent, 0)
     shared.visits.wait_for_ends(PARTITIONS)
+    assert "inequivalent" not in worker.log()
     assert {run.worker for run in shared.visits.runs()} == {worker.name}
 
 

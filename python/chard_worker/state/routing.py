@@ -1,12 +1,14 @@
 """Sends all tasks of a session or an agent to the same partition, as Chard's own senders do."""
 
+import contextlib
 import hashlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from enum import Enum
 from fnmatch import fnmatchcase
-from typing import Any
+from typing import Any, Literal
 from uuid import UUID
 
+from amqp.exceptions import AccessRefused, NotFound, PreconditionFailed
 from kombu import Exchange, Queue
 
 from .. import parameters
@@ -34,28 +36,53 @@ def _as_sent(id: object) -> str:
 
 
 class _Partition(Queue):  # type: ignore[misc]
-    """Declared by the sender only on Redis, which would silently drop a message for a partition that does not exist.
-
-    On RabbitMQ, only the worker knows the queue's arguments.
-    """
+    """Declared by the sender, because a broker drops a message for a partition that does not exist yet."""
 
     def declare(self, nowait: bool = False, channel: Any = None) -> str:
         channel = channel or self.channel
-        if channel.connection.client.transport.driver_type == "redis":
+        driver = channel.connection.client.transport.driver_type
+        if driver == "redis":
             Queue(self.name, self.exchange, self.routing_key)(channel).declare()
+        elif driver == "amqp":
+            self._declare_on_rabbitmq(channel.connection)
         return str(self.name)
+
+    def _declare_on_rabbitmq(self, connection: Any) -> None:
+        """Uses what exists as it is. A user who may only publish relies on the worker's declarations."""
+        declarations: list[Callable[[Any], object]] = [
+            lambda one: one.exchange_declare(self.exchange.name, "direct", durable=True, auto_delete=False),
+            lambda one: one.queue_declare(self.name, durable=True, auto_delete=False, arguments=self.queue_arguments),
+            lambda one: one.queue_bind(self.name, self.exchange.name, self.routing_key),
+        ]
+        for declare in declarations:
+            # An error closes its channel.
+            with contextlib.suppress(AccessRefused, NotFound, PreconditionFailed), connection.channel() as channel:
+                declare(channel)
 
 
 class PartitionRouter:
     """One of Celery's `task_routes`. Its arguments must match the section `partitions` of queues.yaml."""
 
-    def __init__(self, *routes: str, count: int = 10, exchange: str = "ai.tasks", agent: str = "agent_id") -> None:
+    def __init__(
+        self,
+        *routes: str,
+        count: int = 10,
+        exchange: str = "ai.tasks",
+        agent: str = "agent_id",
+        queue_type: Literal["classic", "quorum"] = "classic",
+    ) -> None:
         if not routes or not all(isinstance(route, str) for route in routes):
             raise TypeError('pass the names or patterns of the ordered tasks, as in PartitionRouter("chat.*")')
         if type(count) is not int:
             raise TypeError(f"count must be an integer, not {type(count).__name__}")
         if count < 1:
             raise ValueError(f"count must be at least 1, not {count}")
+        if queue_type not in ("classic", "quorum"):
+            raise ValueError(f"queue_type must be classic or quorum, not {queue_type!r}")
+        # As in the worker's declaration, a classic queue has no type, so that the virtual host's default applies.
+        self._arguments: dict[str, object] = {"x-single-active-consumer": True}
+        if queue_type == "quorum":
+            self._arguments["x-queue-type"] = queue_type
         self._routes = routes
         self._count = count
         self._exchange = exchange
@@ -83,10 +110,11 @@ class PartitionRouter:
                 "with a string, an integer or a UUID"
             )
         queue = f"{self._exchange}.{self.partition(id)}"
+        entity = _Partition(queue, Exchange(self._exchange), queue, queue_arguments=self._arguments, no_declare=True)
         return {
             "exchange": self._exchange,
             "routing_key": queue,
-            "declare": [_Partition(queue, Exchange(self._exchange), queue, no_declare=True)],
+            "declare": [entity],
             # With confirm_publish, RabbitMQ reports it if the partition does not exist.
             "mandatory": True,
         }
